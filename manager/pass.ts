@@ -27,6 +27,12 @@ export interface Pass {
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null;
 }
 
+/** The arguments of `Pass.run` that each of its steps needs. */
+export interface Run {
+  readonly now: UnixMs;
+  readonly limit: number;
+}
+
 /** Generates ids. It is injected so that a seed reproduces a run. */
 export type NewId = () => string;
 

@@ -4,7 +4,7 @@
 import { createHash } from "node:crypto";
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import { Alert } from "../../proto/gen/alerts.ts";
-import { nodeNameOf } from "../../proto/model/node-name.ts";
+import { nodeNameOf } from "../../proto/model/node.ts";
 import type { GroupLog } from "../membership/group-log.ts";
 import { noLeaderError } from "../rpc/no-leader.ts";
 import type { Store } from "../store/store.ts";

@@ -2,7 +2,8 @@
 // A task either gets everything it needs and becomes PENDING, or its status says what it is waiting for.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { Endpoint, NodeStatus_State } from "../../proto/gen/objects.ts";
+import { Endpoint } from "../../proto/gen/objects.ts";
+import { isDown } from "../../proto/model/node.ts";
 import type { NormalizedNetwork, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/network/port.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
@@ -116,7 +117,7 @@ export class AllocatePass implements Pass {
     const node = tx.nodes.get(id);
     if (node === undefined) for (const each of tx.attachments.byNode(id)) this.#attachments.add(each.id);
     // Tasks waiting for a static address held on this node can now take it.
-    if (node?.status.state === NodeStatus_State.DOWN) for (const task of tx.tasks.byNode(id)) this.#wake(task.id);
+    if (isDown(node)) for (const task of tx.tasks.byNode(id)) this.#wake(task.id);
     if (node === undefined || node.description.hostname === "") return 1;
     if (!this.#hasNetworks(tx)) {
       const missing = missingNetworks(tx, this.#newNetworkId);

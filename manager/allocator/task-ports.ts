@@ -6,6 +6,7 @@ import type { NormalizedService, NormalizedTask } from "../../proto/model/object
 import { isIngressPort, printPort } from "../../proto/model/network/port.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 import { isCurrentVersion } from "../../proto/model/task/version.ts";
+import { liveServices } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { holdsAddresses } from "./address-book.ts";
 
@@ -75,10 +76,9 @@ export function earlierPorts({ endpoint }: NormalizedService, tasks: readonly No
  * tasks, and its own host ports, which no task can bind while the routing mesh holds them.
  */
 function claimedPorts(tx: ReadTx, serviceId: string): ReadonlySet<string> {
-  const ports = tx.services
-    .all()
-    .filter(({ pendingDelete }) => !pendingDelete)
-    .flatMap(({ id, spec }) => spec.endpoint.ports.filter((port) => id !== serviceId || !isIngressPort(port)));
+  const ports = liveServices(tx).flatMap(({ id, spec }) =>
+    spec.endpoint.ports.filter((port) => id !== serviceId || !isIngressPort(port)),
+  );
   return new Set(ports.map(printPort));
 }
 

@@ -4,7 +4,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { printBytes } from "../../proto/base/units.ts";
 import type { AutoscalePolicy } from "../../proto/gen/route-specs.ts";
-import { nodeNameOf } from "../../proto/model/node-name.ts";
+import { nodeNameOf } from "../../proto/model/node.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { isServing } from "../../proto/model/task/state.ts";

@@ -4,7 +4,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { BackupDestination, MissingImage } from "../../proto/gen/backups.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
 import { type BackupImagesDeps, type IncludedImages, withBackupImages } from "../images/backup.ts";
 import type { Store } from "../store/store.ts";

@@ -1,7 +1,7 @@
 // Describes the caller of an RPC, for revisions and history.
 
 import { never } from "../../proto/base/assert.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import { userAuthor } from "../../proto/model/users/user.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { ReadTx } from "../store/tx.ts";

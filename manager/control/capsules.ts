@@ -3,10 +3,9 @@
 
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { CapsulesMessage, CapsulesRequest, NodeCapsule } from "../../proto/gen/control.ts";
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import { type RecordSink, NO_REDIS } from "../../proto/model/redis/sink.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
@@ -67,8 +66,7 @@ async function capsulesOf(
   const { max, node, request } = requested;
   const name = nodeName(node);
   const outcome = deps.redis?.isSet === true ? "are shown only if they reached Redis" : "are missing";
-  if (node.status.state === NodeStatus_State.DOWN)
-    return { capsules: [], warning: `node ${name} is down: the capsules of its tasks ${outcome}` };
+  if (isDown(node)) return { capsules: [], warning: `node ${name} is down: the capsules of its tasks ${outcome}` };
   const { running, service, task, withLog } = request;
   const kind = { $case: "capsules", value: { running, service, task, withLog } } as const;
   const found: NodeCapsule[] = [];

@@ -3,7 +3,7 @@
 import { equalValues } from "../../proto/base/equal.ts";
 import { type RestoreDifference, RestoreStatus, type ServiceWithoutSecrets } from "../../proto/gen/restore.ts";
 import { FILE_KIND_NAMES, versionId } from "../../proto/model/secrets/files.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedTask, NormalizedTaskSpec } from "../../proto/model/objects.ts";
 import {
   APPLY_COMMAND,
@@ -17,6 +17,7 @@ import { isJob } from "../../proto/model/service/mode.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { isTerminal, taskStateName, wantsToRun } from "../../proto/model/task/state.ts";
 import { recoveryWarnings } from "../../proto/model/recovery.ts";
+import { liveServices } from "../store/lookups.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { compareText } from "./text.ts";
@@ -92,9 +93,7 @@ function fieldsOf({ container, ...rest }: NormalizedTaskSpec): Readonly<Record<s
 }
 
 function servicesWithoutSecrets(view: ReadTx): readonly ServiceWithoutSecrets[] {
-  return view.services
-    .all()
-    .filter(({ pendingDelete }) => !pendingDelete)
+  return liveServices(view)
     .map(({ spec }) => ({
       service: spec.name,
       secrets: FILE_KIND_NAMES.flatMap((noun) => spec.task.container[`${noun}s`])

@@ -5,7 +5,7 @@ import type { Random } from "../../proto/base/random.ts";
 import type { Autolock, GetUnlockKeyResponse } from "../../proto/gen/autolock.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { newUnlockKey } from "../../proto/model/autolock/unlock-key.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type { MemberInfo } from "./nodes/members.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 

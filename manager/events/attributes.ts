@@ -16,7 +16,7 @@ import {
   DeploymentStep_State,
   Deployment_State,
 } from "../../proto/gen/stacks.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedFile } from "../../proto/model/objects.ts";
 import { imageWithDigest } from "../../proto/model/image/service-image.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";

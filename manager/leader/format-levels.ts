@@ -6,7 +6,7 @@
 import { plural } from "../../proto/base/text.ts";
 import type { Feature } from "../../proto/model/feature-finder.ts";
 import { type ReleaseInfo, levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type { GroupLog, MemberView } from "../membership/group-log.ts";
 import type { LevelGate } from "../store/level-gate.ts";
 import type { Store } from "../store/store.ts";

@@ -8,7 +8,7 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { repositoryOfImage } from "../../proto/model/image/reference.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
 import { REPORTS_MS, type TransferDeps, haveAllReported, transferImage } from "../images/transfer.ts";

@@ -3,7 +3,7 @@
 import { Backoff } from "../../proto/base/backoff.ts";
 import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import { NameInheritance } from "../images/inheritance.ts";
 import { transferImage } from "../images/transfer.ts";
 import { WorkerLoop } from "../store/worker-loop.ts";

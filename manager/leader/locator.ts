@@ -4,7 +4,7 @@
 import { abortable, childSignal, type ChildAbort } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
-import { nodeNameOf } from "../../proto/model/node-name.ts";
+import { nodeNameOf } from "../../proto/model/node.ts";
 import type { GroupLog } from "../membership/group-log.ts";
 import type { LeaderServices } from "./services.ts";
 import { diskFullError, noLeaderError } from "../rpc/no-leader.ts";

@@ -8,6 +8,7 @@ import { type MetricFamily, type MetricLabels, type MetricPoint, gauge } from ".
 import { type BackupHealth, backupHealthOf } from "../../proto/model/volume/backup-health.ts";
 import { type VolumeSummary, backupSummaries } from "../../proto/model/volume/backup-summary.ts";
 import { replicaHealth } from "../../proto/model/volume/replica-health.ts";
+import { liveServices } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export function volumeFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily[] {
@@ -21,7 +22,7 @@ export function volumeFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily
 }
 
 function replicaFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily[] {
-  const services = view.services.all().filter(({ pendingDelete }) => !pendingDelete);
+  const services = liveServices(view);
   const volumes = replicaHealth({ copies: view.volumes.all(), services }, now);
   const labelsOf = ({ hostname, name, nodeId }: VolumeCopy): MetricLabels => ({
     volume: name,

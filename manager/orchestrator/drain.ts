@@ -7,13 +7,14 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { DRAIN_STANDBYS, STANDBYS } from "../../proto/model/features.ts";
+import { isDown } from "../../proto/model/node.ts";
 import { DRAIN_CAUSE, movesStopFirst, usesStandby } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
 import { isServing, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE } from "../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
-import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, earlier, visit } from "../pass.ts";
 import { WakeTimes } from "../wake-times.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { PortDeadline, reportsClosedPorts } from "../../proto/model/routes/port-deadline.ts";
@@ -27,11 +28,6 @@ import { Evictions } from "./evictions.ts";
 import { movesBeforeShutdown } from "./host-shutdown.ts";
 import { hasStaticAddress, replaceTask, stopTask } from "./new-task.ts";
 import { type Slot, slotOf, tasksOnNode } from "./slots.ts";
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 interface Found {
   readonly task: NormalizedTask;
@@ -165,7 +161,7 @@ export function staysInDrain(tx: ReadTx, task: NormalizedTask, node: NormalizedN
 function isDrainedGracefully(task: NormalizedTask, node: NormalizedNode): boolean {
   const { availability, drainForce } = node.spec;
   if (availability !== NodeSpec_Availability.DRAIN || drainForce) return false;
-  return node.status.state !== NodeStatus_State.DOWN && meetsPlacement(node, task.spec.placement);
+  return !isDown(node) && meetsPlacement(node, task.spec.placement);
 }
 
 /** Whether the drain was cancelled before the move completed. */

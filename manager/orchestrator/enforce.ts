@@ -8,6 +8,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { isDown } from "../../proto/model/node.ts";
 import { disconnectDeadline } from "../../proto/model/service/disconnect.ts";
 import { STANDBYS } from "../../proto/model/features.ts";
 import { DRAIN_CAUSE, VOLUME_CAUSE, usesStandby } from "../../proto/model/service/move-plan.ts";
@@ -16,7 +17,7 @@ import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
 import { hasExclusiveData } from "../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal, isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../pass.ts";
 import { hasLostEncryption } from "../placement/encryption.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
@@ -29,11 +30,6 @@ import { hasStarted } from "../volumes/uses.ts";
 import { staysInDrain } from "./drain.ts";
 import { hasStaticAddress, replaceTask, stopTask } from "./new-task.ts";
 import { slotOf, tasksOnNode, wasAssigned } from "./slots.ts";
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 export class EnforcePass implements Pass {
   readonly name = "enforce";
@@ -129,7 +125,7 @@ function isHeldByData(tx: ReadTx, service: NormalizedService, task: NormalizedTa
   if (node === undefined || isTerminal(task.status.state) || isJob(service.spec) || isForceDrained(node)) return false;
   // A database that is still recovering is drained normally once it is running.
   const isRecovering = hasStarted(task) && usesStandby(service.spec) && meetsPlacement(node, task.spec.placement);
-  if (node.status.state !== NodeStatus_State.DOWN) return isRecovering || isHeldByVolume(tx, service, task);
+  if (!isDown(node)) return isRecovering || isHeldByVolume(tx, service, task);
   return isServing(task) && hasExclusiveData(service.spec) && waitsForVolumes(tx, service);
 }
 

@@ -7,7 +7,7 @@ import { NodeSpec_Availability, type Placement } from "../../proto/gen/specs.ts"
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob, scheduleOf } from "../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../pass.ts";
 import { hasLostEncryption } from "../placement/encryption.ts";
 import { isAvailable } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
@@ -18,11 +18,6 @@ import { versionForNewSlot } from "./update/held-back.ts";
 import { RUN_LATE_MAX_MS } from "./jobs/schedule.ts";
 import { NO_RESTARTS, newTask, removeTask, stopTask } from "./new-task.ts";
 import { isFinished } from "./slots.ts";
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 /** A global service's slot on one node. */
 interface NodeSlot {

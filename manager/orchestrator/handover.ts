@@ -6,10 +6,11 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { canSpareTask, isMoveCause } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { slotLabel } from "../../proto/model/task/name.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
-import { type NewId, type Pass, type StepResult, earlier, visit } from "../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, earlier, visit } from "../pass.ts";
 import { predecessorOf, stopsBefore, stopsUnprepared } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isOnDownNode } from "../store/lookups.ts";
@@ -21,13 +22,7 @@ import { replaceTask, stopTask } from "./new-task.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
-import { slotLabel } from "./update/failure.ts";
 import { sparedUntil } from "./update/probation.ts";
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 interface Handover {
   readonly service: NormalizedService;

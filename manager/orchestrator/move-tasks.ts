@@ -19,7 +19,7 @@ import {
 } from "../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../proto/model/volume/objects.ts";
 import { mountsAny } from "../../proto/model/volume/storage.ts";
-import { type NewId, type Pass } from "../pass.ts";
+import type { NewId, Pass, Run } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -30,11 +30,6 @@ import { delayedUntil } from "./restart.ts";
 import { slotOf, wasAssigned } from "./slots.ts";
 import { type TaskVersion, isSuspended, versionAfter } from "./update/held-back.ts";
 import { retrySlot } from "./update/retry-slot.ts";
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 interface Pair {
   readonly old: NormalizedTask;

@@ -7,7 +7,7 @@ import { mayBeDraining } from "../../proto/model/routes/drain.ts";
 import { replicasOf } from "../../proto/model/service/mode.ts";
 import { UPDATE_CAUSE, isRollback, isUpdateHeld, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { mayHaveStaleCanaries, slotGroups } from "./canary/slots.ts";
@@ -19,11 +19,6 @@ import { hasTiedSlots, removesIdleFirst, surplus } from "./surplus.ts";
 
 /** How long a scale-down waits for the routers' next reports, and how often it checks. */
 const REPORT_WAIT_MS = { max: 5_000, poll: 250 } as const;
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 export class ReplicatedPass implements Pass {
   readonly name = "replicated";

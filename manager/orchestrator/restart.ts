@@ -8,7 +8,7 @@ import { extraRegistrationMs } from "../../proto/model/registration.ts";
 import { restartPolicyOf } from "../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../pass.ts";
 import {
   hasBorrowedRoom,
   isMoving,
@@ -45,11 +45,6 @@ const STOP_MARGIN_MS = 10_000;
 /** After an election in a large cluster, a healthy node hears of a stop only once it has reconnected. */
 const RECONNECT_ATTEMPTS = 4;
 const STOP_WAIT_MIN_MS = 60_000;
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 export class RestartPass implements Pass {
   readonly name = "restart";

@@ -7,7 +7,7 @@ import type { Affinity } from "../../proto/model/service/affinity.ts";
 import { type Constraint, constraintValue } from "../../proto/model/service/constraint.ts";
 import { printResource, resourceCount } from "../../proto/model/service/generic-resource.ts";
 import { firstReleaseOfLevel } from "../../proto/model/levels.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { printPort } from "../../proto/model/network/port.ts";
 import { taskName } from "../../proto/model/task/name.ts";
@@ -28,8 +28,7 @@ export function rejectedByOwner(nodeId: string): Rejection {
 export function rejectedByState(node: NormalizedNode): Rejection {
   const name = nodeName(node);
   if (node.status.locked === true) return { message: "the node is locked", remedy: unlockAdvice(name) };
-  if (node.status.state === NodeStatus_State.DOWN)
-    return { message: `the node is down${because(node)}`, remedy: `bring node ${name} back` };
+  if (isDown(node)) return { message: `the node is down${because(node)}`, remedy: `bring node ${name} back` };
   if (node.status.state !== NodeStatus_State.READY)
     return { message: `the node has not reported yet${because(node)}`, remedy: `wait for node ${name} to report` };
   if (node.description.shuttingDown)

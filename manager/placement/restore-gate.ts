@@ -4,7 +4,7 @@
 import { shortList } from "../../proto/base/text.ts";
 import type { RestoreHold } from "../../proto/gen/objects.ts";
 import type { Mount } from "../../proto/gen/specs.ts";
-import { nodeName, nodeNameOf } from "../../proto/model/node-name.ts";
+import { nodeName, nodeNameOf } from "../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/network/port.ts";
 import {

@@ -2,7 +2,7 @@
 // placed.
 
 import type { NodeVerdict } from "../../proto/gen/control.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type { Filter } from "./filters.ts";
 import type { LoadBook } from "./load-book.ts";
 import type { Rejection } from "./rejections.ts";

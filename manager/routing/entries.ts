@@ -92,6 +92,7 @@ export function changesHttpEndpoints(
   return [before, after].some((service) => service?.updateStatus?.trafficCanary !== undefined);
 }
 
+/** What routers need to keep each visitor on one version, during a traffic canary and the update that follows it. */
 function canaryFields(service: NormalizedService): Pick<RouteEntry, "canaryShare" | "promotedShare" | "canaryDomain"> {
   const [share, promotedShare] = [canaryShare(service), promotedShareOf(service)];
   if (share === 0 && promotedShare === undefined) return { canaryShare: 0 };

@@ -3,9 +3,9 @@
 // not checked separately.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
+import { isDown } from "../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
 import { completionsOf, isGlobal, isJob, scheduleOf } from "../../proto/model/service/mode.ts";
@@ -126,7 +126,7 @@ function surplusOf(tx: ReadTx, service: NormalizedService, replicas: number): nu
 function nodesFor(tx: ReadTx, { spec }: NormalizedService): ReadonlySet<string> {
   const nodes = tx.nodes
     .all()
-    .filter((node) => node.status.state !== NodeStatus_State.DOWN && hasRegistered(node))
+    .filter((node) => !isDown(node) && hasRegistered(node))
     .filter((node) => node.spec.availability === NodeSpec_Availability.ACTIVE)
     .filter((node) => meetsPlacement(node, spec.task.placement));
   return new Set(nodes.map(({ id }) => id));

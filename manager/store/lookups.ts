@@ -1,6 +1,6 @@
 // Queries on the store that the API and several passes share.
 
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { isDown } from "../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { type NormalizedStep, hasEnded } from "../../proto/model/service/stack.ts";
 import type { NormalizedVolumeRestore } from "../../proto/model/volume/objects.ts";
@@ -11,6 +11,10 @@ import type { ReadTx } from "./tx.ts";
 export function liveService(view: ReadTx, id: string): NormalizedService | undefined {
   const service = view.services.get(id);
   return service?.pendingDelete === false ? service : undefined;
+}
+
+export function liveServices(view: ReadTx): NormalizedService[] {
+  return view.services.all().filter(({ pendingDelete }) => !pendingDelete);
 }
 
 /** A service frees its name when its removal starts, so several may share a name but at most one is live. */
@@ -25,7 +29,7 @@ export function serviceLabelsOf(view: ReadTx, task: NormalizedTask): Readonly<Re
 
 /** False for an unassigned task, a removed node and a node that has yet to report to a new leader. */
 export function isOnDownNode(view: ReadTx, { nodeId }: { readonly nodeId: string }): boolean {
-  return view.nodes.get(nodeId)?.status.state === NodeStatus_State.DOWN;
+  return isDown(view.nodes.get(nodeId));
 }
 
 /** Returns the steps of all stack deployments in progress. Their specs may yet be written or restored. */

@@ -2,7 +2,7 @@
 // must verify, and a warning for the user.
 
 import type { TaskVolumes } from "../../proto/gen/objects.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type {
   NormalizedNode,
   NormalizedService,

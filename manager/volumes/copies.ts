@@ -2,7 +2,7 @@
 // Invariant: a service has at most one home for each volume name, and a home is never stale.
 
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { withMeta } from "../../proto/model/service/stack.ts";
 import { isTemplate } from "../../proto/model/task/template.ts";

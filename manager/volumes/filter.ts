@@ -2,7 +2,7 @@
 // of the others. It accepts none while an earlier task may still write.
 
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { isJob } from "../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";

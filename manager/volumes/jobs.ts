@@ -3,7 +3,7 @@
 import { VolumeJob, VolumeJobStatus } from "../../proto/gen/volume-jobs.ts";
 import { VOLUME_JOBS } from "../../proto/model/volume/features.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { ENGINE_PACKAGES, type VolumeEngine } from "../../proto/model/volume/jobs.ts";
 import { type NormalizedVolumeJob, normalizeVolumeJob } from "../../proto/model/volume/objects.ts";

@@ -7,7 +7,7 @@ import { type NormalizedNode, type NormalizedService, normalizeServiceSpec } fro
 import { taskName } from "../../proto/model/task/name.ts";
 import { type TemplateContext, renderTemplate, isTemplate } from "../../proto/model/task/template.ts";
 import { specsOf } from "../../proto/model/service/working-spec.ts";
-import { activeDeploymentSteps } from "../store/lookups.ts";
+import { activeDeploymentSteps, liveServices } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 /** A placeholder for any slot number during template expansion. */
@@ -33,7 +33,7 @@ export class VolumeNames {
     mountsOf: (service: NormalizedService) => readonly Mount[],
     planned: readonly PlannedService[] = [],
   ) {
-    const existing = tx.services.all().filter(({ pendingDelete }) => !pendingDelete);
+    const existing = liveServices(tx);
     const named = [
       ...existing.flatMap((service) => namedBy(service, mountsOf(service))),
       ...planned.flatMap((service) => namedBy(service, service.spec.task.container.mounts)),

@@ -1,6 +1,6 @@
 // Recognizes a copy whose host has left the cluster and joined again, which gives the node a new ID.
 
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { isDown } from "../../proto/model/node.ts";
 import type { NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { diskStateOf, epochOf, lineageOf } from "../../proto/model/volume/epoch.ts";
 import { hasLeftCluster } from "../../proto/model/monitoring/conditions.ts";
@@ -21,7 +21,7 @@ export function followRejoined(tx: ReadTx, name: string): readonly NormalizedVol
 /** The record that seems to describe the same directory. Older nodes report no creation time. */
 export function rejoinedCopyOf(tx: ReadTx, old: NormalizedVolumeCopy): NormalizedVolumeCopy | undefined {
   const before = tx.nodes.get(old.nodeId);
-  if (before !== undefined && before.status.state !== NodeStatus_State.DOWN) return undefined;
+  if (before !== undefined && !isDown(before)) return undefined;
   return tx.volumes.byName(old.name).find((copy) => {
     const joinedAtMs = tx.nodes.get(copy.nodeId)?.meta.createdAtMs ?? 0;
     if (joinedAtMs <= old.meta.createdAtMs || hasLeft(tx, copy) || copy.id === old.id) return false;

@@ -2,7 +2,7 @@
 
 import { plural } from "../../proto/base/text.ts";
 import { Service } from "../../proto/gen/objects.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { nodeName } from "../../proto/model/node.ts";
 import {
   type NormalizedNode,
   type NormalizedService,

@@ -3,10 +3,9 @@
 // elsewhere.
 
 import { cleanPath } from "../../proto/base/path.ts";
-import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { isBehindNat } from "../../proto/model/network/nat.ts";
-import { nodeName } from "../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal } from "../../proto/model/service/mode.ts";
 import {
@@ -44,7 +43,7 @@ export function earlierWriters(tx: ReadTx, service: NormalizedService, task: Nor
     if (node === undefined || other.id === task.id || !mayRun(other)) return [];
     if (isGlobal(service.spec) && other.nodeId !== task.nodeId) return [];
     const isReplaced = other.id === task.replaces && wantsToRun(other.desiredState);
-    if (node.status.state !== NodeStatus_State.DOWN)
+    if (!isDown(node))
       return other.id === task.replaces && startsFirst(service, task)
         ? []
         : [{ task: other, node, isUnattended: false }];

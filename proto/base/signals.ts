@@ -1,7 +1,5 @@
 // Converts between signal names and the numbers that Linux uses, also in a CLI on another system.
 
-import { invalid } from "./errors.ts";
-
 /** In order, starting at 1. A number is displayed with its last name. */
 const LINUX =
   "HUP INT QUIT ILL TRAP ABRT/IOT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM STKFLT CHLD CONT STOP TSTP TTIN TTOU URG " +
@@ -27,15 +25,6 @@ export function signalNumber(text: string): number | undefined {
     return number >= 34 && number <= LARGEST ? number : undefined;
   }
   return NUMBERS.get(upper.startsWith("SIG") ? upper : `SIG${upper}`);
-}
-
-/** Like `signalNumber`, but throws InvalidArgument for an unknown signal. */
-export function parseSignal(text: string): number {
-  const number = signalNumber(text);
-  if (number !== undefined) return number;
-  throw invalid(
-    `invalid signal ${JSON.stringify(text.slice(0, 40))}: use a name such as SIGTERM or TERM, or a number from 1 to ${LARGEST}`,
-  );
 }
 
 /** Returns "SIGTERM" for 15, or undefined if the number has no name. */

@@ -1,7 +1,8 @@
 // Definitions for a held restore, shared by managers and the CLI. After a restore, tasks that are missing from the
 // backup are stored as "kept" tasks and run until the operator applies the backup (decision 0046).
 
-import { NodeStatus_State, type RestoreHold } from "../gen/objects.ts";
+import type { RestoreHold } from "../gen/objects.ts";
+import { isDown } from "./node.ts";
 import type { NormalizedCluster, NormalizedNode, NormalizedTask } from "./objects.ts";
 import { storageKindOf } from "./volume/storage.ts";
 import { TaskState, isTerminal } from "./task/state.ts";
@@ -54,6 +55,5 @@ export function unreportedNodes(view: View): {
   readonly down: readonly NormalizedNode[];
 } {
   const nodes = (restoreHoldOf(view)?.unreportedNodeIds ?? []).flatMap((id) => view.nodes.get(id) ?? []);
-  const isDown = ({ status }: NormalizedNode): boolean => status.state === NodeStatus_State.DOWN;
   return { awaited: nodes.filter((node) => !isDown(node)), down: nodes.filter(isDown) };
 }

@@ -2,7 +2,7 @@
 // admitted as anonymous, which is how nodes join. A client with a bad certificate is rejected.
 
 import { X509Certificate } from "node:crypto";
-import type { SecureContextOptions, PeerCertificate } from "node:tls";
+import type { PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
 import { createSecureContext } from "node:tls";
 import { ChannelCredentials, type ChannelOptions, ServerCredentials } from "@grpc/grpc-js";
 import { SwarmError, errorText, invalid } from "../base/errors.ts";
@@ -57,27 +57,12 @@ function serverContext(identity: TlsIdentity): SecureContextOptions {
 
 /** For calling a manager as this node. After a renewal, create new credentials and a new channel. */
 export function clientCredentials(identity: TlsIdentity): ClientSecurity {
-  return toManager(
-    createSecureContext({
-      ca: identity.caPem,
-      cert: identity.certPem,
-      key: identity.keyPem,
-      minVersion: "TLSv1.3",
-    }),
-  );
+  return toManager(contextOf(identity));
 }
 
 /** For calling the node with this ID, whatever its role. */
 export function peerCredentials(identity: TlsIdentity, nodeId: string): ClientSecurity {
-  return toPeer(
-    createSecureContext({
-      ca: identity.caPem,
-      cert: identity.certPem,
-      key: identity.keyPem,
-      minVersion: "TLSv1.3",
-    }),
-    (certificate) => peerProblem(certificate, nodeId),
-  );
+  return toPeer(contextOf(identity), (certificate) => peerProblem(certificate, nodeId));
 }
 
 /** For calling a manager anonymously, verified against this root certificate. Used to join. */
@@ -153,4 +138,8 @@ export function checkRoot(pem: string, expected: { readonly caDigest: string; re
     `${expected.peer} belongs to a different cluster than the join token: its root certificate does not match. ` +
       "Its root CA may have been rotated. Check the address, or get that cluster's token with `tsswarm swarm join-token worker` on one of its managers",
   );
+}
+
+function contextOf({ caPem, certPem, keyPem }: TlsIdentity): SecureContext {
+  return createSecureContext({ ca: caPem, cert: certPem, key: keyPem, minVersion: "TLSv1.3" });
 }

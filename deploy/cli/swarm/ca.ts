@@ -8,7 +8,7 @@ import { RootRotation_Phase as Phase } from "../../../proto/gen/ca-rotation.ts";
 import { type Cluster, NodeStatus_State, type RootCa } from "../../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { hasCaughtUp, targetRoot } from "../../../proto/model/ca-rotation.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import { type NormalizedNode, normalizeCluster } from "../../../proto/model/objects.ts";
 import { rotateCa } from "../../client/operations/swarm/ca.ts";
 import { NO_CA } from "../../docker/json/swarm/unsupported.ts";

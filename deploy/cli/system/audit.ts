@@ -6,7 +6,7 @@ import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { TIMESTAMP_EXAMPLES, parseTimestamp, printTimestamp } from "../../../proto/base/timestamp.ts";
 import type { AuditEntry, ReadAuditRequest } from "../../../proto/gen/audit.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { DaemonClient } from "../../client/client.ts";

@@ -12,7 +12,7 @@ import { humanDuration } from "../../../proto/base/units.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { isBehindNat } from "../../../proto/model/network/nat.ts";
 import { DOCTOR_PATHS_MAX } from "../../../proto/model/network/path-check.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { Store } from "../../store/store.ts";
 import { dataPathPort, findingsOf } from "./findings.ts";

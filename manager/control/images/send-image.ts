@@ -7,7 +7,7 @@ import { SendImageMessage, type SendImageRequest } from "../../../proto/gen/cont
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ImageOpen } from "../../../proto/gen/streams.ts";
 import { familiarReference, parseImageReference } from "../../../proto/model/image/reference.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";

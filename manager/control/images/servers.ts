@@ -1,7 +1,7 @@
 // Reports on the servers through which nodes share images, for node listings and `network doctor`.
 
 import { type DoctorFinding, DoctorFinding_Severity } from "../../../proto/gen/control.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { MeasuredNode } from "../doctor/measurements.ts";
 import { compareText } from "../text.ts";

@@ -2,9 +2,8 @@
 
 import type { TunnelStatus } from "../../../proto/gen/tunnel-control.ts";
 import type { TunnelEntry, TunnelSupport } from "../../../proto/gen/tunnel.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { tunnelProblem, usesTunnel } from "../../../proto/model/network/tunnel-use.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { hasRegistered } from "../../../proto/model/registered.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -32,7 +31,7 @@ export function tunnelStatus(view: ReadTx, { tunnelOf }: TunnelDeps): TunnelStat
       return {
         nodeId: node.id,
         name: nodeName(node),
-        down: node.status.state === NodeStatus_State.DOWN,
+        down: isDown(node),
         support,
         entry: live?.entry,
         problem: tunnelProblem(node) ?? "",

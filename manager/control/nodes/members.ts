@@ -4,7 +4,7 @@
 import { plural } from "../../../proto/base/text.ts";
 import { type Node, ManagerStatus_Reachability } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 
 export interface MemberInfo {

@@ -3,7 +3,7 @@
 import { plural, shortList } from "../../../proto/base/text.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 
 /** Maximum nodes listed by name. The rest are counted. */

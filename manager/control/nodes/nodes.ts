@@ -12,11 +12,11 @@ import type {
   UpdateNodeRequest,
 } from "../../../proto/gen/control.ts";
 import type { PathReport } from "../../../proto/gen/dispatcher.ts";
-import { Node, NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { Node } from "../../../proto/gen/objects.ts";
 import { NodeRole, type NodeSpec } from "../../../proto/gen/specs.ts";
 import { HELD_KEY_ADVICE, needsRotation, trustedRoots } from "../../../proto/model/ca-rotation.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { DRAINED_NODES_MAX } from "../../../proto/model/service/move-plan.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
@@ -182,7 +182,7 @@ export async function removeNode(
       throw preconditionError(
         `node ${request.ref} is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal`,
       );
-    if (node.status.state !== NodeStatus_State.DOWN && !request.force)
+    if (!isDown(node) && !request.force)
       throw preconditionError(`node ${request.ref} is not down and can't be removed`);
     const roots = tx.clusters.all().flatMap(({ rootCa }) => trustedRoots(rootCa));
     const heldKey = roots.some(({ caDigest }) => caDigest === node.heldRootDigest);

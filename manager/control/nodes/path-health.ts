@@ -6,7 +6,7 @@ import type { PathReport } from "../../../proto/gen/dispatcher.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 
 export interface PathHealth {

@@ -5,7 +5,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { MergedStream } from "../../../proto/base/merge.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { TaskStreams } from "../streams/exec.ts";
 

@@ -2,7 +2,7 @@
 
 import type { PlanDrainRequest, PlanServiceResponse } from "../../../proto/gen/control.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
 import { DRAINED_NODES_MAX } from "../../../proto/model/service/move-plan.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";

@@ -2,7 +2,7 @@
 
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import type { PlannedVolume } from "../../../proto/gen/volume-moves.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";

@@ -2,8 +2,8 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { RouteConfig } from "../../../proto/gen/route-specs.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import { isRedirect, matchesPath, routeName } from "../../../proto/model/routes/routes.ts";
 import { FILE_KIND_NAMES } from "../../../proto/model/secrets/files.ts";
 import { routerConfigOf } from "../../routing/entries.ts";
@@ -39,9 +39,7 @@ export function checkOptions(view: ReadTx, routed: Routed, before: readonly Rout
 /** Throws FailedPrecondition if a router that is up would stop serving the route. */
 export function checkRouterVersions(view: ReadTx, route: RouteConfig): void {
   const { constraints } = routerConfigOf(view);
-  const older = view.nodes
-    .all()
-    .find((node) => node.status.state !== NodeStatus_State.DOWN && isOlderRouter(node) && isRouter(node, constraints));
+  const older = view.nodes.all().find((node) => !isDown(node) && isOlderRouter(node) && isRouter(node, constraints));
   if (older === undefined) return;
   const { engineVersion, hostname } = older.description;
   throw preconditionError(

@@ -7,6 +7,7 @@ import type { NormalizedService, NormalizedServiceSpec, NormalizedTaskSpec } fro
 import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { UNTIL_UPDATED, specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { clusterRoutes } from "../../certificates/own.ts";
+import { liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { clusterRouteTitle } from "../routes/claims.ts";
 import { usesFile } from "../routes/files.ts";
@@ -39,9 +40,7 @@ export function usersOf(view: ReadTx, fileId: string): readonly string[] {
   const serves = (route: RouteConfig): boolean => name !== undefined && usesFile(route, { noun, name });
   const uses = (spec: NormalizedServiceSpec | undefined): boolean =>
     spec !== undefined && (has(spec.task) || routesOf(spec).some(serves));
-  return view.services
-    .all()
-    .filter(({ pendingDelete }) => !pendingDelete)
+  return liveServices(view)
     .flatMap((service) => {
       const { spec } = service;
       if (uses(spec)) return [spec.name];

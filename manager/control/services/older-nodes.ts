@@ -5,7 +5,7 @@ import { shortList } from "../../../proto/base/text.ts";
 import type { Feature } from "../../../proto/model/feature-finder.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { FEW_PORTS_MAX } from "../../../proto/model/network/port.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 

@@ -1,7 +1,7 @@
 // Lists the published ports that nodes report as already in use by a host process.
 
 import type { ProgramPort } from "../../../proto/gen/control.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import { isIngressPort, effectivePorts, printPort } from "../../../proto/model/network/port.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";

@@ -5,7 +5,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { RebalanceRequest, RebalanceResponse, TaskMove } from "../../../proto/gen/control.ts";
 import { movesStopFirst } from "../../../proto/model/service/move-plan.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { staysWithData } from "../../../proto/model/volume/storage.ts";
 import { taskName } from "../../../proto/model/task/name.ts";

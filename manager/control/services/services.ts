@@ -20,7 +20,7 @@ import { SERVICE_MODES, modeOf } from "../../../proto/model/service/mode.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
-import { liveService, liveServiceNamed } from "../../store/lookups.ts";
+import { liveService, liveServiceNamed, liveServices } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -89,7 +89,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
 }
 
 export function* listServices(view: ReadTx, { filters }: ListRequest): Generator<ListServicesResponse> {
-  const services = live(view).filter(compileFilters(filters, FILTERS));
+  const services = liveServices(view).filter(compileFilters(filters, FILTERS));
   services.sort((a, b) => compareText(a.spec.name, b.spec.name));
   const counted = Iterator.from(services).map((service) => serviceWithCounts(view, service));
   for (const page of paginate(counted, ServiceWithCounts)) yield { services: [...page] };
@@ -106,7 +106,7 @@ export function findService(view: ReadTx, ref: string): NormalizedService {
     noun: "service",
     byId: (id) => liveService(view, id),
     byName: (name) => [liveServiceNamed(view, name) ?? []].flat(),
-    all: () => live(view),
+    all: () => liveServices(view),
   });
 }
 
@@ -122,10 +122,6 @@ export async function removeService(
   });
   const warnings = removalWarnings(spec);
   return warnings.length === 0 ? { id } : { id, warning: warnings.join("\n") };
-}
-
-function live(view: ReadTx): NormalizedService[] {
-  return view.services.all().filter(({ pendingDelete }) => !pendingDelete);
 }
 
 const FILTERS: FilterTable<NormalizedService> = {

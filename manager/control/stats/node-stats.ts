@@ -3,8 +3,8 @@
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { type Figures, type FiguresOpen, StatsMessage } from "../../../proto/gen/figures.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { RecordSink } from "../../../proto/model/redis/sink.ts";
 import { minuteSeries } from "../../../proto/model/monitoring/redis-stats.ts";
 import { HOUR_MS, averageBySteps } from "../../../proto/model/monitoring/stats.ts";
@@ -81,7 +81,7 @@ async function fromNode(
 ): Promise<Gathered | string> {
   const found = new Gathered();
   if (node === undefined) return found;
-  if (node.status.state === NodeStatus_State.DOWN) return "is down";
+  if (isDown(node)) return "is down";
   const version = node.description.engineVersion;
   if (version !== "" && levelOfVersion(version) < STATS_LEVEL)
     return `runs a tsswarm older than ${firstReleaseOfLevel(STATS_LEVEL)}`;

@@ -3,7 +3,7 @@
 import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { StatsMessage, type StatsRequest } from "../../../proto/gen/figures.ts";
 import { MINUTE_MS, STEPS_MAX } from "../../../proto/model/monitoring/stats.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { taskRoutesOf } from "../../../proto/model/routes/routes.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";

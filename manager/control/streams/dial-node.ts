@@ -2,10 +2,9 @@
 
 import { abortable } from "../../../proto/base/abort.ts";
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
 import { authorOf } from "../author.ts";
@@ -27,8 +26,7 @@ export async function* dialNode(
   const view = deps.store.view();
   const node = findNode(view, kind.value.node);
   const name = nodeName(node);
-  if (node.status.state === NodeStatus_State.DOWN)
-    throw new SwarmError("Unavailable", `node ${name} is down; see \`tsswarm node ls\``);
+  if (isDown(node)) throw new SwarmError("Unavailable", `node ${name} is down; see \`tsswarm node ls\``);
   const version = node.description.engineVersion;
   if (version !== "" && levelOfVersion(version) < DIAL_LEVEL)
     throw preconditionError(

@@ -3,8 +3,7 @@
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { ExecOpen, StreamFrame, StreamOpen, TerminalSize } from "../../../proto/gen/streams.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
@@ -53,8 +52,7 @@ export async function* exec(
     throw preconditionError(`task ${name} is not running (state: ${taskStateName(task.status.state)})`);
   const node = deps.store.view().nodes.get(task.nodeId);
   if (node === undefined) throw new SwarmError("Unavailable", `the node of task ${name} was removed from the cluster`);
-  if (node.status.state === NodeStatus_State.DOWN)
-    throw new SwarmError("Unavailable", `node ${nodeName(node)}, which runs task ${name}, is down`);
+  if (isDown(node)) throw new SwarmError("Unavailable", `node ${nodeName(node)}, which runs task ${name}, is down`);
   yield* deps.streams.connect(
     { nodeId: node.id, nodeName: nodeName(node) },
     { open: { ...open, taskId: task.id }, input: checkedInput(frames) },

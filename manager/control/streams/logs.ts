@@ -7,11 +7,10 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { MergedStream } from "../../../proto/base/merge.ts";
 import type { LogsMessage, LogsRequest, TaskLogLine } from "../../../proto/gen/control.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
 import { type RecordSink, NO_REDIS } from "../../../proto/model/redis/sink.ts";
 import { hourOf } from "../../../proto/model/redis/logs.ts";
-import { nodeName, nodeNameOf } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName, nodeNameOf } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
@@ -252,7 +251,7 @@ class TaskLogs {
         yield warning(`logs of task ${taskName(task)} are unavailable: its node was removed from the cluster`);
       return;
     }
-    if (node.status.state === NodeStatus_State.DOWN) {
+    if (isDown(node)) {
       const reported = this.#down.has(node.id);
       this.#down.add(node.id);
       if (!isKept) this.#silent.add(nodeName(node));

@@ -4,6 +4,7 @@ import { SwarmError, invalid, preconditionError } from "../../../proto/base/erro
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ForgetVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
@@ -36,7 +37,7 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
   const { homeOf: services, hostname, nodeId } = home;
   const node = tx.nodes.get(nodeId);
   const tasks = node === undefined ? [] : tasksOn(tx, home);
-  if (node?.status.state !== NodeStatus_State.DOWN) checkUnused(tx, tasks, home);
+  if (!isDown(node)) checkUnused(tx, tasks, home);
   const isNeverReported = node?.status.state === NodeStatus_State.READY && reportsVolumes(node) && !home.reported;
   const isGone = node === undefined || home.missing || isNeverReported;
   const alternatives = alternativesOf(tx, found);

@@ -1,7 +1,6 @@
 // `volume ls --cluster`: joins the stored volume records with current information from the nodes.
 
 import type { Filter, ListClusterVolumesRequest } from "../../../proto/gen/control.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import {
   ClusterVolume,
@@ -10,7 +9,7 @@ import {
   type VolumesOpen,
 } from "../../../proto/gen/volumes.ts";
 import { byBoolean, byPattern, compileFilters, oneOf, filterValues } from "../../../proto/model/filters.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { replicaAgeMs } from "../../../proto/model/volume/replica-health.ts";
@@ -86,8 +85,7 @@ async function query(
     volumes,
     warning: `node ${nodeName(node)} ${why}`,
   });
-  if (node.status.state === NodeStatus_State.DOWN)
-    return incomplete("is down: its volumes are shown as last reported, without sizes or labels");
+  if (isDown(node)) return incomplete("is down: its volumes are shown as last reported, without sizes or labels");
   if (!reportsVolumes(node))
     return incomplete("is older than 0.3.0: only volumes that its tasks used are shown, without sizes or labels");
   const take = (frame: StreamFrame["frame"]): boolean => {

@@ -11,7 +11,7 @@ import {
 } from "../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { GROUP_MOVES, VOLUME_JOBS } from "../../../proto/model/volume/features.ts";

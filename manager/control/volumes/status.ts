@@ -1,8 +1,8 @@
 // The status of a copy in `volume ls --cluster`.
 
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -34,7 +34,7 @@ export function statusOf(
   const node = view.nodes.get(copy.nodeId);
   if (node === undefined) return "node removed";
   if (copy.missing) return "missing";
-  if (node.status.state === NodeStatus_State.DOWN) return "node down";
+  if (isDown(node)) return "node down";
   if (copy.shared) return "shared";
   if (awaitsActivation(copy)) return "activating";
   const isMoving = view.volumeMoves

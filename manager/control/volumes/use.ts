@@ -1,11 +1,10 @@
 // `volume use`: makes one copy of a volume its home. Only records change, and the passes then move the tasks.
 
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { UseVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
@@ -46,7 +45,7 @@ export function useVolume(tx: WriteTx, { force, name, nodeRef, serviceRef }: Use
   const warnings = [
     ...(isOutdated ? [`volume ${name} on node ${hostname} lacks any changes that were made on another node`] : []),
     ...(copy.hasData ? [] : [`volume ${name} on node ${hostname} is empty`]),
-    ...(node.status.state === NodeStatus_State.DOWN ? [`node ${hostname} is down`] : []),
+    ...(isDown(node) ? [`node ${hostname} is down`] : []),
   ];
   return { nodeId: node.id, hostname, services, warnings };
 }

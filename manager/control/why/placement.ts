@@ -1,7 +1,7 @@
 // The part of `tsswarm why` for an unscheduled task: each node's verdict, and changes that would let it be placed.
 
 import type { WhyTask } from "../../../proto/gen/control.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { UPDATE_CAUSE, isRollback } from "../../../proto/model/service/update-plan.ts";

@@ -4,7 +4,7 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { printDuration } from "../../../proto/base/units.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { APPLY_COMMAND } from "../../../proto/model/restore.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
@@ -65,7 +65,7 @@ function nodeProblem(view: ReadTx, task: NormalizedTask): string {
   const node = view.nodes.get(task.nodeId);
   if (node === undefined) return `its node ${task.nodeId} was removed`;
   if (node.status.state === NodeStatus_State.READY) return "";
-  const down = node.status.state === NodeStatus_State.DOWN;
+  const down = isDown(node);
   const what = down ? "is down" : "has not reported since the current leader was elected";
   const fate = task.status.state === TaskState.RUNNING ? "; the task may still be running there" : "";
   return `node ${nodeName(node)} ${what}${node.status.message === "" ? "" : ` (${node.status.message})`}${fate}`;

@@ -4,7 +4,7 @@
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { RefRequest, WhyResponse, WhyTask } from "../../../proto/gen/control.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { routeName, routesOf } from "../../../proto/model/routes/routes.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";

@@ -6,7 +6,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import type { ImageNeed } from "../../../proto/model/image/needs.ts";
 import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
@@ -128,10 +128,6 @@ export class ImageLocations {
     const holders = nodes.filter(({ id }) => inventories.has(id, digest) === true);
     return holders.length === 0 ? "no running node has it" : onlyOn(holders);
   }
-}
-
-function isDown({ status }: NormalizedNode): boolean {
-  return status.state === NodeStatus_State.DOWN;
 }
 
 function onlyOn(nodes: readonly NormalizedNode[]): string {

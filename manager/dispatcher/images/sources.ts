@@ -11,7 +11,7 @@ import type {
   TellImagesRequest,
 } from "../../../proto/gen/blobs.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { imagesOf } from "../../../proto/model/image/mounted-images.ts";
 import { imageDigestOf } from "../../../proto/model/image/service-image.ts";

@@ -13,6 +13,7 @@ import { type ClusterSpec, EndpointSpec_Mode, type NetworkAttachmentConfig } fro
 import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import { MACVLAN_DRIVER, isDirect, vxlanOverhead } from "../../../proto/model/network/driver.ts";
 import { isEncrypted, tunnelOverhead } from "../../../proto/model/network/encryption.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type {
   NormalizedAttachment,
   NormalizedNode,
@@ -203,7 +204,7 @@ export function attachmentEntry(attachment: NormalizedAttachment, node: Normaliz
   const [name = "", ...aliases] = attachment.names;
   const addresses = attachment.addresses.map((address) => ({ networkId, address }));
   // Drop a down node's aliases, because containers on healthy nodes may share them.
-  const serving = node !== undefined && node.status.state !== NodeStatus_State.DOWN;
+  const serving = node !== undefined && !isDown(node);
   return {
     taskId,
     serviceId: "",

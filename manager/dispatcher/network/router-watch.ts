@@ -1,8 +1,8 @@
 // Tracks what each router serves, from its reports, and waits for routers to catch up. Nothing here is stored.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { RouteStatus_Failure, RouterReport, RouterStatus } from "../../../proto/gen/routes.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { isDraining } from "../../routing/stored-routes.ts";
@@ -193,8 +193,4 @@ export class RouterWatch {
     const ids = this.#options.catalog.routerIds().filter((id) => !replaced.includes(id));
     return ids.flatMap((id) => view.nodes.get(id) ?? []);
   }
-}
-
-function isDown({ status }: NormalizedNode): boolean {
-  return status.state === NodeStatus_State.DOWN;
 }

@@ -3,7 +3,7 @@
 import { equalValues } from "../../../proto/base/equal.ts";
 import { type AssignmentChange, AssignmentChange_Action } from "../../../proto/gen/dispatcher.ts";
 import { VolumeJob, VolumeJobAssignment, VolumeJobStatus } from "../../../proto/gen/volume-jobs.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { isFinished, stagedIdOf } from "../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";

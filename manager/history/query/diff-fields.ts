@@ -1,9 +1,9 @@
 // The fields that `diff` compares for each kind of object: user settings, plus a node's state and version.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { type Meta, NodeStatus_State } from "../../../proto/gen/objects.ts";
+import type { Meta } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedFile, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { fieldDifferences, specDifferences } from "../../../proto/model/service/spec-diff.ts";
 import { ROLE_NAMES } from "../../../proto/model/users/user.ts";
@@ -29,7 +29,7 @@ const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => DiffSubject | undef
       role: enumValueName(NodeRole, node.spec.role),
       availability: enumValueName(NodeSpec_Availability, node.spec.availability),
       // "unknown" counts as up, because every node is briefly unknown after an election.
-      state: node.status.state === NodeStatus_State.DOWN ? "down" : "up",
+      state: isDown(node) ? "down" : "up",
       addr: node.status.addr,
       engineVersion: node.description.engineVersion,
     },

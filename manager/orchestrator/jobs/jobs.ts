@@ -7,18 +7,13 @@ import type { NormalizedService, NormalizedTask } from "../../../proto/model/obj
 import { completionsOf, isJob, maxConcurrentOf, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { isRehearsal } from "../../../proto/model/recovery.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import { WakeTimes } from "../../wake-times.ts";
 import { type JobRun, runOf } from "./run.ts";
 import { type ParsedSchedule, nextJobStatus, parseJobSchedule } from "./schedule.ts";
 import { NO_RESTARTS, newTask, removeTask, stopTask } from "../new-task.ts";
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 export class JobPass implements Pass {
   readonly name = "jobs";

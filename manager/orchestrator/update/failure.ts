@@ -25,11 +25,6 @@ export interface Failure {
 /** States of a task that exited on its own, rather than being stopped or lost with its node. */
 const EXITED_STATES: readonly TaskState[] = [TaskState.COMPLETE, TaskState.FAILED, TaskState.REJECTED];
 
-/** The slot's label in `failed_slots`. */
-export function slotLabel({ slot, nodeId }: NormalizedTask): string {
-  return slot === 0 ? nodeId : String(slot);
-}
-
 /** Whether the update to the service's latest spec created the task. */
 export function isCreatedByUpdate(task: NormalizedTask, service: NormalizedService): boolean {
   return task.cause === UPDATE_CAUSE && task.specVersion === service.specVersion;

@@ -6,6 +6,7 @@ import { STANDBYS } from "../../../proto/model/features.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { currentPlan, isPaused } from "../../../proto/model/service/update-plan.ts";
 import { endOf, isOnProbation } from "../../../proto/model/service/update-waits.ts";
+import { slotLabel } from "../../../proto/model/task/name.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
 import { isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import { earlier } from "../../pass.ts";
@@ -13,7 +14,7 @@ import { isOnDownNode } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { type Slot, isFilled, slotsOf } from "../slots.ts";
 import { blockedSlots } from "./blocked-slots.ts";
-import { isCreatedByUpdate, progressAt, slotLabel } from "./failure.ts";
+import { isCreatedByUpdate, progressAt } from "./failure.ts";
 
 export interface Probation {
   /** How many more serving tasks may get a successor. */

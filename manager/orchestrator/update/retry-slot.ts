@@ -2,10 +2,11 @@
 // the slot, or the old version would stay for ever.
 
 import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { slotLabel } from "../../../proto/model/task/name.ts";
 import { isFailed } from "../../../proto/model/task/state.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import type { Slot } from "../slots.ts";
-import { isCreatedByUpdate, slotLabel } from "./failure.ts";
+import { isCreatedByUpdate } from "./failure.ts";
 
 /** Call it in the transaction that withdraws the successor. A slot where the new version has failed stays recorded. */
 export function retrySlot(tx: WriteTx, service: NormalizedService, { current, tasks }: Slot): void {

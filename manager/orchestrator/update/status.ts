@@ -18,9 +18,9 @@ import {
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { because } from "../../../proto/base/reason.ts";
+import { slotLabel } from "../../../proto/model/task/name.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import { type Note, compose, quoted, coded, asMessage } from "../../../proto/model/note.ts";
-import { slotLabel } from "./failure.ts";
 import type { UpdateView } from "./view.ts";
 
 export type Verdict =

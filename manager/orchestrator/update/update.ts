@@ -9,7 +9,7 @@ import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
 import { TaskState, isServing, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../../pass.ts";
 import { isAvailable } from "../../placement/filters.ts";
 import { isPausedByMove } from "../../placement/move-pause.ts";
 import { addRevision } from "../../store/revisions.ts";
@@ -37,11 +37,6 @@ import {
   withUpdateStarted,
 } from "./status.ts";
 import { type UpdateView, updateViewOf } from "./view.ts";
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 /** Returns why the service cannot return to this spec, or undefined if it can. */
 export type RollbackCheck = (

@@ -7,7 +7,7 @@ import { printDuration } from "../../../proto/base/units.ts";
 import { UpdateStatus } from "../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
-import { taskName } from "../../../proto/model/task/name.ts";
+import { slotLabel, taskName } from "../../../proto/model/task/name.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
 import { type UpdatePlan, currentPlan, isRollback } from "../../../proto/model/service/update-plan.ts";
@@ -25,7 +25,7 @@ import { errorOfTask } from "../../../proto/model/task/status.ts";
 import { PortDeadline } from "../../../proto/model/routes/port-deadline.ts";
 import { type Note, compose, coded } from "../../../proto/model/note.ts";
 import { type Slot, wasAssigned } from "../slots.ts";
-import { type Failure, earlyExitOf, failureOf, slotLabel, wrongPortOf } from "./failure.ts";
+import { type Failure, earlyExitOf, failureOf, wrongPortOf } from "./failure.ts";
 import { hasServingTask, probationOf } from "./probation.ts";
 import { leavingUntil, stageOf } from "./timing.ts";
 

@@ -5,7 +5,7 @@ import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import { VolumeRestore } from "../../../proto/gen/backups.ts";
 import { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
 import { STACK_LABEL, withMeta } from "../../../proto/model/service/stack.ts";
 import { taskName } from "../../../proto/model/task/name.ts";

@@ -3,9 +3,8 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import type { BackupDestination } from "../../../proto/gen/backups.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { SFTP } from "../../../proto/model/volume/features.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
@@ -40,7 +39,7 @@ export function failureOf(tx: ReadTx, job: NormalizedVolumeJob, now: UnixMs): st
   const work = job.work?.value;
   const destination = work && "destinationId" in work ? tx.backupDestinations.get(work.destinationId) : undefined;
   if (hasFailed(job)) return whyTooOld(node, destination) ?? `on node ${host}: ${job.status.error}`;
-  if (node.status.state === NodeStatus_State.DOWN) return `node ${host} went down`;
+  if (isDown(node)) return `node ${host} went down`;
   if (now < stallsAtMs(job)) return undefined;
   return `node ${host} made no progress for ${humanDuration(STALL_MS).toLowerCase()}: check its log, and that it reaches the destination`;
 }

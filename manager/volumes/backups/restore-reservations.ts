@@ -2,7 +2,7 @@
 
 import type { VolumeRestore } from "../../../proto/gen/backups.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { GUARDED_RESTORES } from "../../../proto/model/volume/features.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";

@@ -3,7 +3,7 @@
 
 import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { GUARDED_RESTORES } from "../../../proto/model/volume/features.ts";

@@ -4,7 +4,7 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/text.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { chooseAmong } from "../../placement/choose.ts";
 import type { LoadBook } from "../../placement/load-book.ts";

@@ -5,6 +5,7 @@ import type { NormalizedService, NormalizedTask } from "../../../proto/model/obj
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import { mountSourceForSlot, mountedBy } from "../../../proto/model/volume/storage.ts";
+import { liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isForeignTo } from "../admission.ts";
 import { ANY_SLOT, joiningSlot } from "../names.ts";
@@ -25,9 +26,7 @@ export function slotOfVolume(service: NormalizedService, mount: Mount, name: str
 
 /** The services that need a home for the volume, by name. */
 export function ownersOf(tx: ReadTx, name: string): readonly VolumeOwner[] {
-  return tx.services
-    .all()
-    .filter(({ pendingDelete }) => !pendingDelete)
+  return liveServices(tx)
     .flatMap((service) =>
       homedMounts(service).flatMap((mount) => {
         const slot = slotOfVolume(service, mount, name);
@@ -39,10 +38,9 @@ export function ownersOf(tx: ReadTx, name: string): readonly VolumeOwner[] {
 
 /** Returns a function that says whether any service mounts a volume, even read-only. */
 export function mountedVolumes(tx: ReadTx): (name: string) => boolean {
-  const mounts = tx.services
-    .all()
-    .filter(({ pendingDelete }) => !pendingDelete)
-    .flatMap((service) => service.spec.task.container.mounts.map((mount) => ({ service, mount })));
+  const mounts = liveServices(tx).flatMap((service) =>
+    service.spec.task.container.mounts.map((mount) => ({ service, mount })),
+  );
   const names = new Set(mounts.map(({ mount }) => mount.source));
   const templates = mounts.filter(({ mount }) => isTemplate(mount.source));
   return (name) =>

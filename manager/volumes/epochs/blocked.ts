@@ -1,8 +1,8 @@
 // Decides whether a task may start on a copy, given the states and epochs of its lineage, and explains why not. The
 // volume policy does not override this.
 
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -70,7 +70,7 @@ function whyNotActivated(tx: ReadTx, copy: NormalizedVolumeCopy): string | undef
   const node = tx.nodes.get(copy.nodeId);
   const failed = `volume ${copy.name} cannot be activated on ${host}`;
   if (node === undefined) return `${failed}, which was removed from the cluster`;
-  if (node.status.state === NodeStatus_State.DOWN) return `${failed}, which is down`;
+  if (isDown(node)) return `${failed}, which is down`;
   const error = activationErrorOf(tx, copy);
   return error === "" ? undefined : `${failed}: ${error}`;
 }

@@ -2,11 +2,10 @@
 // backup. Such a copy is in conflict with the home until it becomes the home, is removed, or an operator chooses one.
 
 import { shortList } from "../../../proto/base/text.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { diskStateOf, epochOf } from "../../../proto/model/volume/epoch.ts";
@@ -26,9 +25,7 @@ export function mayReportVolumes({ description: { engineVersion } }: NormalizedN
 
 /** Says why no home can be trusted yet. Only the restore's hold waits for nodes that are down. */
 export function awaitedReports(tx: ReadTx): string | undefined {
-  const awaited = tx.nodes
-    .byVolumeState("unreported")
-    .filter((node) => node.status.state !== NodeStatus_State.DOWN && mayReportVolumes(node));
+  const awaited = tx.nodes.byVolumeState("unreported").filter((node) => !isDown(node) && mayReportVolumes(node));
   if (awaited.length === 0) return undefined;
   return `the restore is waiting for a volume report from ${shortList(awaited.map(nodeName).sort(), NAMED_MAX)}`;
 }

@@ -2,13 +2,13 @@
 // and a retire job for each copy that a newer one has replaced.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type VolumeJob, VolumeJobStatus, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeDisk_State, type VolumeRetirement } from "../../../proto/gen/volumes.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, canBeRetired, diskStateOf, epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
-import { type NewId, type Pass, type StepResult, visit } from "../../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { WakeTimes } from "../../wake-times.ts";
@@ -23,11 +23,6 @@ const RETRY_FIRST_MS = 2_000;
 const RETRY_MAX_MS = 60_000;
 
 type Work = Extract<VolumeJob["work"], { readonly $case: "activate" | "retire" }>;
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 export class EpochPass implements Pass {
   readonly name = "epochs";
@@ -51,11 +46,7 @@ export class EpochPass implements Pass {
     } else if (event.kind === "volumeJob" && isEpochJob(event.object)) this.#dirty.add(event.object.volume);
     // A restore waits for the homes to follow, which a changed constraint or label may have made possible.
     else if (event.kind === "volumeJob" && event.object.work?.$case === "restore") this.#dirty.add(event.object.volume);
-    else if (
-      event.kind === "node" &&
-      (event.action === "remove" || event.object.status.state === NodeStatus_State.DOWN)
-    )
-      this.#hasLostNode = true;
+    else if (event.kind === "node" && (event.action === "remove" || isDown(event.object))) this.#hasLostNode = true;
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {

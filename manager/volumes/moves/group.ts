@@ -6,6 +6,7 @@ import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { isPerSlot } from "../../../proto/model/volume/storage.ts";
+import { liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isAdmitted } from "../admission.ts";
 import { copyId, copyOn } from "../copies.ts";
@@ -29,10 +30,7 @@ export interface MoveGroup {
 /** Returns a function that extends a list of the node's volumes to a group. */
 export function groupsOn(tx: ReadTx, source: NormalizedNode): (names: readonly string[]) => MoveGroup {
   const live = tx.tasks.byNode(source.id).filter((task) => !isTerminal(task.status.state) && !isPlaceholder(task));
-  const all = tx.services
-    .all()
-    .filter(({ pendingDelete }) => !pendingDelete)
-    .flatMap((service) => membersOf(tx, service, { source, live }));
+  const all = liveServices(tx).flatMap((service) => membersOf(tx, service, { source, live }));
   return (names) => {
     const volumes = new Set(names);
     const members = new Set<Member>();

@@ -1,6 +1,6 @@
 // What moves mean for the rules of other passes.
 
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService } from "../../../proto/model/objects.ts";
 import { drainMovesVolumes, hasMoveFailed, isMoveActive } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
@@ -13,7 +13,7 @@ export function followsMove(tx: ReadTx, service: NormalizedService): boolean {
   const isMounted = (name: string): boolean => spec.task.container.mounts.some(({ source }) => source === name);
   return tx.nodes
     .all()
-    .filter((node) => drainMovesVolumes(node) && node.status.state !== NodeStatus_State.DOWN)
+    .filter((node) => drainMovesVolumes(node) && !isDown(node))
     .flatMap(({ id }) => tx.volumes.byNode(id))
     .some(({ homeOf, name }) => homeOf.includes(spec.name) || (homeOf.length > 0 && isMounted(name)));
 }

@@ -1,7 +1,7 @@
 // Decides whether a move's tasks are ready for the next phase: prepared on the target, free to stop, and running again.
 
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { routedDrainMs } from "../../../proto/model/routes/drain.ts";
 import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
@@ -91,7 +91,7 @@ export function arrivalOf(tx: ReadTx, move: NormalizedVolumeMove): Arrival {
   const host = move.targetHostname;
   const target = tx.nodes.get(move.targetNodeId);
   if (target === undefined) return { error: `node ${host} was removed` };
-  if (target.status.state === NodeStatus_State.DOWN) return { error: `node ${host} is down` };
+  if (isDown(target)) return { error: `node ${host} is down` };
   for (const name of move.volumes) {
     const copy = tx.volumes.get(copyId({ name, nodeId: target.id }));
     if (copy === undefined || copy.stale) return { error: `volume ${name} on ${host} was removed or replaced` };

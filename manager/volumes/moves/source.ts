@@ -1,9 +1,8 @@
 // Checks that a group of volumes can leave its node.
 
 import { shortList } from "../../../proto/base/text.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { APPLY_COMMAND, restoreHoldOf } from "../../../proto/model/restore.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
@@ -34,7 +33,7 @@ export function whyStuck(tx: ReadTx, group: MoveGroup, maySeal = false): string 
   const { source, volumes } = group;
   const host = nodeName(source);
   if (restoreHoldOf(tx) !== undefined) return `the cluster's state is being restored: finish with ${APPLY_COMMAND}`;
-  if (source.status.state === NodeStatus_State.DOWN) return `node ${host} is down: bring it back`;
+  if (isDown(source)) return `node ${host} is down: bring it back`;
   if (volumes.length > GROUP_VOLUMES_MAX)
     return `${volumes.length} volumes would have to move together (${shortList(volumes, 3)}), and the maximum is ${GROUP_VOLUMES_MAX}: use fewer volumes in the services that share them`;
   const reasons = volumes.map((name) => {

@@ -1,7 +1,7 @@
 // Creates moves: on request, and for the homes on a node that is drained with --move-volumes.
 
 import { VolumeMove } from "../../../proto/gen/volume-moves.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
 import { isBeforeCommit, isMoveActive } from "../../../proto/model/volume/move.ts";

@@ -4,7 +4,7 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { shortList } from "../../../proto/base/text.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";

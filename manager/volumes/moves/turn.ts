@@ -1,6 +1,6 @@
 // The queue of moves. A drain's move gets its target when its turn comes.
 
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import { epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";

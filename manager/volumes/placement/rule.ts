@@ -2,7 +2,7 @@
 // all use this rule. Read-only.
 
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { encryptedNetworkOf } from "../../placement/encryption.ts";

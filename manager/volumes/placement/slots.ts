@@ -1,7 +1,7 @@
 // Puts tasks that have no node yet through the scheduler's filters, so that data goes only where its tasks can follow.
 
 import { Task } from "../../../proto/gen/objects.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import { type NormalizedService, type NormalizedTask, normalizeTask } from "../../../proto/model/objects.ts";
 import { routeTargetsOf } from "../../../proto/model/routes/targets.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";

@@ -1,7 +1,7 @@
 // The ways to get a task back to its data. Each function returns only commands that the cluster would accept now.
 
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { backupTimeText } from "../../../proto/model/volume/backup-age.ts";
 import { awaitsActivation, epochOf } from "../../../proto/model/volume/epoch.ts";

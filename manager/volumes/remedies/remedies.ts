@@ -1,9 +1,9 @@
 // What an operator can do about a volume that tasks cannot reach. All advice on such a volume comes from here.
 // Invariant: the advice does not depend on the time, because it is stored in tasks and alerts.
 
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
@@ -89,7 +89,7 @@ export function whyLost(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefi
   if (rejoinedCopyOf(tx, copy) !== undefined)
     return `volume ${copy.name} is on ${host}, which has joined again as a new node`;
   if (node === undefined) return `volume ${copy.name} is on ${host}, which was removed from the cluster`;
-  if (node.status.state === NodeStatus_State.DOWN)
+  if (isDown(node))
     return `volume ${copy.name} is on ${host}, which is ${node.status.locked === true ? "locked" : "down"}`;
   return copy.missing ? `volume ${copy.name} is missing on ${host}` : undefined;
 }
@@ -114,7 +114,7 @@ function waiting(tx: ReadTx, copy: NormalizedVolumeCopy): readonly Remedy[] {
   const host = hostOf(tx, copy);
   if (hasLeft(tx, copy)) return wait(`join ${host} again if it still has the data`);
   if (tx.nodes.get(copy.nodeId)?.status.locked === true) return wait(unlockAdvice(host));
-  if (tx.nodes.get(copy.nodeId)?.status.state === NodeStatus_State.DOWN) return wait(`bring ${host} back`);
+  if (isDown(tx.nodes.get(copy.nodeId))) return wait(`bring ${host} back`);
   if (copy.missing) return wait("put its directory back");
   if (awaitsActivation(copy)) return wait(`fix that on ${host}`);
   const isBehind = diskStateOf(copy) !== VolumeDisk_State.ACTIVE || isOutdated(tx, copy);

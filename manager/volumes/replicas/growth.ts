@@ -1,8 +1,8 @@
 // Finds the volumes that a service wants larger than they are, and decides when such a growth has failed. Read-only.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { Mount } from "../../../proto/gen/specs.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
@@ -56,6 +56,6 @@ export function growthErrorOf(tx: ReadTx, growth: Growth, now: UnixMs): string |
   const { check, home, job } = growth;
   const isLate = now >= growthDeadlineOf(growth, now);
   if (job !== undefined && hasFailed(job)) return check === undefined || isLate ? job.status.error : undefined;
-  if (tx.nodes.get(home.nodeId)?.status.state === NodeStatus_State.DOWN) return "the node is down";
+  if (isDown(tx.nodes.get(home.nodeId))) return "the node is down";
   return isLate ? "timed out" : operationOn(tx, home.name)?.message;
 }

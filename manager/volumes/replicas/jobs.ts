@@ -1,9 +1,9 @@
 // Computes the replicate and resize jobs that a sized volume should have. Read-only.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { epochOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { isPrimary } from "../../../proto/model/volume/replica-health.ts";
@@ -53,7 +53,7 @@ export function desiredJobs(
 ): { readonly jobs: readonly DesiredJob[]; readonly recheckAtMs: UnixMs } {
   const { capacityBytes, replicaIntervalMs: intervalMs } = options;
   const own = { volume: home.name, ownerId: home.id };
-  const isLost = home.missing || tx.nodes.get(home.nodeId)?.status.state === NodeStatus_State.DOWN;
+  const isLost = home.missing || isDown(tx.nodes.get(home.nodeId));
   const grows = !isLost && capacityBytes > (home.disk?.capacityBytes ?? 0) && operationOn(tx, home.name) === undefined;
   const resize: DesiredJob[] = grows
     ? [{ ...own, nodeId: home.nodeId, peerNodeId: "", work: { $case: "resize", value: { capacityBytes } } }]

@@ -6,6 +6,7 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { hasFailed } from "../../../proto/model/volume/jobs.ts";
@@ -96,7 +97,7 @@ function goodUntil(tx: ReadTx, replicated: Ruled, job: NormalizedVolumeJob): Uni
   const node = tx.nodes.get(job.nodeId);
   if (node === undefined || node.spec.availability === NodeSpec_Availability.DRAIN) return -Infinity;
   if (!couldRunOn(tx, replicated, node) || hasFailed(job)) return -Infinity;
-  if (node.status.state === NodeStatus_State.DOWN) return (node.status.downAtMs ?? 0) + REPLACE_AFTER_MS;
+  if (isDown(node)) return (node.status.downAtMs ?? 0) + REPLACE_AFTER_MS;
   const source = tx.nodes.get(home.nodeId);
   // No other node would do better while the home is unavailable.
   if (job.status.error === "" || source?.status.state !== NodeStatus_State.READY) return Infinity;

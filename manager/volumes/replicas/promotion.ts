@@ -1,6 +1,6 @@
 // Finds the replicas that a failover could promote. Read-only.
 
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/volume/replica-health.ts";
 import { isAvailable } from "../../placement/filters.ts";

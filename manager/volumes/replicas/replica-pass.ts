@@ -7,7 +7,7 @@ import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { hasFailed } from "../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
-import { type NewId, type Pass, type StepResult, earlier, visit } from "../../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, earlier, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import { activateCopy, activationWrites } from "../epochs/activate.ts";
@@ -22,11 +22,6 @@ import { checkedTimeOf, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } fr
 const RETRY_MS = 60_000;
 /** A change of one of these may affect any sized volume. */
 const SHARED_KINDS: ReadonlySet<string> = new Set(["node", "service", "cluster", "volumeMove"]);
-
-interface Run {
-  readonly now: UnixMs;
-  readonly limit: number;
-}
 
 export class ReplicaPass implements Pass {
   readonly name = "replicas";

@@ -4,7 +4,7 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import type { RestoreTestSpec } from "../../../proto/gen/backup-specs.ts";
 import { RestoreTestRun } from "../../../proto/gen/restore-tests.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
-import { nodeName } from "../../../proto/model/node-name.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { RESTORE_TESTS } from "../../../proto/model/volume/features.ts";
 import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";

@@ -4,7 +4,7 @@ import type { UnixMs } from "../../base/clock.ts";
 import { isReason } from "../../base/reason.ts";
 import { NodeStatus_State, type NodeStatus } from "../../gen/objects.ts";
 import type { Deployment } from "../../gen/stacks.ts";
-import { nodeName } from "../node-name.ts";
+import { nodeName } from "../node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../objects.ts";
 import { DeploymentState } from "../service/stack.ts";
 import { isPaused, isUpdateInProgress, stoppedByFailures } from "../service/update-plan.ts";

@@ -3,7 +3,7 @@
 import type { NodeDescription } from "../../gen/objects.ts";
 import { TunnelSupport_Implementation } from "../../gen/tunnel.ts";
 import { firstReleaseOfLevel } from "../levels.ts";
-import { nodeName } from "../node-name.ts";
+import { nodeName } from "../node.ts";
 import type { NormalizedNetwork, NormalizedNode } from "../objects.ts";
 import { keptTasks } from "../restore.ts";
 import { hasWireGuard, isEncrypted, knowsEncryption } from "./encryption.ts";

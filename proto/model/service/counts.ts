@@ -1,7 +1,7 @@
 // Counts the running, desired and completed tasks of a service, as Docker does for `service ls`.
 
 import type { ServiceWithCounts } from "../../gen/control.ts";
-import { NodeStatus_State } from "../../gen/objects.ts";
+import { isDown } from "../node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../objects.ts";
 import { TaskState, isServing, isTerminal, wantsToRun } from "../task/state.ts";
 import { isJob, maxConcurrentOf, replicasOf } from "./mode.ts";
@@ -14,8 +14,7 @@ export function taskCounts(
   tasks: readonly NormalizedTask[],
   nodes: { get(id: string): NormalizedNode | undefined },
 ): TaskCounts {
-  const isUp = (task: NormalizedTask): boolean =>
-    isServing(task) && nodes.get(task.nodeId)?.status.state !== NodeStatus_State.DOWN;
+  const isUp = (task: NormalizedTask): boolean => isServing(task) && !isDown(nodes.get(task.nodeId));
   return {
     runningTasks: tasks.filter(isUp).length,
     desiredTasks: replicasOf(service.spec) ?? maxConcurrentOf(service.spec) ?? nodesWanted(tasks),

@@ -5,7 +5,7 @@ import { preconditionError } from "../../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { parseDuration, printBytes } from "../../../../proto/base/units.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
-import { nodeName } from "../../../../proto/model/node-name.ts";
+import { nodeName } from "../../../../proto/model/node.ts";
 import { checkNetwork, waitUntilReady } from "../../../client/operations/node/verify.ts";
 import { type Context, print, warn } from "../../context.ts";
 import { printing } from "../../progress.ts";

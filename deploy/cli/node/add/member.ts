@@ -1,7 +1,7 @@
 // Handles a host that is already a node of this cluster. It gets the labels, but its role and availability never change.
 
 import { SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
-import { nodeName } from "../../../../proto/model/node-name.ts";
+import { nodeName } from "../../../../proto/model/node.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
 import { changeNode } from "../../../client/operations/node/change.ts";
 import { type Context, warn } from "../../context.ts";

@@ -1,6 +1,6 @@
 // Updates a service, or plans that.
 
-import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import type { PlanServiceRequest, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import type { RegistryLogins } from "../../../../proto/gen/stacks.ts";
 import { tagOfImage } from "../../../../proto/model/image/reference.ts";
@@ -100,10 +100,7 @@ async function pinnedImage(
     if (!isStale) return first.pinned;
     if (image === undefined) return "unchanged";
     if (first.pinned.failure !== undefined)
-      throw new SwarmError(
-        "FailedPrecondition",
-        `the image of service ${ref} was changed during the lookup: try again`,
-      );
+      throw preconditionError(`the image of service ${ref} was changed during the lookup: try again`);
   }
   const current = pinnedImageOf(before);
   if (image !== undefined) {

@@ -4,7 +4,7 @@
 import { createHash } from "node:crypto";
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Node, Service } from "../../../../proto/gen/objects.ts";
-import { nodeName } from "../../../../proto/model/node-name.ts";
+import { nodeName } from "../../../../proto/model/node.ts";
 import { normalizeNode } from "../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";

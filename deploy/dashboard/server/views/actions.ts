@@ -4,7 +4,7 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { printBytes, printCpus } from "../../../../proto/base/units.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { shortImageName } from "../../../../proto/model/image/service-image.ts";
-import { nodeName } from "../../../../proto/model/node-name.ts";
+import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { completionsOf, isGlobal, isJob, replicasOf } from "../../../../proto/model/service/mode.ts";
 import { splitVariable } from "../../../../proto/model/service/spec-diff.ts";

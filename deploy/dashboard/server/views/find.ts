@@ -4,7 +4,7 @@ import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import type { NormalizedNode, NormalizedService } from "../../../../proto/model/objects.ts";
 import { matchRef } from "../../../../proto/model/ref.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { nodeName, nodeNameOf } from "../../../../proto/model/node-name.ts";
+import { nodeName } from "../../../../proto/model/node.ts";
 
 export function findService({ services }: Snapshot, ref = ""): NormalizedService | undefined {
   const found = matchRef(ref, [...services.values()], { nameIs: ({ spec }) => spec.name === ref });
@@ -27,9 +27,4 @@ export function requireNode({ nodes }: Snapshot, ref = ""): NormalizedNode {
   const node = nodes.get(ref) ?? nodes.values().find((each) => nodeName(each) === ref);
   if (node === undefined) throw new SwarmError("NotFound", `node ${ref} not found`);
   return node;
-}
-
-/** Returns the ID of a node that no longer exists. */
-export function nameOfNode({ nodes }: Snapshot, id: string): string {
-  return nodeNameOf(nodes, id);
 }

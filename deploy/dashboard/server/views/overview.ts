@@ -1,5 +1,6 @@
 // Serves the overview from the snapshot alone, so that no call delays the first page.
 
+import { isDown, nodeNameOf } from "../../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { isJob } from "../../../../proto/model/service/mode.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
@@ -8,9 +9,9 @@ import type { Status, Tone } from "../../api/common.ts";
 import type { Overview, OverviewViews, Tile, Tiles } from "../../api/overview.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ViewHandlers } from "../handlers.ts";
-import { isDown, nodeRows } from "./nodes/node-row.ts";
+import { nodeRows } from "./nodes/node-row.ts";
 import { attentionOf } from "./overview/attention.ts";
-import { activeServices, nameOfNode } from "./find.ts";
+import { activeServices } from "./find.ts";
 import { taskStatus } from "./task-row.ts";
 
 const ATTENTION_MAX = 100;
@@ -56,7 +57,7 @@ function tilesOf(snapshot: Snapshot, nodeId: string): Tiles {
     .map((task) => ({ task, status: isDown(node) ? ON_DOWN_NODE : tileStatus(task) }));
   if (all.length > max)
     all.sort((a, b) => RANKS[a.status.tone] - RANKS[b.status.tone] || (a.task.id < b.task.id ? -1 : 1));
-  const host = nameOfNode(snapshot, nodeId);
+  const host = nodeNameOf(snapshot.nodes, nodeId);
   const shown = all
     .slice(0, max)
     .map(({ status, task: { id, serviceName, slot } }): [string, Tile] => [

@@ -3,7 +3,7 @@
 import { capitalize } from "../../../../proto/base/text.ts";
 import { ContainerStatus_Health } from "../../../../proto/gen/objects.ts";
 import { shortImageName } from "../../../../proto/model/image/service-image.ts";
-import { nameOfNode } from "./find.ts";
+import { nodeNameOf } from "../../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { TaskState, isFailed, isTerminal, taskStateName, wantsToRun } from "../../../../proto/model/task/state.ts";
@@ -23,7 +23,7 @@ export function taskStatus({ desiredState, status: { container, error, state } }
 
 export function taskRow(snapshot: Snapshot, task: NormalizedTask): TaskRow {
   const { id, nodeId, serviceName, status } = task;
-  const node = nameOfNode(snapshot, nodeId);
+  const node = nodeNameOf(snapshot.nodes, nodeId);
   return {
     id,
     name: taskName({ ...task, nodeId: node }),

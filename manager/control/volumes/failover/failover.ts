@@ -8,7 +8,7 @@ import {
   VolumeDisk_State,
 } from "../../../../proto/gen/volumes.ts";
 import { isBehindNat } from "../../../../proto/model/network/nat.ts";
-import { nodeName } from "../../../../proto/model/node-name.ts";
+import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { diskStateOf } from "../../../../proto/model/volume/epoch.ts";
 import { isReplica, replicaAgeMs } from "../../../../proto/model/volume/replica-health.ts";

@@ -6,7 +6,7 @@ import { canaryTaskCount, extraCanarySlots } from "../../../../../proto/model/ro
 import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
 import { awaitsScaleDown } from "../../../../../proto/model/routes/scale-down.ts";
 import { isJob, replicasOf } from "../../../../../proto/model/service/mode.ts";
-import { taskName } from "../../../../../proto/model/task/name.ts";
+import { slotLabel, taskName } from "../../../../../proto/model/task/name.ts";
 import { TaskState, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import {
   isPaused,
@@ -18,15 +18,7 @@ import {
 import { awaitedReplicas } from "../../../../../proto/model/service/autoscale.ts";
 import { isStandby, volumeErrorOf } from "../../../../../proto/model/volume/wait.ts";
 import { jobProgress } from "./convergence-job.ts";
-import {
-  type Outcome,
-  type ProgressView,
-  type TasksBySlot,
-  failureOf,
-  slotKeyOf,
-  groupBySlot,
-  slotViews,
-} from "./view.ts";
+import { type Outcome, type ProgressView, type TasksBySlot, failureOf, groupBySlot, slotViews } from "./view.ts";
 
 /** The wait fails once this many tasks of one slot have exited successfully since it began. */
 const EXITS_MAX = 3;
@@ -45,7 +37,7 @@ export function serviceProgress(
   const slots = groupBySlot(tasks.filter((task) => task.specVersion === service.specVersion));
   // A task with a standby is about to be replaced, or its node is down and its running state is stale.
   const unsettled = new Set(
-    tasks.filter((task) => isStandby(task) || volumeErrorOf(task) !== undefined).map(slotKeyOf),
+    tasks.filter((task) => isStandby(task) || volumeErrorOf(task) !== undefined).map(slotLabel),
   );
   const running = [...slots].filter(([slot, inSlot]) => inSlot.some(isUp) && !unsettled.has(slot)).length;
   // A global service's tasks are all created at once. Until then the number of nodes is unknown.
@@ -79,7 +71,7 @@ function wantedTasks(service: NormalizedService, tasks: readonly NormalizedTask[
 
 /** Counts the nodes that should have a task, of any spec version. */
 function desiredNodeCount(tasks: readonly NormalizedTask[]): number {
-  return new Set(tasks.filter((task) => wantsToRun(task.desiredState)).map(slotKeyOf)).size;
+  return new Set(tasks.filter((task) => wantsToRun(task.desiredState)).map(slotLabel)).size;
 }
 
 function isUp(task: NormalizedTask): boolean {

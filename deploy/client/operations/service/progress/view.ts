@@ -2,7 +2,7 @@
 
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { isGlobal } from "../../../../../proto/model/service/mode.ts";
-import { taskName } from "../../../../../proto/model/task/name.ts";
+import { slotLabel, taskName } from "../../../../../proto/model/task/name.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { isPullProgressing } from "../../../../../proto/model/task/status.ts";
 import { SHORT_ID } from "../../../describe/table.ts";
@@ -49,14 +49,9 @@ const FAILURES_MAX = 3;
 
 export function groupBySlot(tasks: readonly NormalizedTask[]): TasksBySlot {
   const sorted = [...tasks].sort((a, b) => a.slot - b.slot || (a.nodeId < b.nodeId ? -1 : 1));
-  const slots = Map.groupBy(sorted, slotKeyOf);
+  const slots = Map.groupBy(sorted, slotLabel);
   for (const inSlot of slots.values()) inSlot.sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
   return slots;
-}
-
-/** The slot number or the node ID. They cannot collide, because node IDs are longer than any slot number. */
-export function slotKeyOf({ slot, nodeId }: Pick<NormalizedTask, "slot" | "nodeId">): string {
-  return slot === 0 ? nodeId : String(slot);
 }
 
 /** One line for each slot or node. `last` is the state that fills the bar. */

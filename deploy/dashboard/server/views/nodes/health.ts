@@ -3,7 +3,7 @@
 import type { ListNodesResponse } from "../../../../../proto/gen/control.ts";
 import { ManagerStatus_Reachability } from "../../../../../proto/gen/objects.ts";
 import { isDegraded } from "../../../../../proto/model/network/path-check.ts";
-import { nodeName } from "../../../../../proto/model/node-name.ts";
+import { nodeName } from "../../../../../proto/model/node.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../../proto/model/objects.ts";
 import { portConflictText } from "../../../../client/operations/service/port-conflicts.ts";
 import { managerStatusName } from "../../../../docker/json/objects.ts";

@@ -2,7 +2,7 @@
 
 import { NodeStatus_State } from "../../../../../proto/gen/objects.ts";
 import { nodeDown } from "../../../../../proto/model/monitoring/conditions.ts";
-import { nodeName } from "../../../../../proto/model/node-name.ts";
+import { isDown, nodeName } from "../../../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../../../proto/model/objects.ts";
 import { isServing } from "../../../../../proto/model/task/state.ts";
 import { labelTexts } from "../../../../client/describe/labels.ts";
@@ -11,10 +11,6 @@ import type { Status } from "../../../api/common.ts";
 import type { NodeRow } from "../../../api/nodes.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { byText } from "../../../api/order.ts";
-
-export function isDown(node: NormalizedNode | undefined): boolean {
-  return node?.status.state === NodeStatus_State.DOWN;
-}
 
 function nodeStatus(node: NormalizedNode): Status {
   if (node.status.locked === true) return { tone: "error", label: "Locked" };

@@ -5,7 +5,8 @@ import { isDirect } from "../../../../../proto/model/network/driver.ts";
 import { hasEncryptedOption } from "../../../../../proto/model/network/encryption.ts";
 import { effectivePorts, isIngressPort, protocolName } from "../../../../../proto/model/network/port.ts";
 import { addressesOn, usesNetwork } from "../../../../../proto/model/network/users.ts";
-import { activeServices, nameOfNode } from "../find.ts";
+import { nodeNameOf } from "../../../../../proto/model/node.ts";
+import { activeServices } from "../find.ts";
 import type { NormalizedNetwork, NormalizedService } from "../../../../../proto/model/objects.ts";
 import { labelTexts } from "../../../../client/describe/labels.ts";
 import type { NetworkDetail, NetworkRow, NetworkUsage, PortRow } from "../../../api/resources.ts";
@@ -76,7 +77,13 @@ async function usageOf({ control, signal, snapshot }: ViewContext, ref: string):
     const { tasks, use, warnings } = await control.getNetwork({ ref }, { signal });
     const containers = tasks
       .filter(({ serviceId }) => serviceId === "")
-      .map(({ addresses, id, name, nodeId }) => ({ id, name, nodeId, node: nameOfNode(snapshot, nodeId), addresses }));
+      .map(({ addresses, id, name, nodeId }) => ({
+        id,
+        name,
+        nodeId,
+        node: nodeNameOf(snapshot.nodes, nodeId),
+        addresses,
+      }));
     return { subnets: use, containers, warnings };
   } catch (error) {
     if (!isSwarmError(error)) throw error;

@@ -1,5 +1,6 @@
-// The name by which messages and listings refer to a node.
+// The name by which messages and listings refer to a node, and whether it is down.
 
+import { NodeStatus_State } from "../gen/objects.ts";
 import type { NormalizedNode } from "./objects.ts";
 
 export function nodeName(node: NormalizedNode): string {
@@ -10,4 +11,9 @@ export function nodeName(node: NormalizedNode): string {
 export function nodeNameOf(nodes: Pick<ReadonlyMap<string, NormalizedNode>, "get">, id: string): string {
   const node = nodes.get(id);
   return node === undefined ? id : nodeName(node);
+}
+
+/** False for a removed node and for one that has yet to report to a new leader. */
+export function isDown(node: NormalizedNode | undefined): boolean {
+  return node?.status.state === NodeStatus_State.DOWN;
 }
