@@ -116,6 +116,19 @@ const ROUTE_FORMS: readonly object[] = [
 const COUNT = { anyOf: [{ type: "integer", minimum: 0, maximum: KEEP_MAX }, matching(String.raw`\d+`), VARIABLE] };
 const CLOSED = { patternProperties: { "^x-": true }, additionalProperties: false };
 
+const RESTORE_TEST = {
+  description: "Restores the newest backup to scratch space on a schedule.",
+  type: "object",
+  required: ["schedule"],
+  properties: {
+    schedule: settingSchema({ type: "cron", ...NO_COLUMNS }),
+    command: { description: "Checks the restored copy.", ...oneOrList([{ type: "string" }]) },
+    timeout: settingSchema({ type: "duration", ...NO_COLUMNS }),
+    service: { description: "The service whose image runs the command.", type: "string" },
+  },
+  ...CLOSED,
+};
+
 const BACKUP = {
   type: "object",
   required: ["destination", "schedule"],
@@ -127,6 +140,7 @@ const BACKUP = {
     pre_command_service: { description: "The service that runs it, if several write to the volume.", type: "string" },
     pre_command_timeout: settingSchema({ type: "duration", ...NO_COLUMNS }),
     keep: { type: "object", properties: Object.fromEntries(KEEP_RULES.map((rule) => [rule, COUNT])), ...CLOSED },
+    test: RESTORE_TEST,
   },
   ...CLOSED,
 };

@@ -7,6 +7,7 @@ import { Ajv } from "ajv";
 import { parse } from "yaml";
 import { EXTENSION_SETTINGS } from "../../../../../deploy/docker/compose/schema/x-tsswarm.ts";
 import { SAMPLES } from "../../../../parity/support/service-samples.ts";
+import { readPages } from "../../../../support/docs/documents.ts";
 import { xTsswarmSchema } from "../../../../support/docs/x-tsswarm-schema.ts";
 import { projectOf, web } from "./support/project.ts";
 
@@ -31,6 +32,13 @@ test("the schema accepts a sample of every key, and Compose's own keys", () => {
   const services = Object.values(SAMPLES).map(({ good }) => good.stack ?? {});
   for (const { name } of EXTENSION_SETTINGS) assert.ok(JSON.stringify(services).includes(`"${name}":`), name);
   for (const service of services) assert.ok(validate({ services: { web: service } }), JSON.stringify(service));
+});
+
+test("the schema accepts the stack files in the documentation", () => {
+  const validate = validator();
+  const files = readPages().flatMap(({ blocks }) => blocks.filter((block) => /^(services|volumes):\n/.test(block)));
+  assert.ok(files.length > 5, `only ${files.length} files were found`);
+  for (const file of files) assert.ok(validate(parse(file)), `${file}\n${JSON.stringify(validate.errors)}`);
 });
 
 test("the schema and tsswarm agree about these files", () => {
