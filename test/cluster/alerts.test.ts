@@ -2,52 +2,24 @@
 // alert.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
-import { after, test } from "node:test";
-import { labDir, switchNamespace } from "../../deploy/lab/lab.ts";
+import { test } from "node:test";
+import { labDir } from "../../deploy/lab/lab.ts";
 import { signedHeaders } from "../../manager/alerts/message.ts";
-import { eventually } from "./support/timeouts.ts";
 import { runProgram } from "./support/program.ts";
 import { openTestLab } from "./support/test-lab.ts";
+import { startWebhookReceiver } from "./support/webhook-receiver.ts";
 
 const DEMO = "tsswarm/demo:1";
-const RECEIVER = `
-const seen = new Set();
-require("node:http").createServer(async (request, response) => {
-  const { headers } = request;
-  const body = await require("node:stream/consumers").text(request);
-  const status = body.includes("crash-loop") && !seen.has(headers["webhook-id"]) ? 503 : 200;
-  seen.add(headers["webhook-id"]);
-  response.writeHead(status).end();
-  if (status === 200) console.log(JSON.stringify({ headers, body }));
-}).listen(8080, "10.77.0.1", () => console.log("listening"));
-process.stdin.resume().on("end", () => process.exit());
-`;
 
 const lab = await openTestLab({ name: "alerts", managers: 3, workers: 0, heartbeatPeriodMs: 1_000 });
-const receiver = spawn("nsenter", [
-  `--net=/run/netns/${switchNamespace(lab.lab.name)}`,
-  process.execPath,
-  "-e",
-  RECEIVER,
-]);
-after(() => receiver.kill());
-const posts: { readonly headers: Record<string, string>; readonly body: string }[] = [];
-const lines = createInterface(receiver.stdout);
-await once(lines, "line");
-lines.on("line", (line) => posts.push(JSON.parse(line) as (typeof posts)[number]));
+const receiver = await startWebhookReceiver(lab.lab);
 const added = await lab.tsswarm("m2", ["swarm", "update", "--webhook", "-"], {
-  input: "http://10.77.0.1:8080/hushhush\n",
+  input: `${receiver.url}/hushhush\n`,
 });
 const secret = /whsec_\S+/.exec(added.stdout)?.[0] ?? assert.fail(added.stderr);
 
 async function arrives(text: RegExp): Promise<void> {
-  const { body, headers } = await eventually(
-    () => posts.find((post) => text.test(post.body)),
-    () => `${String(text)} in ${JSON.stringify(posts)}`,
-  );
+  const { body, headers } = await receiver.untilPosted(text);
   const id = headers["webhook-id"]?.replace("msg_", "") ?? "";
   assert.partialDeepStrictEqual(
     headers,

@@ -5,7 +5,7 @@ import { type TarMember, writeTar } from "../../../deploy/packaging/demo-image/t
 import { accountFiles, file, programFiles, unpackedDir } from "../../stateful/support/debian-image.ts";
 import { DATA_DIR, IMAGE_CHANGES, SERVER_PATHS } from "../../stateful/support/postgres-image.ts";
 
-const CLIENTS = ["psql", "pg_dump"].map((name) => `usr/lib/postgresql/15/bin/${name}`);
+const CLIENTS = ["psql", "pg_dump", "pg_ctl", "pg_amcheck"].map((name) => `usr/lib/postgresql/15/bin/${name}`);
 const PERL = ["usr/bin/perl", `usr/lib/${process.arch === "x64" ? "x86_64" : "aarch64"}-linux-gnu/perl-base`];
 
 const POSTGRES_ENTRYPOINT = `#!/bin/sh
@@ -16,7 +16,7 @@ if [ "$(id -u)" = 0 ]; then
   exec su postgres -c "PATH=$PATH exec $0"
 fi
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
-  initdb --auth=scram-sha-256 --pwfile="$POSTGRES_PASSWORD_FILE" --no-locale --no-sync
+  initdb --auth-local=trust --auth-host=scram-sha-256 --pwfile="$POSTGRES_PASSWORD_FILE" --no-locale --no-sync
   echo "host all all all scram-sha-256" >> "$PGDATA/pg_hba.conf"
 fi
 exec postgres -c listen_addresses=0.0.0.0
@@ -28,7 +28,7 @@ export interface StandIn {
   readonly changes: readonly string[];
 }
 
-/** For postgres:15, which like every Debian image also has perl-base. Connections need the password. */
+/** For postgres:15, which like every Debian image also has perl-base. TCP connections need the password. */
 export function postgresStandIn(): StandIn {
   const archive = tarOf([
     ...programFiles(unpackedDir("postgresql"), [...SERVER_PATHS, ...CLIENTS]),

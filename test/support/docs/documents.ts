@@ -17,7 +17,7 @@ export function readPages(): readonly Page[] {
 }
 
 /** A block is fenced, or indented by four columns after an empty line. */
-function splitCode(text: string): Pick<Page, "blocks" | "prose"> {
+export function splitCode(text: string): Pick<Page, "blocks" | "prose"> {
   const blocks: string[][] = [];
   const prose: string[] = [];
   let kind: "prose" | "fenced" | "indented" = "prose";
