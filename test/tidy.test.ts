@@ -13,7 +13,7 @@ import { type SourceFile, codeOnly, projectFiles, readSources } from "./support/
 const PROGRAMS =
   /^(deploy\/dashboard\/web\/(main\.tsx|assets\.d\.ts)|deploy\/(cli\/(start|main)|dashboard\/team\/main|packaging\/(command|daemon|dashboard|scan)|client\/index|daemon\/main|packaging\/(client\/(main|stand-ins)|demo\/main|demo-image\/build|haproxy\/main|package\/main))\.ts|(native|agent\/builder)\/[a-z-]+\/[a-z-]+-worker\.ts|agent\/dns-stand-in\.ts|manager\/raft\/index\.ts)$/;
 const TESTS =
-  /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated|reword\/(main|lenient))\.ts|releases\/(make|proto-image)\.ts|(sim|fuzz)\/main\.ts|volumes\/support\/killed-node\.ts|security\/support\/call-with-identity\.ts)$/;
+  /^test\/(.*\.test\.ts|run\.ts|bench\/.*\.ts|mutants\/(run|simulated|reword\/(main|lenient))\.ts|releases\/(make|proto-image)\.ts|dashboard\/screenshot\.ts|(sim|fuzz)\/main\.ts|volumes\/support\/killed-node\.ts|security\/support\/call-with-identity\.ts)$/;
 
 const sources = readSources(/\.tsx?$/).filter((file) => !file.path.startsWith("proto/gen/"));
 
