@@ -276,7 +276,7 @@ export class TaskManager {
     assert(controller !== undefined, "a task has a controller before it is removed");
     const onRetry = (error: unknown): void =>
       logger.warn("failed to clean up a task; retrying", { task: this.#task.id, error: errorText(error) });
-    await retry({ clock, signal, delay: this.#backoff, onRetry }, async () => {
+    await retry({ clock, signal, delay: this.#backoff, retriesAssertions: true, onRetry }, async () => {
       if (!isTerminal(this.#task.status.state)) await controller.shutdown(signal);
       await controller.remove(signal);
     });

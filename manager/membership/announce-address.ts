@@ -25,7 +25,7 @@ export async function announceAddress(
   const { addr, raftId } = log.self;
   const onRetry = (error: unknown): void =>
     logger.warn("failed to announce the new address to the other managers; retrying", { error: errorText(error) });
-  await retry({ clock, signal, delay: backoff, onRetry }, async () => {
+  await retry({ clock, signal, delay: backoff, retriesAssertions: true, onRetry }, async () => {
     if (addr === "" || addr === advertiseAddr || log.isRemoved) return;
     await membership.join({ addr: advertiseAddr, raftId, program: THIS_RELEASE }, { caller, signal });
     logger.info("announced the new address to the other managers", { addr: advertiseAddr });

@@ -11,8 +11,10 @@ export interface RetryPolicy {
   readonly delay: number | Backoff;
   /** Includes the first attempt. Default: no limit. */
   readonly attemptsMax?: number;
-  /** Default: every error. Failed assertions are never retried. */
+  /** Default: every error except a failed assertion. */
   readonly retryIf?: (error: unknown) => boolean;
+  /** Retries failed assertions too, for work that would fail again after a restart and keep the daemon down. */
+  readonly retriesAssertions?: boolean;
   /** Called before each delay. The first attempt is number 1. */
   readonly onRetry?: (error: unknown, attempt: number) => void;
 }
@@ -26,7 +28,7 @@ export async function retry<T>(policy: RetryPolicy, action: () => Promise<T>): P
       if (typeof delay !== "number") delay.reset();
       return result;
     } catch (error) {
-      if (error instanceof AssertionError) throw error;
+      if (error instanceof AssertionError && policy.retriesAssertions !== true) throw error;
       signal.throwIfAborted();
       if (attempt >= attemptsMax || retryIf?.(error) === false) throw error;
       onRetry?.(error, attempt);

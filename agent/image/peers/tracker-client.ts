@@ -7,6 +7,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
+import { retry } from "../../../proto/base/retry.ts";
 import type {
   HeldImage,
   ImageSource,
@@ -111,25 +112,22 @@ export class TrackerClient {
     this.#reported = undefined;
     this.#isLeaderTooOld = false;
     this.#session.resolve(undefined);
+    const retryIf = (error: unknown): boolean => isSwarmError(error) && error.code !== "FailedPrecondition";
+    const onRetry = (error: unknown): void => {
+      logger.warn("failed to report this node's images to the leader", { error: errorText(error) });
+      this.#reported = undefined;
+    };
     try {
       for (;;) {
-        try {
-          await this.#report(client, signal);
-          await this.#changed.wait(signal);
-        } catch (error) {
-          signal.throwIfAborted();
-          if (!isSwarmError(error)) throw error;
-          if (error.code === "FailedPrecondition") {
-            logger.debug("the leader does not track image locations", { error: errorText(error) });
-            this.#isLeaderTooOld = true;
-            await aborted(signal);
-            signal.throwIfAborted();
-          }
-          logger.warn("failed to report this node's images to the leader", { error: errorText(error) });
-          this.#reported = undefined;
-          await clock.sleep(RETRY_MS, signal);
-        }
+        await retry({ clock, signal, delay: RETRY_MS, retryIf, onRetry }, () => this.#report(client, signal));
+        await this.#changed.wait(signal);
       }
+    } catch (error) {
+      if (signal.aborted || !isSwarmError(error, "FailedPrecondition")) throw error;
+      logger.debug("the leader does not track image locations", { error: errorText(error) });
+      this.#isLeaderTooOld = true;
+      await aborted(signal);
+      signal.throwIfAborted();
     } finally {
       if (this.#client === client) {
         this.#client = undefined;

@@ -305,7 +305,7 @@ export class BridgeKernel {
     try {
       await this.#worker.run([{ protocol: "route", messages }]);
     } catch (error) {
-      if (!errnos.some((errno) => hasErrno(error, errno))) throw error;
+      if (!hasErrno(error, ...errnos)) throw error;
     }
   }
 

@@ -124,9 +124,9 @@ export class PluginBackend implements VolumeBackend {
     };
     if (signal.aborted) return;
     const locked = (): Promise<void> => this.#lock.run(file, attempt).finally(onAttempt);
-    await retry({ clock, signal, delay: UNMOUNT_RETRY_MS, onRetry }, locked).catch((error: unknown) => {
-      if (!signal.aborted) throw error;
-    });
+    const policy = { clock, signal, delay: UNMOUNT_RETRY_MS, retriesAssertions: true, onRetry };
+    // Only an abort ends the retries.
+    await retry(policy, locked).catch(() => undefined);
   }
 
   /** An error response settles it too, because a plugin that has restarted may not know the ID. */

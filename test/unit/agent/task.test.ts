@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TaskManager } from "../../../agent/task-manager.ts";
+import { AssertionError } from "../../../proto/base/assert.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
@@ -298,4 +299,14 @@ test("an older update does not lower the desired state", async () => {
   run.desire(TaskState.READY);
   assert.equal(run.manager.task.desiredState, TaskState.RUNNING);
   await run.stop();
+});
+
+test("a failed assertion in one task's cleanup does not stop the agent", async () => {
+  const run = begin(makeTask("t1"));
+  await settled();
+  run.machine.script("remove", id, Promise.reject(new AssertionError("bug")));
+  run.manager.remove();
+  await run.clock.advance(200);
+  assert.equal(await run.over, "removed");
+  assert.equal(run.machine.containers.has(id), false);
 });

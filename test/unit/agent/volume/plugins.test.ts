@@ -11,6 +11,7 @@ import { VolumeInventory } from "../../../../agent/volume/inventory.ts";
 import { VolumePlugins } from "../../../../agent/volume/plugins/plugins.ts";
 import { findSockets } from "../../../../agent/volume/plugins/sockets.ts";
 import type { VolumeUse } from "../../../../agent/volume/request.ts";
+import { AssertionError } from "../../../../proto/base/assert.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../../proto/base/random.ts";
@@ -308,4 +309,14 @@ test("garbage from a plugin fails the mount with a reason", async (t) => {
   node.mock.overrides.set("Activate", (response) => response.end('{"Implements":["authz"]}'));
   await node.restart();
   assert.deepEqual(await node.plugins.drivers(), []);
+});
+
+test("a failed assertion in an unmount is retried", async (t) => {
+  const node = await open(t);
+  await node.hold("c1");
+  t.mock.method(node.plugins, "call", () => Promise.reject(new AssertionError("bug")), { times: 1 });
+  await node.volumes.release("c1", signal);
+  assert.equal(node.mock.mounts.size, 1);
+  await node.clock.advance(10_000);
+  await spinUntil(() => node.mock.mounts.size === 0);
 });
