@@ -1,15 +1,16 @@
 // Values of released fields that managers before 0.3.0 reject, and would misread or fail to schedule.
 
+import { unlessInvalid } from "../../base/errors.ts";
 import { type ServiceSpec, UpdateConfig_FailureAction } from "../../gen/specs.ts";
 import { FEW_PORTS_MAX } from "../network/port.ts";
 import { DEFAULT_BRIDGE } from "../task/networks.ts";
 import { sizedOptionsOf } from "../volume/sized.ts";
 import { parseConstraint, parseSpread } from "./constraint.ts";
 
-/** Each key names a value in errors. */
+/** Each key names a value in errors. The spec may be from a request that has not been validated. */
 export const NEWER_VALUES: Readonly<Record<string, (spec: ServiceSpec) => boolean | undefined>> = {
   "a constraint that no node can meet": ({ task }) =>
-    task?.placement?.constraints.some((text) => parseConstraint(text).subject.kind === "unknown"),
+    task?.placement?.constraints.some((text) => unlessInvalid(() => parseConstraint(text))?.subject.kind === "unknown"),
   "a placement preference with an unknown key": ({ task }) =>
     task?.placement?.preferences.some(({ spread }) => parseSpread(spread) === undefined),
   "reserving a generic resource by name": ({ task }) =>

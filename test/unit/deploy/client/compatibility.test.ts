@@ -199,3 +199,8 @@ volumes: { data: { x-tsswarm: { backup: { destination: s3, schedule: "@daily" } 
     assert.equal(code, 1);
   }
 });
+
+test("an invalid constraint is left to the managers, whose error names the service", async () => {
+  for (const call of service({ task: { placement: { constraints: ["zone"] } } }))
+    assert.deepEqual(await send(call, 2), { isSent: true }, call[0]);
+});
