@@ -3,6 +3,7 @@
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import type { PlanServiceRequest, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import type { RegistryLogins } from "../../../../proto/gen/stacks.ts";
+import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { tagOfImage } from "../../../../proto/model/image/reference.ts";
 import { imageWithDigest, pinnedImageOf } from "../../../../proto/model/image/service-image.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
@@ -21,7 +22,7 @@ export interface UpdateRequest
   readonly replicas?: number | undefined;
   /** Replaces the tasks even if nothing changes. */
   readonly force?: boolean | undefined;
-  /** Returns a copy with any other changes. It is called again if another client updates the service first. */
+  /** Returns the spec with any other changes. It is called again if another client updates the service first. */
   readonly edit?: ((spec: NormalizedServiceSpec) => NormalizedServiceSpec) | undefined;
 }
 
@@ -61,7 +62,9 @@ export function editedSpec(
   { edit, force, image, replicas }: Omit<UpdateRequest, "ref">,
 ): NormalizedServiceSpec {
   if (image === "") throw invalid("--image must not be empty");
-  const spec = edit?.(before) ?? before;
+  // `edit` may work in place. The mounts keep their identity, by which `prepareSpecs` finds added and removed ones.
+  const copy = withMounts(structuredClone(before), [...before.task.container.mounts]);
+  const spec = edit?.(copy) ?? copy;
   const container = { ...spec.task.container, image: image ?? spec.task.container.image };
   const task = { ...spec.task, container, forceUpdate: spec.task.forceUpdate + Number(force === true) };
   return { ...spec, task, mode: replicas === undefined ? spec.mode : withReplicas(spec.mode, replicas) };

@@ -7,7 +7,7 @@ import { equalValues } from "../../../../proto/base/equal.ts";
 import { levelOfVersion } from "../../../../proto/model/levels.ts";
 import { withEffectiveOptions } from "../../../../proto/model/network/options.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import type { OnProgress, OperationClient } from "../../operation.ts";
+import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { retry } from "../../follow.ts";
 
 const STORES_OPTIONS_LEVEL = 3;
@@ -22,12 +22,8 @@ export async function withStorableOptions(
     networks: stack.networks.map(withEffectiveOptions),
     services: stack.services.map((service) => ({ ...service, spec: withoutDriverOptions(service.spec) })),
   };
-  if (equalValues(plain, stack)) return stack;
-  if (await areManagersUpgraded(client)) return stack;
-  onProgress({
-    kind: "warning",
-    message: "driver options that have no effect are not stored until every manager is upgraded",
-  });
+  if (equalValues(plain, stack) || (await areManagersUpgraded(client))) return stack;
+  reportWarnings(onProgress, ["driver options that have no effect are not stored until every manager is upgraded"]);
   return plain;
 }
 
