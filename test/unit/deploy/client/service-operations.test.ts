@@ -72,7 +72,7 @@ test("`edit` may change its argument in place", async () => {
     ["web:2", true],
     ["web:3", false],
   ]) {
-    const edit = (spec) => {
+    const edit = (spec: { task: { container: { image: string } } }) => {
       spec.task.container.image = name;
       return returnsSpec ? spec : undefined;
     };
@@ -84,10 +84,10 @@ test("`edit` may change its argument in place", async () => {
 /** Waits for the service. The first watch breaks after its snapshot, and misses `meanwhile`. */
 function convergeAcrossOutage(cluster: UpdateCluster, meanwhile: () => Promise<unknown>) {
   let watches = 0;
-  async function* watch(request, options) {
+  async function* watch(...call: Parameters<typeof cluster.client.watch>) {
     watches += 1;
     if (watches === 2) await meanwhile();
-    for await (const message of cluster.client.watch(request, options)) {
+    for await (const message of cluster.client.watch(...call)) {
       yield message;
       if (watches === 1 && message.changes.length === 0) throw new SwarmError("Unavailable", "the leader changed");
     }
