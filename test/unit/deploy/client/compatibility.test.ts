@@ -19,11 +19,13 @@ import { firstReleaseOfLevel } from "../../../../proto/model/levels.ts";
 import { REQUEST_OBJECTS } from "../../../../proto/model/request-objects.ts";
 import { runCommand } from "../../../support/cli/run-command.ts";
 
+type Call = readonly [name: keyof typeof METHODS, request: object];
+
 const METHODS = { ...ControlService, ...LocalService };
 const { signal } = new AbortController();
 
 /** Returns the error, if any, and whether the daemon got the call. */
-async function send([name, request], level) {
+async function send([name, request]: Call, level: number) {
   const { requestStream, responseStream } = METHODS[name];
   let isSent = false;
   const daemon = () =>
@@ -37,35 +39,39 @@ async function send([name, request], level) {
   const client = createDaemonClient({ local: daemon, control: daemon, signal });
   const api = await (name in ControlService ? client.control() : client.local());
   try {
-    const answer = api[name](requestStream ? ReadableStream.from([{}, request]) : request, { signal });
-    await (responseStream ? Array.fromAsync(answer) : answer);
+    const method = Reflect.get(api, name) as (request: object, options: object) => unknown;
+    const answer = method(requestStream ? ReadableStream.from([{}, request]) : request, { signal });
+    await (responseStream ? Array.fromAsync(answer as AsyncIterable<unknown>) : answer);
     return { isSent };
   } catch (error) {
-    return { isSent, error: error.message };
+    return { isSent, error: (error as Error).message };
   }
 }
 
-const calls = (names, request) => names.map((name) => [name, request]);
-const service = (parts) => {
+const calls = (names: readonly Call[0][], request: object): Call[] => names.map((name) => [name, request]);
+const service = (parts: object): Call[] => {
   const spec = ServiceSpec.create(parts);
   return [
     ...calls(["createService", "updateService", "planService"], { spec }),
     ["deployStack", { part: { services: [{ spec }] } }],
   ];
 };
-const container = (parts) => service({ task: { container: parts } });
-const mount = (parts) => container({ mounts: [{ type: Mount_Type.VOLUME, ...parts }] });
-const route = (parts) => service({ routes: { routes: [{ hosts: ["example.com"], ...parts }] } });
-const schedule = (parts) => [...service({ backups: { schedules: [parts] } }), ["setBackupSchedule", parts]];
-const cluster = (parts) => calls(["swarmInit", "updateCluster"], { spec: ClusterSpec.create(parts) });
-const network = (parts) => {
+const container = (parts: object): Call[] => service({ task: { container: parts } });
+const mount = (parts: object): Call[] => container({ mounts: [{ type: Mount_Type.VOLUME, ...parts }] });
+const route = (parts: object): Call[] => service({ routes: { routes: [{ hosts: ["example.com"], ...parts }] } });
+const schedule = (parts: object): Call[] => [
+  ...service({ backups: { schedules: [parts] } }),
+  ["setBackupSchedule", parts],
+];
+const cluster = (parts: object): Call[] => calls(["swarmInit", "updateCluster"], { spec: ClusterSpec.create(parts) });
+const network = (parts: object): Call[] => {
   const spec = NetworkSpec.create(parts);
   return [...calls(["createNetwork"], { spec }), ["deployStack", { part: { networks: [spec] } }]];
 };
 const DESTINATION_CALLS = ["addBackupDestination", "updateBackupDestination"];
 
 /** The requests that ask for each feature. */
-const REQUESTS = {
+const REQUESTS: Record<string, Call[]> = {
   "using Redis": [["setRedis", { url: "redis://a" }]],
   "a separate Redis user for workers": [["setRedis", { workerUrl: "redis://a" }]],
   "a secret or a config": [...container({ secrets: [{}] }), ...container({ configs: [{}] })],
@@ -132,7 +138,7 @@ const REQUESTS = {
 };
 
 /** Features that only a call of their own asks for. The older daemon rejects it. */
-const OWN_CALLS = {
+const OWN_CALLS: Record<string, string> = {
   "storing registry credentials in the cluster": "SetRegistryLogin",
   "deploying or removing a stack": "DeployStack",
   "a webhook": "SetWebhook",
@@ -149,7 +155,7 @@ const NOT_REQUESTED = [
   "a standalone container on a cluster network",
 ];
 
-function hasCall(level, name) {
+function hasCall(level: number, name: string) {
   const image = new URL(`../../../releases/proto-${firstReleaseOfLevel(level)}.binpb.gz`, import.meta.url);
   return gunzipSync(readFileSync(image)).includes(name);
 }
@@ -179,7 +185,7 @@ test("every checked call is tried", () => {
 });
 
 test("a request that removes newer settings or turns them off reaches the first release", async () => {
-  const resets = [
+  const resets: Call[] = [
     ...service({ routes: {}, autoscale: {}, backups: {}, onVolumeUnavailable: 0 }),
     ...cluster({ networkIsolation: false, autolock: false, router: {} }),
     ["updateNode", { spec: { relay: false } }],
