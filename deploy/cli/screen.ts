@@ -31,14 +31,3 @@ export class Screen {
     this.#shown = [];
   }
 }
-
-/** Returns undefined on timeout, without canceling the promise. */
-export async function raceTimer<T>(value: Promise<T>, ms: number): Promise<T | undefined> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<undefined>((resolve) => (timer = setTimeout(() => resolve(undefined), ms)));
-  try {
-    return await Promise.race([value, late]);
-  } finally {
-    clearTimeout(timer);
-  }
-}

@@ -8,6 +8,7 @@ interface ErrorReasons {
   /** The server's release does not have the call. */
   unimplemented: never;
   "cannot-connect": never;
+  "daemon-stopping": never;
   "no-leader": never;
   /** The leader changed, or the manager cannot reach it. */
   "leader-lost": never;

@@ -8,6 +8,7 @@ import { HIDDEN } from "./users/hidden.ts";
 /** The first match counts. */
 const ERRORS: readonly (readonly [RegExp, Reason])[] = [
   [/does not know this call|^page not found$/, because("unimplemented")],
+  [/^the daemon is stopping$/, because("daemon-stopping")],
   [/(cluster|manager) has no leader/, because("no-leader")],
   [/^this manager was removed from the cluster's managers$/, because("manager-removed")],
   [/^This node is not a swarm manager\. Worker nodes/, because("worker-node")],

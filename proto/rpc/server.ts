@@ -23,6 +23,7 @@ import { systemClock } from "../base/clock.ts";
 import { SwarmError, errorText, isSwarmError, preconditionError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { Notifier } from "../base/notifier.ts";
+import { because } from "../base/reason.ts";
 import { type CallContext, type Caller, type CallerKind, callerKind } from "./caller.ts";
 import { MESSAGE_BYTES_MAX } from "./limits.ts";
 import { originalCaller } from "./forwarded.ts";
@@ -174,7 +175,7 @@ export class RpcServer {
 
   /** Aborts every call's signal, then destroys the connections that remain after `graceMs`. */
   async close(graceMs: number): Promise<void> {
-    this.#stopping = new SwarmError("Unavailable", "the daemon is stopping");
+    this.#stopping = new SwarmError("Unavailable", "the daemon is stopping", { reason: because("daemon-stopping") });
     for (const controller of this.#live) controller.abort(this.#stopping);
     for (const listener of this.#listeners) listener.stop();
     const over = new AbortController();

@@ -1,6 +1,7 @@
 // Runs a build in the daemon like buildx. One connection starts and follows the build, and the daemon calls back on a
 // second one.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import { GrpcClient } from "../../../proto/buildkit/client.ts";
@@ -11,7 +12,6 @@ import type { SolveRequest } from "../../../proto/gen/buildkit.ts";
 import type { BuildJob } from "../../../proto/model/image/build-job.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import type { Context } from "../context.ts";
-import { raceTimer } from "../screen.ts";
 import { openSources } from "./files/sources.ts";
 import { Display, type Mode } from "./progress/display.ts";
 import { requestOf } from "./request.ts";
@@ -78,7 +78,7 @@ async function follow(
     display.end();
     return { imageId: exported["containerimage.config.digest"] ?? "", exported, warnings: display.warnings };
   } catch (error) {
-    await raceTimer(watched, LAST_PROGRESS_MS);
+    await Promise.race([watched, sleep(LAST_PROGRESS_MS, undefined, { ref: false })]);
     display.end(error instanceof GrpcError ? error.excerpt : undefined);
     signal.throwIfAborted();
     throw new SwarmError("FailedPrecondition", `failed to solve: ${errorText(error)}`, { cause: error });

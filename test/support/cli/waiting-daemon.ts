@@ -33,7 +33,7 @@ export interface Script {
   readonly endsCleanly?: boolean;
 }
 
-const WRITES = /^(apply|cancel|create|deploy|failover|move|remove|restore|resume|rollback|set|start|steer|update)/;
+const WRITES = /^(apply|cancel|create|deploy|failover|init|move|remove|restore|resume|rollback|set|start|steer|update)/;
 const WATCH_MS = 500;
 
 export class WaitingDaemon {
@@ -69,7 +69,7 @@ export class WaitingDaemon {
         let last = await respond(request, options);
         yield last;
         if (name === "watch") yield WatchMessage.create();
-        while (name.startsWith("watch")) {
+        while (/^(watch|maintain)/.test(name)) {
           await clock.sleep(WATCH_MS, options.signal);
           if (endsCleanly && isOut()) return;
           const next = await respond(request, options);
@@ -146,6 +146,7 @@ function responses(
     getFailover: () => ({ waitingFor: isDone ? "" : "the task" }),
     startBackup: () => ({ started: true, state: job.state }),
     restoreVolumes: () => ({ volumes: [{ restore: job.restore, skipped: "", error: "", warnings: [] }] }),
+    maintainBackupDestination: () => ({ isDone }),
     watchBackup: () => job,
     getCluster: cluster,
     updateCluster: cluster,

@@ -3,11 +3,13 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import type { TestContext } from "node:test";
+import { daemonError } from "../../../deploy/client/errors.ts";
 import { RepositoryActivity } from "../../../manager/control/backups/maintenance/activity.ts";
 import { type ControlDeps, createControl } from "../../../manager/control/create-control.ts";
 import { BackupWorker } from "../../../manager/leader/backup-worker.ts";
 import { deployerControl } from "../../../manager/users/deployer/control.ts";
 import { printSeriesTag, repositoryForRun } from "../../../manager/volumes/backups/series.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { BackupRepository, type RepositoryDamage } from "../../../proto/gen/backup-specs.ts";
 import { VersionResponse } from "../../../proto/gen/local.ts";
@@ -109,7 +111,17 @@ export class BackupCluster extends EpochCluster {
     const control = clientOf(stack === undefined ? createControl(this.deps) : deployerControl(this.deps, user));
     const ended: CommandOutcome[] = [];
     const running = runCommand(["volume", ...line.split(" ")], {
-      control,
+      control: {
+        ...control,
+        // Like a transport, this tells the leader's errors from a broken connection.
+        async *maintainBackupDestination(...call) {
+          try {
+            yield* control.maintainBackupDestination(...call);
+          } catch (error) {
+            throw isSwarmError(error) ? daemonError(error.code, error.message) : error;
+          }
+        },
+      },
       local: { version: () => Promise.resolve(VersionResponse.create({ version: VERSION })) },
       stdin: Readable.from([Buffer.from("hush\n")]),
       now: () => this.nowMs,

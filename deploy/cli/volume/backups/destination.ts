@@ -3,8 +3,8 @@
 import type { Command } from "commander";
 import type { BackupDestinationRequest, ListedBackupDestination } from "../../../../proto/gen/backup-control.ts";
 import { checkScheduleOf } from "../../../../proto/model/volume/damage.ts";
+import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { REPOSITORY_TIMEOUT_MS } from "../../../client/operations/volume/backup.ts";
 import { type Context, print, warn } from "../../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../../format/list.ts";
 import { FORMAT_HELP } from "../../options.ts";
@@ -23,7 +23,7 @@ const COLUMNS: Columns = [
 const PASSPHRASE_HELP = "Read the repository's passphrase from this file, or - for STDIN";
 
 export function addDestinationCommands(command: Command, context: Context): void {
-  const call = { signal: context.signal, timeoutMs: REPOSITORY_TIMEOUT_MS };
+  const call = { signal: context.signal, timeoutMs: LONG_TIMEOUT_MS };
 
   addLocationFlags(command.command("add"))
     .description("Add a bucket, SFTP server or directory for backups, and create or open its repository")

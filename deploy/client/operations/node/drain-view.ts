@@ -69,12 +69,7 @@ export function drainView(
       ...new Set(moves.flatMap(({ successor, task }) => (awaitsPorts(successor ?? task) ? task.serviceId : []))),
     ],
     progress: moves
-      .flatMap(({ successor, task }) => [
-        task.id,
-        task.desiredState,
-        successor?.status.state,
-        successor?.status.message,
-      ])
+      .map(({ successor: next, task }) => [task.id, task.desiredState, next?.status.state, next?.status.message])
       .join(),
   };
 }

@@ -1,7 +1,7 @@
 // Watches the tasks of drained nodes until they run elsewhere or clearly cannot.
 
 import { type SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
-import { count, plural, truncateLines } from "../../../../proto/base/text.ts";
+import { count, truncateLines } from "../../../../proto/base/text.ts";
 import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
 import { drainLimitMs } from "../../../../proto/model/routes/drain.ts";
@@ -130,12 +130,9 @@ function forcedText({ blocked, stopped }: DrainView): string {
 }
 
 function failure({ blocked, isStuck, left, stopped }: DrainView, refs: readonly string[]): SwarmError {
-  const counts = [
-    ...(left === 0 ? [] : [count(left, "task remains", "tasks remain")]),
-    ...(stopped.length === 0
-      ? []
-      : [`${stopped.length} stopped ${plural(stopped.length, "task is", "tasks are")} not running elsewhere`]),
-  ];
+  const counts = left === 0 ? [] : [count(left, "task remains", "tasks remain")];
+  if (stopped.length > 0)
+    counts.push(`${count(stopped.length, "stopped task is", "stopped tasks are")} not running elsewhere`);
   const since = isStuck ? "" : `, and nothing changed for ${STALLED_MS / 1_000} s`;
   const force = left === 0 ? "" : `, or stop the remaining tasks with "tsswarm node drain --force ${refs.join(" ")}"`;
   const lines = [

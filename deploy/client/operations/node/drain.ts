@@ -1,6 +1,6 @@
 // Takes nodes out of service, or plans to.
 
-import { isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { hasReason, preconditionError } from "../../../../proto/base/errors.ts";
 import { printDuration } from "../../../../proto/base/units.ts";
 import type { PlanServiceResponse } from "../../../../proto/gen/control.ts";
 import type { ListRoutesResponse } from "../../../../proto/gen/routes.ts";
@@ -75,13 +75,9 @@ export async function drainWarnings(client: OperationClient, request: DrainReque
 
 export async function planDrain(
   client: OperationClient,
-  {
-    force = false,
-    moveVolumes = false,
-    refs,
-    warningsOnly = false,
-  }: DrainRequest & { readonly warningsOnly?: boolean },
+  { warningsOnly = false, ...drain }: DrainRequest & { readonly warningsOnly?: boolean },
 ): Promise<PlanServiceResponse> {
+  const { force = false, moveVolumes = false, refs } = drain;
   const control = await client.control();
   const named = await Promise.all(refs.map((ref) => nodeRef(client, ref)));
   const request = { refs: named, force, warningsOnly, ...(moveVolumes && { moveVolumes }) };
@@ -99,9 +95,8 @@ export function drainLines(event: TasksMoved | RouterDelay): readonly string[] {
 }
 
 /**
- * Waits until outside load balancers have had time to stop using the drained routers. Returns once the nodes' health
- * URLs have been failing for the cluster's drain delay, or at once if it has none. `names` maps node IDs to display
- * names.
+ * Gives outside load balancers time to stop using the drained routers: returns once their health URLs have been failing
+ * for the cluster's drain delay, or at once if it has none.
  */
 async function untilRoutersDrained(
   client: OperationClient,
@@ -130,7 +125,7 @@ async function firstPage(client: OperationClient): Promise<ListRoutesResponse | 
     for await (const page of control.listRoutes({ serviceIds: [""] }, { signal: client.signal })) return page;
   } catch (error) {
     // An older daemon or leader has no routers.
-    if (!isSwarmError(error, "FailedPrecondition")) throw error;
+    if (!hasReason(error, "unimplemented")) throw error;
   }
   return undefined;
 }

@@ -52,9 +52,8 @@ export async function setNodeRole(
   );
   reportLabeled(onProgress, warnings);
   if (isBehindNat(node) && role === NodeRole.MANAGER)
-    onProgress({
-      kind: "warning",
-      message: `WARNING: ${ref} is behind NAT, and becomes a manager only if the other managers can reach the address that it advertises. If they cannot, demote it, or rejoin it with --advertise-addr PUBLIC-IP.`,
-    });
+    reportLabeled(onProgress, [
+      `${ref} is behind NAT, and becomes a manager only if the other managers can reach the address that it advertises. If they cannot, demote it, or rejoin it with --advertise-addr PUBLIC-IP.`,
+    ]);
   return isChanged;
 }

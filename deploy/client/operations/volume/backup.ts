@@ -1,19 +1,18 @@
 // Backs up a volume, maintains a destination, and follows the jobs that use one.
 
-import { SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, hasReason, preconditionError } from "../../../../proto/base/errors.ts";
 import type { BackupProgress } from "../../../../proto/gen/backup-control.ts";
 import type { MaintenanceProgress, MaintenanceRequest } from "../../../../proto/gen/backup-maintenance.ts";
 import { BackupState } from "../../../../proto/gen/backups.ts";
 import { backupSubject } from "../../../../proto/model/volume/backup-health.ts";
-import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
-import { follow } from "../../follow.ts";
+import { isFromDaemon } from "../../errors.ts";
+import { follow, lostContact } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
 import { nodeRef } from "../node/ref.ts";
 
-/** For calls in which the leader opens a repository. */
-export const REPOSITORY_TIMEOUT_MS: number = LONG_TIMEOUT_MS;
 /** How many backups that others started the command waits for before its own. */
 const TURNS_MAX = 10;
+const MAINTENANCE_RUNS_MAX = 3;
 
 export interface BackupRequest {
   /** Empty for the cluster's state. */
@@ -72,16 +71,34 @@ export async function followJob(
   });
 }
 
-/** The request has no ID and may remove data, so it is not repeated if the stream breaks. */
+/**
+ * The work stops when its stream breaks, so it is started again. That is not safe for a removal, which would fail on the
+ * backups that are gone, or for a forced unlock, which would remove locks taken since.
+ */
 export async function maintainDestination(
   client: OperationClient,
   request: MaintenanceRequest,
   onProgress: OnProgress<JobProgress>,
 ): Promise<MaintenanceProgress> {
   const control = await client.control();
-  for await (const progress of control.maintainBackupDestination(request, { signal: client.signal })) {
-    if (progress.isDone) return progress;
-    onProgress({ kind: "job", doneBytes: 0, totalBytes: 0, waiting: progress.waiting });
-  }
-  throw new SwarmError("Unavailable", "the manager stopped responding: run the command again");
+  const { action } = request;
+  const runsMax =
+    action?.$case === "remove" || (action?.$case === "unlock" && action.value.force) ? 1 : MAINTENANCE_RUNS_MAX;
+  const outageError = lostContact("the command may be partly done: check the destination, and run it again");
+  const report = (waiting: string): undefined => void onProgress({ kind: "job", doneBytes: 0, totalBytes: 0, waiting });
+  let [isRunning, runs] = [false, 0];
+  const onOutage = (error: SwarmError): void => {
+    // A repository that is unreachable or locked is Unavailable too.
+    const isLost = hasReason(error, "leader-lost", "no-leader", "daemon-stopping") || !isFromDaemon(error);
+    if (isRunning ? !isLost : runsMax === 1) throw error;
+    if (isRunning && ++runs === runsMax) throw outageError(error);
+    isRunning = false;
+    report("the leader is unavailable; the command starts again when there is one");
+  };
+  const open = (): AsyncIterable<MaintenanceProgress> =>
+    control.maintainBackupDestination(request, { signal: client.signal });
+  return follow(client, { open, isFirstCall: true, onOutage, outageError }, (progress) => {
+    isRunning = true;
+    return progress.isDone ? progress : report(progress.waiting);
+  });
 }

@@ -1,5 +1,6 @@
 // Formats the progress and the failure of volume moves. Pure.
 
+import { sum } from "../../../../proto/base/arrays.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import { type VolumeMove, type VolumeMovePlan, VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
@@ -41,9 +42,8 @@ export function moveFailureText(move: VolumeMove): string {
 function copyText(jobs: readonly VolumeJob[]): string {
   const broken = jobs.find(hasFailed);
   if (broken !== undefined) return `trying again after: ${broken.status?.error ?? ""}`;
-  const sum = (field: "doneBytes" | "totalBytes"): number =>
-    jobs.reduce((total, { status }) => total + (status?.[field] ?? 0), 0);
-  const [done, total] = [sum("doneBytes"), sum("totalBytes")];
+  const done = sum(jobs.map(({ status }) => status?.doneBytes ?? 0));
+  const total = sum(jobs.map(({ status }) => status?.totalBytes ?? 0));
   if (done + total === 0) return "";
   return `${printDecimalBytes(done, 3)}${total >= done && total > 0 ? ` of ${printDecimalBytes(total, 3)}` : ""}`;
 }
@@ -56,13 +56,8 @@ export function movePlanText({ volumes }: VolumeMovePlan): string {
     services.join(","),
     ...(error === "" ? [] : [error]),
   ]);
-  const header = [
-    "VOLUME",
-    "SIZE",
-    "NODE",
-    "SERVICES",
-    ...(volumes.some(({ error }) => error !== "") ? ["WHY NOT"] : []),
-  ];
+  const header = ["VOLUME", "SIZE", "NODE", "SERVICES"];
+  if (volumes.some(({ error }) => error !== "")) header.push("WHY NOT");
   return table([header, ...rows]);
 }
 

@@ -6,9 +6,10 @@ import { VolumeRestore, VolumeRestore_Phase as Phase } from "../../../../proto/g
 import { type RestoreTestRequest, RestoreTestRun } from "../../../../proto/gen/restore-tests.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
+import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
 import { nodeRef } from "../node/ref.ts";
-import { type JobProgress, REPOSITORY_TIMEOUT_MS, followJob } from "./backup.ts";
+import { type JobProgress, followJob } from "./backup.ts";
 
 type Backups = BackupChoices["backups"];
 
@@ -49,7 +50,7 @@ export async function restoreVolume(
   checkVolumeName(target);
   if (settings.backup === "") throw invalid("--backup needs the ID of a backup");
   const control = await client.control();
-  const call = { signal: client.signal, timeoutMs: REPOSITORY_TIMEOUT_MS };
+  const call = { signal: client.signal, timeoutMs: LONG_TIMEOUT_MS };
   const backupRef = settings.backup ?? "";
   const request = { volume, target, backupRef, destination, overwrite, stop, nodeRef: await nodeRef(client, node) };
   let response = await control.restoreVolume({ ...request, canChoose: choose !== undefined }, call);
@@ -71,7 +72,7 @@ export async function restoreVolumes(
   // In the request, an empty name means every volume.
   if (settings.stack === "") throw invalid("--stack needs the name of a stack");
   const control = await client.control();
-  const call = { signal: client.signal, timeoutMs: REPOSITORY_TIMEOUT_MS };
+  const call = { signal: client.signal, timeoutMs: LONG_TIMEOUT_MS };
   const { volumes } = await control.restoreVolumes({ stack, destination, overwrite, stop }, call);
   for (const each of volumes) {
     const { error, skipped, volume } = each;
@@ -115,7 +116,7 @@ export async function runRestoreTest(
   { detach = false, ...request }: RestoreTestRequest & { readonly detach?: boolean },
   onProgress: OnProgress<JobProgress | { readonly kind: "accepted"; readonly run: RestoreTestRun }>,
 ): Promise<RestoreTestRun> {
-  const call = { signal: client.signal, timeoutMs: REPOSITORY_TIMEOUT_MS };
+  const call = { signal: client.signal, timeoutMs: LONG_TIMEOUT_MS };
   const { run = RestoreTestRun.create(), warnings } = await (await client.control()).startRestoreTest(request, call);
   onProgress({ kind: "accepted", run });
   reportLabeled(onProgress, warnings);

@@ -5,6 +5,7 @@ import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { cannotConnect, daemonError } from "../../../../deploy/client/errors.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { FakeSshHost } from "../../../support/cli/fake-ssh-host.ts";
 import { runCommand } from "../../../support/cli/run-command.ts";
 import { skippingClock } from "../../../support/cli/skipping-clock.ts";
@@ -22,6 +23,7 @@ const ROWS: readonly Row[] = [
   ["service resume web", "detaches"],
   ["service promote web", "detaches"],
   ["route maintenance on example.com", "fails", "route/wait"],
+  ["route maintenance off example.com", "fails"],
   ["stack deploy --resolve-image never -c - shop", "fails", "stack/deploy", "stack/older-managers"],
   ["stack wait shop", "fails", "stack/wait", "stack/deployed"],
   ["stack rm shop", "fails", "stack/stop"],
@@ -29,30 +31,36 @@ const ROWS: readonly Row[] = [
   ["secret set key -", "fails", "set-file", "cli/secrets/set"],
   ["config set key -", "fails"],
   ["node drain --wait w1", "detaches", "node/drain-wait"],
-  ["node drain --wait edge", "detaches", "node/drain-routers"],
+  ["node drain --wait edge", "detaches", "node/drain"],
   ["node drain --wait --move-volumes w1", "detaches"],
   ["node add host", "fails", "node/verify"],
   ["volume move data w2", "detaches", "volume/move"],
   ["volume failover data", "fails", "volume/failover"],
   ["volume backup data", "fails", "volume/backup"],
+  ["volume backup --cluster-state", "fails"],
+  ["volume destination check disk", "fails"],
+  ["volume destination prune disk", "fails"],
+  ["volume destination unlock disk", "fails"],
   ["volume restore data", "fails"],
   ["volume restore --all", "fails"],
   ["volume restore --test data", "fails"],
+  ["swarm init --encrypt-data-path", "detaches"],
   ["swarm ca --rotate", "fails", "swarm/ca"],
   ["swarm tunnel-key --rotate", "detaches", "swarm/tunnel"],
   ["swarm unlock-key --rotate", "fails", "swarm/autolock", "cli/swarm/autolock"],
   ["swarm update --autolock", "fails"],
   ["swarm update --encrypt-data-path", "detaches"],
   ["swarm update --router-http-port 8080", "fails", "cli/swarm/router"],
+  ["swarm update --dashboard-route example.com", "fails"],
   ["system restore -", "fails", "system", "cli/system/restore"],
   ["system restore --apply", "fails"],
   ["system recover", "fails", "cli/system/recover/command"],
 ];
 
 const NO_DAEMON = cannotConnect("/run/tsswarm.sock", "ENOENT");
-const NO_LEADER = daemonError("Unavailable", "there is no leader");
+const NO_LEADER = daemonError("Unavailable", "there is no leader", { reason: because("no-leader") });
 const ELECTION = (["Unavailable", "NotLeader", "DeadlineExceeded", "Cancelled", "Internal"] as const).map((code) =>
-  daemonError(code, "the leader changed"),
+  daemonError(code, "the leader changed", { reason: because("leader-lost") }),
 );
 const input = (): Readable => Readable.from([Buffer.from("services: { web: { image: 'web:1' } }")]);
 
@@ -121,9 +129,47 @@ for (const [command, onInterrupt] of ROWS) {
   });
 }
 
+const BRIEF = { outageFromMs: 1_000, outageUntilMs: 1_100, doneMs: 2_000 };
+const STOPPING = daemonError("Unavailable", "the daemon is stopping", { reason: because("daemon-stopping") });
+
+for (const command of ["volume destination rm-backup disk 4f2a91c0", "volume destination unlock --force disk"])
+  test(`${command} is not repeated, and says that it may be partly done`, async (t) => {
+    for (const error of [...ELECTION, NO_DAEMON, STOPPING]) {
+      const { code, err, out, tookMs } = await run(t, command, { ...BRIEF, errors: [error] });
+      assert.deepEqual([code, out, tookMs], [1, "", 1_000]);
+      assert.match(err, /lost contact with the managers; the command may be partly done/);
+    }
+  });
+
+test("a check is repeated after the daemon stops, but not if the repository is unavailable", async (t) => {
+  const check = (error: Error) => run(t, "volume destination check disk", { ...BRIEF, errors: [error] });
+  assert.equal((await check(STOPPING)).code, 0);
+  const { code, err, tookMs } = await check(daemonError("Unavailable", "no such bucket"));
+  assert.deepEqual([code, err, tookMs], [1, "Error response from daemon: no such bucket\n", 1_000]);
+});
+
+test("a check that breaks every leader runs only three times", async () => {
+  let runs = 0;
+  async function* maintainBackupDestination(): AsyncGenerator<object> {
+    yield await Promise.resolve({ isDone: ++runs > 10, waiting: "" });
+    throw NO_LEADER;
+  }
+  const setup = { control: { maintainBackupDestination }, clock: skippingClock() };
+  assert.deepEqual([(await runCommand(["volume", "destination", "check", "disk"], setup)).code, runs], [1, 3]);
+});
+
+test("a drain skips the routers' delay for an older leader, but not for a manager that restarted locked", async (t) => {
+  for (const [reason, code] of [
+    ["unimplemented", 0],
+    ["node-locked", 1],
+  ] as const) {
+    const errors = [daemonError("FailedPrecondition", reason, { reason: because(reason) })];
+    assert.equal((await run(t, "node drain --wait edge", { ...BRIEF, errors })).code, code);
+  }
+});
+
 test("a watch that fell behind is opened again, and a rejected one is not", async (t) => {
-  const script = { outageFromMs: 1_000, outageUntilMs: 1_100, doneMs: 2_000 };
-  const drain = (error: Error) => run(t, "node drain --wait w1", { ...script, errors: [error] });
+  const drain = (error: Error) => run(t, "node drain --wait w1", { ...BRIEF, errors: [error] });
   assert.equal((await drain(daemonError("ResourceExhausted", "too slow"))).code, 0);
   assert.match((await drain(daemonError("PermissionDenied", "the user was removed"))).err, /the user was removed/);
 });
