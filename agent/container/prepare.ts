@@ -30,8 +30,6 @@ export interface PrepareOptions {
   readonly defaultUlimits?: readonly Ulimit[];
   /** The directories of CDI specifications, in rising order of precedence. */
   readonly cdiSpecDirs?: readonly string[];
-  /** The init binary for containers that request one. Defaults to the one next to the shim. */
-  readonly initPath?: string;
   /** If absent, node-specific names are not resolved. */
   readonly names?: NodeNames;
   readonly strict?: Strict;
@@ -74,7 +72,7 @@ export function createPreparer(options: PrepareOptions): (request: PrepareReques
     const env = withVariables(spec.process.env, request.variables);
     const linux = { ...spec.linux, resources: withStrictPids(spec.linux.resources ?? {}, options.strict) };
     const composed = withCdiEdits({ ...spec, linux, process: { ...spec.process, env } }, edits);
-    return container.init ? withInit(composed, options.initPath ?? defaultInitPath()) : composed;
+    return container.init ? withInit(composed, defaultInitPath()) : composed;
   };
 }
 

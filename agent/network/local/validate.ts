@@ -1,7 +1,7 @@
 // Validates local network specs and container attachments, and throws if they are invalid. Pure.
 
 import { isIPv4 } from "node:net";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
 import type { NetworkPlace } from "../../../proto/gen/containers.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
@@ -25,31 +25,35 @@ export function checkNetwork({ auxiliary, spec }: LocalNetworkRequest): void {
   if (["bridge", "host", "none", "ingress", "default"].includes(name))
     throw new SwarmError("PermissionDenied", `operation is not permitted on predefined ${name} network`);
   if (!NAME.test(name) || name.startsWith("container:"))
-    throw invalid("name", name, 'must be 1 to 255 characters, with no slash, and must not begin with "container:"');
+    throw invalidValue(
+      "name",
+      name,
+      'must be 1 to 255 characters, with no slash, and must not begin with "container:"',
+    );
   if (driver === "host" || driver === "null")
     throw new SwarmError("PermissionDenied", `only one instance of "${driver}" network is allowed`);
   if (driver !== BRIDGE_DRIVER)
-    throw invalid(
+    throw invalidValue(
       "driver",
       driver,
       "local networks must use the bridge driver; overlay and macvlan networks need --scope swarm",
     );
-  if (spec.ingress) throw invalid("driver", driver, "an ingress network must use the overlay driver");
+  if (spec.ingress) throw invalidValue("driver", driver, "an ingress network must use the overlay driver");
   if (NetworkSpec.encode(spec).finish().byteLength > SPEC_BYTES_MAX)
-    throw invalid("network", name, `labels and options must not exceed ${SPEC_BYTES_MAX} bytes`);
+    throw invalidValue("network", name, `labels and options must not exceed ${SPEC_BYTES_MAX} bytes`);
   for (const [key, value] of Object.entries(spec.options)) {
     const fault = optionError({ key, value }, spec);
-    if (fault !== undefined) throw invalid(`option ${key}`, value, fault);
+    if (fault !== undefined) throw invalidValue(`option ${key}`, value, fault);
   }
   for (const config of ipam) {
     const fault = ipamProblem(config, { ipv6: spec.ipv6, isLocal: true });
-    if (fault !== undefined) throw invalid(fault.field.replace("_", "-"), fault.value, fault.expected);
+    if (fault !== undefined) throw invalidValue(fault.field.replace("_", "-"), fault.value, fault.expected);
   }
   if (new Set(ipam.map(({ subnet }) => subnet.includes(":"))).size < ipam.length)
-    throw invalid("network", name, "at most one IPv4 subnet and one IPv6 subnet are allowed");
+    throw invalidValue("network", name, "at most one IPv4 subnet and one IPv6 subnet are allowed");
   for (const address of Object.values(auxiliary))
     if (!ipam.some(({ subnet }) => isHostAddress({ subnet, address })))
-      throw invalid("auxiliary address", address, "not in any subnet of the network");
+      throw invalidValue("auxiliary address", address, "not in any subnet of the network");
 }
 
 /** As in Docker, unknown options are stored and displayed. */
@@ -83,40 +87,36 @@ export function checkAttachments(attachments: readonly ResolvedAttachment[]): vo
   }
   if (attachments.length > 1 && seen.has(HOST.id)) throw hostNetworkChangeError();
   if (attachments.length > 1 && seen.has(NONE.id))
-    throw invalidArgument(
-      "container cannot be connected to multiple networks with one of the networks in private (none) mode",
-    );
+    throw invalid("container cannot be connected to multiple networks with one of the networks in private (none) mode");
 }
 
 export function hostNetworkChangeError(): SwarmError {
-  return invalidArgument("container cannot be disconnected from host network or connected to host network");
+  return invalid("container cannot be disconnected from host network or connected to host network");
 }
 
 function checkAttachment({ network, place: attachment, scope }: ResolvedAttachment): void {
   const { aliases, mac } = attachment;
   if (aliases.length > 0 && network.id === BRIDGE.id)
-    throw invalidArgument("network-scoped alias is supported only for containers in user defined networks");
-  if (aliases.length > ALIASES_MAX)
-    throw invalidArgument(`a container can have at most ${ALIASES_MAX} aliases on a network`);
-  for (const alias of aliases) if (!isValidAlias(alias)) throw invalid("alias", alias, "must be 1 to 255 characters");
+    throw invalid("network-scoped alias is supported only for containers in user defined networks");
+  if (aliases.length > ALIASES_MAX) throw invalid(`a container can have at most ${ALIASES_MAX} aliases on a network`);
+  for (const alias of aliases)
+    if (!isValidAlias(alias)) throw invalidValue("alias", alias, "must be 1 to 255 characters");
   if (mac !== "" && !MAC.test(mac))
-    throw invalid("MAC address", mac, "must be a unicast address such as 02:42:ac:11:00:02");
+    throw invalidValue("MAC address", mac, "must be a unicast address such as 02:42:ac:11:00:02");
   if (mac !== "" && scope === "swarm" && !isDerivedMac(mac, network))
-    throw invalid("MAC address", mac, "on a cluster network it is derived from the IP address");
+    throw invalidValue("MAC address", mac, "on a cluster network it is derived from the IP address");
   const device = attachment.driverOptions[INTERFACE_OPTION];
   if (device !== undefined && !DEVICE.test(device))
-    throw invalid("interface name", device, "must be 1 to 15 letters, digits, _ . or -");
+    throw invalidValue("interface name", device, "must be 1 to 15 letters, digits, _ . or -");
   for (const [address, bits] of [
     [attachment.address, 32],
     [attachment.addressV6, 128],
   ] as const) {
     if (address === "") continue;
-    if (parseAddress(address)?.bits !== bits)
-      throw invalidArgument(`invalid IPv${bits === 32 ? 4 : 6} address: ${address}`);
-    if (isPredefined(network))
-      throw invalidArgument("user specified IP address is supported on user defined networks only");
+    if (parseAddress(address)?.bits !== bits) throw invalid(`invalid IPv${bits === 32 ? 4 : 6} address: ${address}`);
+    if (isPredefined(network)) throw invalid("user specified IP address is supported on user defined networks only");
     if (!network.subnets.some((subnet) => isHostAddress({ subnet, address })))
-      throw invalidArgument(
+      throw invalid(
         `no configured subnet of network ${network.name} (${network.subnets.join(", ")}) contains the IP address ${address}`,
       );
   }
@@ -128,10 +128,6 @@ function isDerivedMac(mac: string, { subnets }: NetworkEntry): boolean {
   return macOf(address) === mac.toLowerCase() && subnets.some((subnet) => isHostAddress({ subnet, address }));
 }
 
-function invalid(what: string, value: unknown, expected: string): SwarmError {
-  return invalidArgument(`invalid ${what} ${JSON.stringify(value).slice(0, 100)}: ${expected}`);
-}
-
-function invalidArgument(message: string): SwarmError {
-  return new SwarmError("InvalidArgument", message);
+function invalidValue(what: string, value: unknown, expected: string): SwarmError {
+  return invalid(`invalid ${what} ${JSON.stringify(value).slice(0, 100)}: ${expected}`);
 }
