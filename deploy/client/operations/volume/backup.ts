@@ -85,7 +85,7 @@ export async function maintainDestination(
   const runsMax =
     action?.$case === "remove" || (action?.$case === "unlock" && action.value.force) ? 1 : MAINTENANCE_RUNS_MAX;
   const outageError = lostContact("the command may be partly done: check the destination, and run it again");
-  const report = (waiting: string): undefined => void onProgress({ kind: "job", doneBytes: 0, totalBytes: 0, waiting });
+  const report = (waiting: string): void => onProgress({ kind: "job", doneBytes: 0, totalBytes: 0, waiting });
   let [isRunning, runs] = [false, 0];
   const onOutage = (error: SwarmError): void => {
     // A repository that is unreachable or locked is Unavailable too.
@@ -99,6 +99,7 @@ export async function maintainDestination(
     control.maintainBackupDestination(request, { signal: client.signal });
   return follow(client, { open, isFirstCall: true, onOutage, outageError }, (progress) => {
     isRunning = true;
-    return progress.isDone ? progress : report(progress.waiting);
+    report(progress.waiting);
+    return progress.isDone ? progress : undefined;
   });
 }
