@@ -5,9 +5,11 @@ import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { NFNL_SUBSYS_NFTABLES, NFTA, NFT_MSG } from "../../../../native/network/nftables-attributes.ts";
 
-function assertions(name, value) {
+function assertions(name: string, value: number | object): string[] {
   if (typeof value === "number") return [`_Static_assert(${name} == ${value}, "${name}");`];
-  return Object.entries(value).flatMap(([key, inner]) => assertions(`${name}_${key}`, inner));
+  return Object.entries(value).flatMap(([key, inner]: [string, number | object]) =>
+    assertions(`${name}_${key}`, inner),
+  );
 }
 
 test("every name has the kernel's number", () => {
