@@ -9,6 +9,7 @@ import type { VolumeDisk } from "../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { checkDriverOptions, checkVolumeDriver, isPlugin } from "../../proto/model/volume/drivers.ts";
 import { VOLUME_DRIVER, checkVolumeName } from "../../proto/model/volume/volume.ts";
+import { because } from "../../proto/base/reason.ts";
 import { type BackendLoaders, VolumeBackends, kindOf } from "./backends.ts";
 import type { SizedVolumes } from "./btrfs/sized-volumes.ts";
 import { type CatalogOptions, REMOVED, TMP, VolumeCatalog } from "./catalog.ts";
@@ -424,5 +425,5 @@ export class LocalVolumes {
 function inUse(name: string, users: readonly VolumeUser[]): SwarmError {
   const running = users.filter(({ hasEnded }) => !hasEnded).map(({ task }) => task);
   const tasks = running.length > 0 ? running : users.map(({ task }) => `${task}, ended`);
-  return preconditionError(`remove ${name}: volume is in use - [${tasks.join(", ")}]`);
+  return preconditionError(`remove ${name}: volume is in use - [${tasks.join(", ")}]`, because("volume-in-use"));
 }

@@ -1,6 +1,7 @@
 // Recognizes and reports "disk full" errors.
 
 import { SwarmError, errnoOf } from "./errors.ts";
+import { because } from "./reason.ts";
 
 /** The usage at which a node reports its disk as nearly full. Image garbage collection starts earlier. */
 export const NEARLY_FULL_PERCENT = 90;
@@ -17,6 +18,6 @@ export function wrapDiskFullError(error: unknown, dir: string): unknown {
   return new SwarmError(
     "ResourceExhausted",
     `no space left on the device that holds ${dir}: free some space, or remove images with "tsswarm image rm", and try again`,
-    { cause: error },
+    { cause: error, reason: because("no-space") },
   );
 }

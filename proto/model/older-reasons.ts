@@ -19,6 +19,8 @@ const ERRORS: readonly (readonly [RegExp, Reason])[] = [
   [/exec: .*(executable file not found|no such file or directory)/, because("exec-failed", { errno: "ENOENT" })],
   [/exec: .*permission denied/, because("exec-failed", { errno: "EACCES" })],
   [/exec: .*is a directory/, because("exec-failed", { errno: "EISDIR" })],
+  [/disk space|free some space|no space left/i, because("no-space")],
+  [/\bvolume .*is in use/, because("volume-in-use")],
 ];
 
 /** For the transports, when an error arrives from a peer that sends no reasons. */

@@ -4,6 +4,7 @@ import { execFile } from "node:child_process";
 import type { Readable, Writable } from "node:stream";
 import { findProgram, startConfined } from "../../../native/index.ts";
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { because } from "../../../proto/base/reason.ts";
 
 type Command = readonly [program: string, ...args: string[]];
 
@@ -73,6 +74,6 @@ function failure(what: string, errors: string): SwarmError {
     .join("; ")
     .slice(-ERROR_LENGTH_MAX)}`;
   return errors.includes("No space left on device")
-    ? new SwarmError("ResourceExhausted", message, { details: { errno: "ENOSPC" } })
+    ? new SwarmError("ResourceExhausted", message, { details: { errno: "ENOSPC" }, reason: because("no-space") })
     : preconditionError(message);
 }

@@ -5,9 +5,9 @@ import type { Duplex } from "node:stream";
 import { abortable, childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, isSwarmError, rewrap, errorData } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import { because } from "../../../proto/base/reason.ts";
+import { because, type Reason } from "../../../proto/base/reason.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";
 import { type VolumeJob, VolumeJobStatus, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
@@ -123,8 +123,12 @@ export class VolumeJobs {
       if (error instanceof AssertionError) throw error;
       const about = { volume: job.volume, work: job.work?.$case ?? "", error: errorText(error) };
       if (!signal.aborted) this.#options.logger.warn("a volume job failed", about);
-      const why = isDiskFull(error) ? because("no-space") : isSwarmError(error) ? error.reason : undefined;
-      update({ state: FAILED, error: about.error, why, repositoryTrouble: repositoryTroubleOf(error) });
+      update({
+        state: FAILED,
+        error: about.error,
+        why: reasonOf(error),
+        repositoryTrouble: repositoryTroubleOf(error),
+      });
     } finally {
       scope.abort(new SwarmError("Cancelled", "the volume job has ended"));
       scope.release();
@@ -173,7 +177,7 @@ export class VolumeJobs {
     } catch (error) {
       // Other errors would be logged as bugs, but these are mostly from disks and programs.
       if (isSwarmError(error) || error instanceof AssertionError) throw error;
-      throw new SwarmError("Internal", errorText(error), { cause: error });
+      throw new SwarmError("Internal", errorText(error), { cause: error, reason: reasonOf(error) });
     } finally {
       context.signal.removeEventListener("abort", hangUp);
       call.abort(new SwarmError("Cancelled", "the pipe was closed"));
@@ -194,4 +198,9 @@ export class VolumeJobs {
       throw new SwarmError("PermissionDenied", "the volume job is not between these two nodes");
     return assigned;
   }
+}
+
+/** Without a reason, the leader would take the failure for an older node's, and go by its text. */
+function reasonOf(error: unknown): Reason {
+  return errorData(error).reason ?? because(isDiskFull(error) ? "no-space" : "other");
 }

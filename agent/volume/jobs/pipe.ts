@@ -4,7 +4,7 @@
 import type { Duplex } from "node:stream";
 import { abortable, childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorData } from "../../../proto/base/errors.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import type { PipeFrame, VolumePipeService } from "../../../proto/rpc/volume-pipe.ts";
 import { PipeEnd } from "./pipe-end.ts";
@@ -46,8 +46,8 @@ export async function openPipe({ clock, jobId, link, peerName }: Call, parent: A
     if (!end.isComplete) throw new SwarmError("Cancelled", "the pipe was closed");
   }
   const fail = (error: unknown): Error => {
-    const code = isSwarmError(error) ? error.code : "Internal";
-    const failure = new SwarmError(code, `node ${peerName}: ${errorText(error)}`, { cause: error });
+    const { code, message, reason } = errorData(error);
+    const failure = new SwarmError(code, `node ${peerName}: ${message}`, { cause: error, reason });
     stream.destroy(failure);
     return failure;
   };

@@ -9,6 +9,7 @@ import {
 } from "../../../native/index.ts";
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
+import { because } from "../../../proto/base/reason.ts";
 
 const COMMON = ["--numeric-ids", "--modify-window=-1"];
 /** The second X includes rsync's own attributes. */
@@ -93,7 +94,10 @@ export function ranOutOfSpace({ code, stderr }: ConfinedExit): boolean {
 export function checkExit(exit: ConfinedExit, { final }: { readonly final: boolean }): void {
   const { code, stderr } = exit;
   if (ranOutOfSpace(exit))
-    throw new SwarmError("ResourceExhausted", "rsync ran out of disk space", { details: { errno: "ENOSPC" } });
+    throw new SwarmError("ResourceExhausted", "rsync ran out of disk space", {
+      details: { errno: "ENOSPC" },
+      reason: because("no-space"),
+    });
   // A file system that lacks xattrs or ACLs (EOPNOTSUPP) would also fail the final pass, after the task has stopped.
   const isLasting = /\(95\)$/m.test(stderr);
   if (code === 0 || (!final && PARTIAL.includes(code) && !isLasting)) return;

@@ -91,6 +91,14 @@ test("a peer that fails after ending its half fails the stream with its message"
   await assert.rejects(text(await connect()), { message: "node w1: rsync exited with code 23" });
 });
 
+test("the reason of a peer's failure reaches the caller", async (t) => {
+  const { connect } = await pair(t, async () => {
+    await settled(20);
+    throw Object.assign(new Error("write failed"), { code: "ENOSPC" });
+  });
+  await assert.rejects(async () => text(await connect()), { reason: { code: "no-space", fields: {} } });
+});
+
 test("a caller that destroys its stream never looks complete to the peer", async (t) => {
   const read = Promise.withResolvers<Buffer>();
   const { connect } = await pair(t, async (_job, pipe) => {

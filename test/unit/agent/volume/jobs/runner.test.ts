@@ -17,6 +17,7 @@ import {
   VolumeJobStatus,
   VolumeJobStatus_State,
 } from "../../../../../proto/gen/volume-jobs.ts";
+import { wrapDiskFullError } from "../../../../../proto/base/disk-full.ts";
 import { ManualClock, settled } from "../../../../support/time/manual-clock.ts";
 import { type JobNode, dialInMemory, jobNode } from "../../../../support/agent/volume-jobs.ts";
 
@@ -110,6 +111,19 @@ test("a job runs once without a session, and its outcome is reported until a lea
     ],
   );
   assert.equal(w.started.length, 2);
+});
+
+test("a failed job always has a reason, so that the leader does not go by words in its error", async (t) => {
+  const w = world(t);
+  w.assign([job("a", BACKUP), job("b", ACTIVATE)]);
+  await settled();
+  w.run("a").reject(wrapDiskFullError({ code: "ENOSPC" }, "/data"));
+  w.run("b").reject(new SwarmError("Unavailable", "the transfer of volume team-space was interrupted"));
+  await settled();
+  const stored = w.session();
+  await w.clock.advance(1_000);
+  const codes = Object.fromEntries(stored.map(({ jobId, status }) => [jobId, status?.why?.code]));
+  assert.deepEqual(codes, { a: "no-space", b: "other" });
 });
 
 test("a node runs neither finished jobs nor those for which it is the peer", async (t) => {
