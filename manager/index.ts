@@ -20,4 +20,3 @@ export { Manager } from "./manager.ts";
 export type { ImageLookupState } from "./image-lookup.ts";
 export { visibleEvent } from "./users/view/events.ts";
 export { visibleInfo } from "./users/view/info.ts";
-export { withoutCause } from "./users/view/text.ts";

@@ -62,7 +62,23 @@ const RELEASED: Readonly<Record<string, number>> = {
   "history reaches back to ": 2,
   "only go back to ": 1,
   "executable file not found": 2,
+  // `redactReason` finds a command line by it.
+  '"exec: \\"%s\\"': 5,
+  "`cancelled by ${": 1,
+  "} is removing the stack`": 1,
+  "` except for ${": 1,
+  "`unhealthy: ${": 1,
+  '"the task ended after the restored backup was made"': 1,
+  "`not enough disk space for ": 1,
+  "}; free some space there": 1,
+  ": it is in use by ${running": 1,
+  ": volume is in use by ": 1,
+  "its outdated copy is in use by ": 1,
 };
+
+/** Viewers get the messages of these files through `withoutCause`. */
+const SUMMARIZED =
+  /^(agent\/(router\/|task\/secrets\/source)|manager\/(certificates|events|control\/(stats|volumes\/list)))/;
 
 const sources = readSources(/\.(tsx?|c)$/).filter(({ path }) => !path.startsWith("test/") && path !== OLDER_REASONS);
 
@@ -95,5 +111,14 @@ test("the errors that older releases match keep their wording", () => {
   assert.deepEqual(
     Object.entries(RELEASED).filter(([text, count]) => all.split(text).length <= count),
     [],
+  );
+});
+
+test("a message that viewers get includes an error only through withCause", () => {
+  const quotesError = /^(?!.*logger\.).*\$\{(errorText\(\w+\)|error\.message|problem\.detail)\}/m;
+  assert.deepEqual(
+    sources.filter(({ path, text }) => SUMMARIZED.test(path) && quotesError.test(text)).map(({ path }) => path),
+    // The first writes a cause, and the second a log line.
+    ["agent/router/config/certificates.ts", "agent/router/logins/verifier.ts"],
   );
 });

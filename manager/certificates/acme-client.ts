@@ -5,6 +5,7 @@ import { Client } from "acme-client";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText } from "../../proto/base/errors.ts";
+import { withCause } from "../../proto/model/users/hidden.ts";
 import { renewalId, signingRequest } from "../ca/route-authority.ts";
 import {
   type AcmeAccount,
@@ -68,7 +69,7 @@ export class AcmeClient implements AcmeSession {
       try {
         this.#last = await withDeadline(deadline, (stop) => http(request, stop));
       } catch (error) {
-        throw new AcmeError(`cannot reach the CA at ${new URL(url).origin}: ${errorText(error)}`);
+        throw new AcmeError(withCause(`cannot reach the CA at ${new URL(url).origin}`, errorText(error)));
       }
       return { ...this.#last, data: parsed(this.#last.body) };
     };
@@ -158,11 +159,12 @@ export class AcmeClient implements AcmeSession {
     } catch (error) {
       if (error instanceof AcmeError) throw error;
       const { body = "", retryAfterMs, status = 0 } = this.#last ?? {};
-      if (status < 300) throw new AcmeError(`failed to ${what}: unexpected response from the CA: ${errorText(error)}`);
+      if (status < 300)
+        throw new AcmeError(withCause(`failed to ${what}: unexpected response from the CA`, errorText(error)));
       // The package's own message may contain the directory's path, which can be a secret.
       const { detail = "", type = "" } = problemOf(parsed(body)) ?? {};
       const reason = detail === "" ? `the CA responded with status ${status}` : detail;
-      throw new AcmeError(`failed to ${what}: ${reason}`, { type, status, retryAfterMs });
+      throw new AcmeError(withCause(`failed to ${what}`, reason), { type, status, retryAfterMs });
     }
   }
 }

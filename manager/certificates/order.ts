@@ -4,6 +4,7 @@
 // never obtains a second one.
 
 import type { CertificateOrder } from "../../proto/gen/certificates.ts";
+import { withCause } from "../../proto/model/users/hidden.ts";
 import { newKeyPem } from "../ca/route-authority.ts";
 import type { RouterReports } from "../routing/reports.ts";
 import type { Accounts, OpenAccount } from "./account.ts";
@@ -127,19 +128,19 @@ async function whyInvalid(deps: OrderDeps, job: Job, session: AcmeSession, order
     if (!(error instanceof AcmeError)) throw error;
   });
   if (challenge?.problem !== undefined) return validationFailure(deps, job, challenge.problem);
-  const message = `the CA ended the order: ${order.problem?.detail ?? "it has expired or was canceled"}`;
+  const message = withCause("the CA ended the order", order.problem?.detail ?? "it has expired or was canceled");
   return new AttemptFailed(message, { kind: "rejected", endsOrder: true });
 }
 
 async function validationFailure(deps: OrderDeps, job: Job, problem: AcmeProblem): Promise<AttemptFailed> {
-  const message = `${await validationAdvice(deps, job, problem)}; the CA reports: ${problem.detail}`;
+  const message = withCause(`${await validationAdvice(deps, job, problem)}; the CA reports`, problem.detail);
   return new AttemptFailed(message, { kind: "rejected", endsOrder: true });
 }
 
 async function storeChain({ clock }: OrderDeps, job: Job, pem: Parameters<typeof readBundle>[0]): Promise<void> {
   const bundle = readBundle(pem);
   const unusable = (reason: string, endsOrder: boolean): AttemptFailed =>
-    new AttemptFailed(`the CA's certificate cannot be used: ${reason}`, { kind: "rejected", endsOrder });
+    new AttemptFailed(withCause("the CA's certificate cannot be used", reason), { kind: "rejected", endsOrder });
   if (bundle.kind !== "bundle") throw unusable(bundle.reason, bundle.kind === "mismatch");
   if (!covers(bundle.leaf, job.host)) throw unusable(`it does not cover ${job.host}`, true);
   if (bundle.expiresAtMs <= clock.now()) throw unusable("it has expired; check the leader's clock", true);

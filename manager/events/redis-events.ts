@@ -7,6 +7,7 @@ import type { ClusterEvent } from "../../proto/gen/events.ts";
 import type { RecordSink, Series } from "../../proto/model/redis/sink.ts";
 import { CLUSTER_EVENTS, CONTAINER_EVENTS, eventFromRecord, comesAfter } from "../../proto/model/redis/events.ts";
 import type { EventPeriod, EventWarning } from "../../proto/model/monitoring/events.ts";
+import { withCause } from "../../proto/model/users/hidden.ts";
 import type { Gap } from "../history/types.ts";
 
 const MINUTE_US = 60_000_000;
@@ -94,7 +95,7 @@ export class RedisEvents {
     this.#signal.throwIfAborted();
     if (!isSwarmError(error)) throw error;
     if (!this.#isAway)
-      this.#warnings.push({ warning: `showing only the events stored on this node: ${error.message}` });
+      this.#warnings.push({ warning: withCause("showing only the events stored on this node", error.message) });
     this.#isAway = true;
   }
 }

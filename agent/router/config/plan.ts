@@ -3,6 +3,7 @@
 import { RouteConfig_Http, RouteConfig_Protocol, RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import type { RouteEntry } from "../../../proto/gen/routes.ts";
 import { DEFAULT_HOST } from "../../../proto/model/routes/hosts.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 import type { Problem } from "../problems.ts";
 import type { RoutingTable } from "../types.ts";
 import { reservedHeaders } from "./auth/identity.ts";
@@ -132,7 +133,10 @@ function policyOf(entry: RouteEntry, context: OptionContext): Policy | UnsafeEnt
 
 function problemOf({ dashboard, id, serviceName }: RouteEntry, { message }: UnsafeEntry): Problem {
   const ordinary = serviceName === "" ? "a redirect" : `a route of service ${serviceName}`;
-  return { routeIds: [id], message: `cannot serve ${dashboard ? "the dashboard's route" : ordinary}: ${message}` };
+  return {
+    routeIds: [id],
+    message: withCause(`cannot serve ${dashboard ? "the dashboard's route" : ordinary}`, message),
+  };
 }
 
 /** Setting the scheme gives HTTP/1.1 tasks an absolute URL, so it waits until an update has replaced them all. */
@@ -154,7 +158,7 @@ function targetsByRoute(table: RoutingTable, problems: Problem[]): Map<string, T
     const targets = targetsOf(endpoint);
     if (targets instanceof UnsafeEntry) {
       const routeIds = endpoint.http.targets.map(({ route }) => route);
-      problems.push({ routeIds, message: `cannot route to task ${endpoint.name}: ${targets.message}` });
+      problems.push({ routeIds, message: withCause(`cannot route to task ${endpoint.name}`, targets.message) });
       continue;
     }
     for (const target of targets) {
@@ -177,12 +181,12 @@ function planCertificates(table: RoutingTable, maps: Maps, problems: Problem[]):
         return maps.challenges.set(key, checked("challenge response", entry.challengeResponse));
       });
       if (result instanceof UnsafeEntry)
-        problems.push({ host, message: `cannot serve the challenge for ${host}: ${result.message}` });
+        problems.push({ host, message: withCause(`cannot serve the challenge for ${host}`, result.message) });
     }
     if (entry.chainPem === "") continue;
     const file = certificateFile(entry);
     if (file instanceof UnsafeEntry)
-      problems.push({ host, message: `cannot serve the certificate for ${host}: ${file.message}` });
+      problems.push({ host, message: withCause(`cannot serve the certificate for ${host}`, file.message) });
     else files.set(file.path, file);
   }
   return files;

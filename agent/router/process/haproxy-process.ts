@@ -19,6 +19,7 @@ import { SwarmError, hasErrno, isSwarmError, preconditionError } from "../../../
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 import { MASTER_SOCKET, type Processes, WORKER_SOCKET, parseProcesses, sendCommand } from "./master-socket.ts";
 import { MESSAGES_FILE, exitIn, followMessages, reasonIn } from "./messages.ts";
 import { type HaproxyProcess, JAIL } from "../types.ts";
@@ -182,7 +183,7 @@ class SupervisedHaproxy implements HaproxyProcess {
     for (let poll = 0; poll < POLLS_MAX && reasonIn(await messages()) === undefined; poll++)
       await this.#options.clock.sleep(POLL_MS, signal);
     const reason = reasonIn(await messages()) ?? `see ${join(this.directory, MESSAGES_FILE)}`;
-    throw preconditionError(`cannot reload HAProxy: ${reason}`);
+    throw preconditionError(withCause("cannot reload HAProxy", reason));
   }
 
   /** Waits until the current worker responds. Throws if the master exits first. */
@@ -197,7 +198,7 @@ class SupervisedHaproxy implements HaproxyProcess {
         return found;
       const text = await messages();
       const exit = (await this.isRunning()) ? exitIn(text) : "its supervisor exited";
-      if (exit !== undefined) throw preconditionError(`cannot start HAProxy: ${reasonIn(text) ?? exit}`);
+      if (exit !== undefined) throw preconditionError(withCause("cannot start HAProxy", reasonIn(text) ?? exit));
       await this.#options.clock.sleep(POLL_MS, signal);
     }
   }

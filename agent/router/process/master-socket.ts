@@ -4,6 +4,7 @@ import { open } from "node:fs/promises";
 import { connect } from "node:net";
 import { readAtMost } from "../../../proto/base/bytes.ts";
 import { SwarmError, errnoOf, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 
 export const MASTER_SOCKET = "master.sock";
 export const WORKER_SOCKET = "worker.sock";
@@ -31,7 +32,7 @@ export async function sendCommand(
     signal.throwIfAborted();
     if (isSwarmError(error)) throw error;
     const reason = errnoOf(error) ?? errorText(error);
-    throw new SwarmError("Unavailable", `cannot reach HAProxy at ${directory}/${socket}: ${reason}`, {
+    throw new SwarmError("Unavailable", withCause(`cannot reach HAProxy at ${directory}/${socket}`, reason), {
       cause: error,
     });
   }

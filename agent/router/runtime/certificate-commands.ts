@@ -1,6 +1,7 @@
 // Adds certificates to a running worker and removes them.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 import { CERTIFICATE_LIST, type CertificateFile, DEFAULT_CERTIFICATE, listLine } from "../config/certificates.ts";
 import type { Worker } from "./worker.ts";
 
@@ -19,7 +20,8 @@ export function addCertificate(worker: Worker, file: CertificateFile): Promise<s
 export async function setDefaultCertificate(worker: Worker, pem: string): Promise<void> {
   const file = { ...DEFAULT_CERTIFICATE, pem };
   const reason = await runSteps(worker, file, contentSteps(file));
-  if (reason !== undefined) throw new SwarmError("Internal", `HAProxy rejected the default certificate: ${reason}`);
+  if (reason !== undefined)
+    throw new SwarmError("Internal", withCause("HAProxy rejected the default certificate", reason));
 }
 
 function contentSteps({ path, pem }: CertificateFile): Step[] {
@@ -48,5 +50,5 @@ async function runSteps(worker: Worker, file: CertificateFile, steps: readonly S
 export async function removeCertificate(worker: Worker, path: string): Promise<void> {
   const response = await worker.query([`del ssl crt-list ${CERTIFICATE_LIST} ${path}`, `del ssl cert ${path}`]);
   if (!response.some((line) => line.includes("deleted in crtlist")))
-    throw new SwarmError("Internal", `HAProxy did not remove a certificate: ${response.join(" ").trim()}`);
+    throw new SwarmError("Internal", withCause("HAProxy did not remove a certificate", response.join(" ").trim()));
 }

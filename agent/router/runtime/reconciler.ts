@@ -2,6 +2,7 @@
 
 import { AssertionError } from "../../../proto/base/assert.ts";
 import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 import type { ListedCertificate } from "../config/certificates.ts";
 import { layoutOf, renderConfig } from "../config/config-file.ts";
 import { dashboardOf } from "../config/dashboard.ts";
@@ -211,7 +212,7 @@ export class Reconciler {
       else
         this.#rejected.set(path, {
           host: file.host,
-          message: `cannot serve the certificate for ${file.host}: ${reason}; replace the certificate`,
+          message: withCause(`cannot serve the certificate for ${file.host}`, `${reason}; replace the certificate`),
         });
     }
     const served = certificatesToServe(plan, state.certificates);

@@ -1,6 +1,7 @@
 // Sends commands to HAProxy's workers.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 import type { HaproxyProcess } from "../types.ts";
 
 /** A batch must fit the buffer, which is 16 KiB in a worker that an earlier release started. */
@@ -46,7 +47,7 @@ export class Worker implements ReadableWorker {
   async change(commands: readonly string[]): Promise<void> {
     for (const batch of batches(commands)) {
       const failure = (await this.#sendBatch(batch)).split("\n").find((line) => !SUCCESS.test(line));
-      if (failure !== undefined) throw new SwarmError("Internal", `HAProxy rejected a change: ${failure}`);
+      if (failure !== undefined) throw new SwarmError("Internal", withCause("HAProxy rejected a change", failure));
     }
   }
 

@@ -5,6 +5,7 @@ import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.
 import { retry } from "../../../proto/base/retry.ts";
 import type { FileVersion } from "../../../proto/gen/objects.ts";
 import type { ReportProgress } from "../../../proto/model/task/status.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 import type { ReadTaskFiles } from "../../exec/executor.ts";
 
 const RETRY_MS = 500;
@@ -28,7 +29,7 @@ export class FileSource {
   fetch(taskId: string, report: ReportProgress, signal: AbortSignal): Promise<readonly FileVersion[]> {
     const retryIf = (error: unknown): boolean => !isSwarmError(error, "FailedPrecondition");
     const onRetry = (error: unknown): void =>
-      report({ message: `waiting for its secrets and configs: ${errorText(error)}` });
+      report({ message: withCause("waiting for its secrets and configs", errorText(error)) });
     return retry({ clock: this.#clock, signal, delay: RETRY_MS, retryIf, onRetry }, () => {
       if (this.#read === undefined) throw new SwarmError("Unavailable", "no manager is reachable");
       return allOf(this.#read(taskId, signal));

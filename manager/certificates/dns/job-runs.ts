@@ -9,6 +9,7 @@ import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { DNS_LIMITS_MS } from "../../../proto/model/routes/acme-dns.ts";
 import { completionsOf, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { AttemptFailed, type JobDeps } from "../job.ts";
@@ -66,7 +67,10 @@ export class DnsJobRuns {
     const { clock, store } = this.#deps;
     const failed = (reason: string, command: string): AttemptFailed =>
       new AttemptFailed(
-        `the DNS job failed to ${action} ${record.name}: ${reason}; see \`tsswarm ${command} ${record.job}\``,
+        withCause(
+          `the DNS job failed to ${action} ${record.name}`,
+          `${reason}; see \`tsswarm ${command} ${record.job}\``,
+        ),
         { kind: "transient" },
       );
     const wake = new Notifier();

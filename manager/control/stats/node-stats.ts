@@ -10,6 +10,7 @@ import { minuteSeries } from "../../../proto/model/monitoring/redis-stats.ts";
 import { HOUR_MS, averageBySteps } from "../../../proto/model/monitoring/stats.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 import { type NodeQueryDeps, queryNode } from "../nodes/query-nodes.ts";
 import { type RedisReadLimiter, redisMinutes } from "./redis.ts";
 
@@ -65,7 +66,7 @@ export async function statsOf(deps: NodeStatsDeps, requested: StatsQuery, signal
     if (lost > 0) warning += `${warning && "; "}up to ${lost} minutes of stats from node ${name} never reached Redis`;
   } catch (error) {
     if (!isSwarmError(error, "Unavailable")) throw error;
-    warning = `${standsIn ?? `older stats of node ${name} are`} missing: ${error.message}`;
+    warning = withCause(`${standsIn ?? `older stats of node ${name} are`} missing`, error.message);
   }
   if (found.rows > ROWS_MAX)
     warning = `stats of node ${name} are truncated at ${ROWS_MAX} rows: specify services, or choose a longer step`;

@@ -13,6 +13,7 @@ import {
   minuteSeries,
 } from "../../../proto/model/monitoring/redis-stats.ts";
 import { HOUR_MS, MINUTE_MS, type StatsRangeQuery } from "../../../proto/model/monitoring/stats.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 
 type Listed = ReturnType<typeof nodeFromListing>;
 
@@ -38,7 +39,7 @@ export async function redisStatsNodes(
     return { nodes: [...nodes.values()], oldestMs: await oldestIn(redis, signal), warning: "" };
   } catch (error) {
     if (!isSwarmError(error, "Unavailable")) throw error;
-    return { nodes: [], oldestMs: 0, warning: `stats stored only in Redis are missing: ${error.message}` };
+    return { nodes: [], oldestMs: 0, warning: withCause("stats stored only in Redis are missing", error.message) };
   }
 }
 

@@ -15,6 +15,7 @@ import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { replicaAgeMs } from "../../../proto/model/volume/replica-health.ts";
 import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId, copyOn, isHome } from "../../volumes/copies.ts";
@@ -97,7 +98,9 @@ async function query(
     { node, kind: { $case: "volumes", value: open }, ms: RESPONSE_TIMEOUT_MS, take },
     signal,
   );
-  return failure === undefined ? { nodeId: node.id, volumes } : incomplete(`sent an incomplete response: ${failure}`);
+  return failure === undefined
+    ? { nodeId: node.id, volumes }
+    : incomplete(withCause("sent an incomplete response", failure));
 }
 
 function rowsOf(

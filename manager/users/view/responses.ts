@@ -17,7 +17,7 @@ import type {
 } from "../../../proto/gen/volumes.ts";
 import { normalizeService, normalizeTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
-import { HIDDEN } from "../../../proto/model/users/hidden.ts";
+import { HIDDEN, withoutCause } from "../../../proto/model/users/hidden.ts";
 import { reasonFor } from "../../control/why/reason.ts";
 import { reasonOf } from "../../control/why/why.ts";
 import type { Kind } from "../../store/kinds.ts";
@@ -25,7 +25,6 @@ import { type Mask, each, maskOf } from "./mask.ts";
 import { file, network, node, tunnelSupport } from "./objects.ts";
 import { listedBackupSummaries } from "./restore-tests.ts";
 import { certificateNote, listedRoutes } from "./routes.ts";
-import { withoutCause } from "./text.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
 import { listedBackupStates } from "./volumes.ts";
 

@@ -2,8 +2,8 @@
 
 import type * as Specs from "../../../proto/gen/route-specs.ts";
 import type * as Routes from "../../../proto/gen/routes.ts";
+import { withoutCause } from "../../../proto/model/users/hidden.ts";
 import { type Mask, each, hiddenText, maskOf } from "./mask.ts";
-import { withoutCause } from "./text.ts";
 
 const headers = each(maskOf<Specs.RouteOptions_Header>()(["name"], { value: hiddenText }));
 

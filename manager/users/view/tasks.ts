@@ -4,12 +4,13 @@ import type { VirtualAddress } from "../../../proto/gen/networks.ts";
 import { isPulling, errorOfTask } from "../../../proto/model/task/status.ts";
 import { noteOf } from "../../../proto/model/note.ts";
 import type * as Objects from "../../../proto/gen/objects.ts";
+import { withoutCause } from "../../../proto/model/users/hidden.ts";
 import { logConfig } from "./container.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { meta } from "./objects.ts";
 import { closedPorts, routeTargets } from "./routes.ts";
 import { genericResources, ports, serviceSpec, taskSpec } from "./specs.ts";
-import { progressText, taskError, withoutCause, reasonMask } from "./text.ts";
+import { progressText, taskError, reasonMask } from "./text.ts";
 
 export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
   ["id", "specVersion", "pendingDelete", "revision", "movesLeft", "movedAtMs"],

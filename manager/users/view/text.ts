@@ -29,8 +29,3 @@ function failureOf(status: TaskStatus | undefined): string {
 export function progressText(text: string, { why }: { readonly why?: Reason | undefined }): string {
   return noteOf(text, why).shown;
 }
-
-/** For a fixed text that may be followed by a colon and an error, such as that of a Redis server. */
-export function withoutCause(text: string): string {
-  return text.replace(/: .*/s, `: ${HIDDEN}`);
-}

@@ -15,6 +15,7 @@ import { rewordSource, rewriteTest, tagsOf } from "./rewrite.ts";
 const NOT_REWORDED: readonly string[] = [
   "proto/model/older-reasons.ts",
   "agent/engine/standalone/records.ts",
+  "agent/network/mesh/data-path-rules.ts",
   "agent/router/config/",
   "agent/router/runtime/",
   "deploy/lab/",

@@ -50,6 +50,8 @@ function checkTaskReason(status: TaskStatus): void {
   const { error, message, state, why } = status;
   if (why === undefined) return;
   assert.notEqual(progressOfTask(status).why === undefined ? error : message, "", `reason ${why.code} has a text`);
+  if (why.code === "volume-obstacle")
+    assert.match(error, /^(volume|bind mount) \S/, "older commands would wait forever");
   if (state < TaskState.ASSIGNED) checkCode(why, olderStatusReason("placement", error));
   else assert.ok(!isReason(why, "no-suitable-node", "volume-obstacle"), `a placed task has reason ${why.code}`);
 }

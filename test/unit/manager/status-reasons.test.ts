@@ -46,7 +46,7 @@ function web(): FakeCluster {
   return fake;
 }
 
-test("older releases read the same reasons from today's fixed texts", () => {
+test("older releases read the same reasons from fixed texts, which keep their released wording", () => {
   for (const { message, why } of [pullProgress(), pullProgress({ done: 1, total: 2 }), HOST_SHUTDOWN])
     assert.deepEqual(olderStatusReason("taskMessage", message), why);
   assert.deepEqual(olderStatusReason("taskError", LOST_CONTAINER), because("container-lost"));
@@ -55,7 +55,7 @@ test("older releases read the same reasons from today's fixed texts", () => {
   assert.deepEqual(olderStatusReason("webhook", URL_LOST), because("url-lost"));
 });
 
-test("older releases read the same reasons from today's updates and pending tasks", () => {
+test("older releases read the same reasons from the released wording of updates and pending tasks", () => {
   const fake = web();
   const service = fake.service("s1");
   fake.fate = ({ spec }) => (spec.forceUpdate === 1 ? TaskState.FAILED : undefined);
@@ -76,6 +76,27 @@ test("older releases read the same reasons from today's updates and pending task
   empty.settle();
   const { error = "", why } = empty.wanted("s1")[0]?.status ?? {};
   assert.deepEqual([why?.code, olderStatusReason("placement", error)], ["no-suitable-node", why]);
+});
+
+test("the statuses that releases up to 0.3.0 stored have reasons", () => {
+  for (const [kind, text, code] of [
+    ["placement", "volume data on w1 is a replica", "volume-obstacle"],
+    ["placement", "bind mount /srv may still be in use on w1", "volume-obstacle"],
+    ["placement", "it is waiting for the move of volume data", undefined],
+    ["copyJob", "rsync ran out of disk space", "no-space"],
+    ["copyJob", "cannot receive volume data: its outdated copy is in use by db; stop that container", "volume-in-use"],
+    ["copyJob", "rsync failed with status 12", undefined],
+    ["progress", "cancelled by root", "cancelled"],
+    ["progress", "ci (user) is removing the stack", "stack-removed"],
+    ["progress", "service web: update paused due to failure or early termination of task abc1", "task-failed"],
+    ["progress", 'update paused after its canary of 1 task: go on with "service promote web"', "canary-held"],
+    ["progress", "rollback completed except for web.1, which cannot be updated now", "slots-skipped"],
+    ["progress", "update completed", undefined],
+    ["capsule", "unhealthy: exit status 1", "unhealthy"],
+    ["taskError", "the container was lost: its shim is gone and left no exit record", "container-lost"],
+    ["taskMessage", "the task ended after the restored backup was made", "ended-since-backup"],
+  ] as const)
+    assert.equal(olderStatusReason(kind, text)?.code, code, text);
 });
 
 test("a task's reason lasts as long as the text that it belongs to", () => {

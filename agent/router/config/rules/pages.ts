@@ -4,6 +4,7 @@
 import { sha256Hex } from "../../../../proto/base/sha256.ts";
 import type { RouteEntry } from "../../../../proto/gen/routes.ts";
 import { ERROR_PAGE_BYTES_MAX } from "../../../../proto/model/routes/defaults.ts";
+import { withCause } from "../../../../proto/model/users/hidden.ts";
 import type { Problem } from "../../problems.ts";
 import { mapFile, routeField } from "../maps.ts";
 import { UnsafeEntry, perEntry } from "../tokens.ts";
@@ -22,7 +23,7 @@ export function planPage(entry: RouteEntry, identity: string, pages: Map<string,
   if (entry.resources === undefined || entry.resources.errorPage.length === 0) return [];
   const page = encoded(entry.resources.errorPage);
   if (page instanceof UnsafeEntry) {
-    const message = `cannot serve the error page of service ${entry.serviceName}: ${page.message}`;
+    const message = withCause(`cannot serve the error page of service ${entry.serviceName}`, page.message);
     return [{ routeIds: [entry.id], message }];
   }
   pages.set(page.digest, page.content).set(identity, page.digest);

@@ -5,6 +5,7 @@ import type { EngineEvent } from "../../../../agent/index.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { EventWarning } from "../../../../proto/model/monitoring/events.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
+import { withoutCause } from "../../../../proto/model/users/hidden.ts";
 
 const STREAMS_PER_USER_MAX = 8;
 
@@ -25,7 +26,7 @@ export class LimitedEvents {
     this.#open.add(stream);
     try {
       // Workers have no users, and never load the manager.
-      const { visibleEvent, withoutCause } = await import("../../../../manager/index.ts");
+      const { visibleEvent } = await import("../../../../manager/index.ts");
       for await (const item of items) {
         const shown = "warning" in item ? { ...item, warning: withoutCause(item.warning) } : visibleEvent(user, item);
         if (shown !== undefined) yield shown;
