@@ -3,7 +3,7 @@
 
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errnoOf, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, causedBy, errnoOf, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
@@ -262,9 +262,7 @@ function checked(issued: IssuedIdentity, before: StoredIdentity | undefined): Id
   try {
     info = parseIdentity(issued);
   } catch (error) {
-    throw new SwarmError("Internal", `the manager sent an invalid certificate: ${errorText(error)}`, {
-      cause: error,
-    });
+    throw causedBy(error, "Internal", "the manager sent an invalid certificate");
   }
   const same = before === undefined || (info.nodeId === before.info.nodeId && info.clusterId === before.info.clusterId);
   if (same) return info;

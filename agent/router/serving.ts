@@ -2,7 +2,7 @@
 
 import { abortable } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
-import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { errorText, unlessCode } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { WAKE_SOCKET } from "./config/hold.ts";
 import { listenInJail } from "./jail-socket.ts";
@@ -166,11 +166,7 @@ export class Serving {
       current: new Worker(process, current, signal),
       old: old.map((pid) => oldWorker(process, pid, signal)),
       // An old worker stops responding when its last connection closes.
-      unlessExited: (read) =>
-        read().catch((error: unknown) => {
-          if (isSwarmError(error, "Unavailable")) return undefined;
-          throw error;
-        }),
+      unlessExited: (read) => read().catch(unlessCode("Unavailable")),
     };
   }
 

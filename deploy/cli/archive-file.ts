@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { open, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { SwarmError, errorText, invalid } from "../../proto/base/errors.ts";
+import { SwarmError, causedBy, invalid } from "../../proto/base/errors.ts";
 import { type Context, writeAll } from "./context.ts";
 
 interface Output {
@@ -61,7 +61,5 @@ async function checkOutputPath({ doing, path }: Output): Promise<boolean> {
 }
 
 function notWritable({ doing, path }: Output, error: unknown): SwarmError {
-  return new SwarmError("InvalidArgument", `failed to ${doing}: cannot write ${path}: ${errorText(error)}`, {
-    cause: error,
-  });
+  return causedBy(error, "InvalidArgument", `failed to ${doing}: cannot write ${path}`);
 }

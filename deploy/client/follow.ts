@@ -126,7 +126,7 @@ export function watch<Result>(
 
 async function* updates(client: Watcher, { kinds, serviceId = "", tickMs }: WatchOptions): AsyncGenerator<WatchUpdate> {
   const control = await client.control();
-  const watching = childSignal(client.signal);
+  using watching = childSignal(client.signal);
   let snapshot: StoreChange[] | undefined = [];
   try {
     const stream = control.watch({ kinds, serviceId, includePresent: true }, { signal: watching.signal });
@@ -151,7 +151,6 @@ async function* updates(client: Watcher, { kinds, serviceId = "", tickMs }: Watc
     throw isSwarmError(error, "ResourceExhausted") ? new SwarmError("Unavailable", error.message, error) : error;
   } finally {
     watching.abort(new SwarmError("Cancelled", "the wait has ended"));
-    watching.release();
   }
 }
 

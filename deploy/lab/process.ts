@@ -6,7 +6,7 @@ import { closeSync, existsSync, openSync, readFileSync, readdirSync, readlinkSyn
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SwarmError, errorText, hasErrno, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, causedBy, hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { NetworkWorker, VolumeTool, openCgroups, stopWireguardGo, wireguardGoDir } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { CONFIG_FILE_VARIABLE } from "../config-file.ts";
@@ -186,7 +186,7 @@ function readProc(path: string): string {
   } catch (error) {
     // The process exited after it was listed.
     if (hasErrno(error, "ENOENT", "ESRCH")) return "";
-    throw new SwarmError("Internal", `cannot read ${path}: ${errorText(error)}`, { cause: error });
+    throw causedBy(error, "Internal", `cannot read ${path}`);
   }
 }
 

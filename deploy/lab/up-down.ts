@@ -4,7 +4,7 @@
 import { existsSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
-import { SwarmError, errorText, hasErrno } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, unlessErrno } from "../../proto/base/errors.ts";
 import { demoImage } from "./demo-image.ts";
 import { formCluster, loadImage, untilUp } from "./cluster.ts";
 import { type Lab, cgroupRoot, labDir, runDir, saveLab } from "./lab.ts";
@@ -67,9 +67,5 @@ export async function labDown(lab: Lab, signal: AbortSignal): Promise<void> {
 }
 
 async function removeIfEmpty(dir: string): Promise<void> {
-  try {
-    await rmdir(dir);
-  } catch (error) {
-    if (!hasErrno(error, "ENOTEMPTY", "ENOENT", "EEXIST")) throw error;
-  }
+  await rmdir(dir).catch(unlessErrno("ENOTEMPTY", "ENOENT", "EEXIST"));
 }

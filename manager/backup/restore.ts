@@ -2,7 +2,7 @@
 // it. Services, tasks, workers, the permanent join tokens and the CA are unchanged, and users are suspended.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, invalid } from "../../proto/base/errors.ts";
+import { causedBy, invalid } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { ManagerStatus_Reachability, Node } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../../proto/gen/specs.ts";
@@ -149,12 +149,6 @@ export function savedStore(clock: Clock, { index, state }: Backup): Store {
   try {
     return draftStore(clock, { bytes: state, index });
   } catch (error) {
-    throw new SwarmError(
-      "InvalidArgument",
-      `the backup cannot be used: its state cannot be read: ${errorText(error)}`,
-      {
-        cause: error,
-      },
-    );
+    throw causedBy(error, "InvalidArgument", "the backup cannot be used: its state cannot be read");
   }
 }

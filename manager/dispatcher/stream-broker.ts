@@ -73,7 +73,7 @@ export class StreamBroker {
     signal: AbortSignal,
   ): AsyncGenerator<StreamFrame, void, undefined> {
     const stream = this.#announce(target, request);
-    const child = childSignal(signal);
+    using child = childSignal(signal);
     const giveUp = (): void => child.abort(stream.over.signal.reason);
     stream.over.signal.addEventListener("abort", giveUp, { once: true });
     const cancel = this.#clock.after(OPEN_MS_MAX, () => stream.over.abort(openTimeoutError(target)));
@@ -89,7 +89,6 @@ export class StreamBroker {
       cancel();
       this.#streams.delete(stream.request.streamId);
       stream.over.abort(new SwarmError("Cancelled", "the client disconnected"));
-      child.release();
     }
   }
 
@@ -101,7 +100,7 @@ export class StreamBroker {
   ): AsyncGenerator<StreamFrame, void, undefined> {
     const iterator = frames[Symbol.asyncIterator]();
     const stream = this.#claim(nodeId, await this.#firstFrame(iterator, signal));
-    const child = childSignal(signal);
+    using child = childSignal(signal);
     stream.over.signal.addEventListener("abort", () => child.abort(stream.over.signal.reason), { once: true });
     stream.opened.resolve(iterator);
     const input = stream.input[Symbol.asyncIterator]();
@@ -121,7 +120,6 @@ export class StreamBroker {
       throw error;
     } finally {
       stream.over.abort(disconnectedError(stream.target));
-      child.release();
     }
   }
 
@@ -144,7 +142,7 @@ export class StreamBroker {
   }
 
   async #firstFrame(frames: AsyncIterator<StreamFrame>, signal: AbortSignal): Promise<string> {
-    const child = childSignal(signal);
+    using child = childSignal(signal);
     const cancel = this.#clock.after(OPEN_MS_MAX, () =>
       child.abort(new SwarmError("DeadlineExceeded", "timed out waiting for the stream's first frame")),
     );
@@ -155,7 +153,6 @@ export class StreamBroker {
       return first.value.frame.value;
     } finally {
       cancel();
-      child.release();
     }
   }
 

@@ -2,7 +2,7 @@
 // time.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { isSwarmError } from "../../proto/base/errors.ts";
+import { unlessCode } from "../../proto/base/errors.ts";
 import { retry } from "../../proto/base/retry.ts";
 import type { Election } from "../../proto/gen/control.ts";
 import { isNotApplied } from "../store/not-applied.ts";
@@ -18,7 +18,5 @@ export async function recordElection(
 ): Promise<void> {
   if (signal.aborted) return;
   const write = (): Promise<void> => store.update(() => undefined, { elected });
-  await retry({ clock, signal, delay: RETRY_MS, retryIf: isNotApplied }, write).catch((error: unknown) => {
-    if (!isSwarmError(error)) throw error;
-  });
+  await retry({ clock, signal, delay: RETRY_MS, retryIf: isNotApplied }, write).catch(unlessCode());
 }

@@ -21,7 +21,7 @@ import {
 } from "raft-ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError, errorText, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, causedBy, errorText, preconditionError } from "../../proto/base/errors.ts";
 import type { ReleaseInfo } from "../../proto/model/levels.ts";
 import { AppendLoop } from "./append-loop.ts";
 import { ApplyLoop } from "./apply-loop.ts";
@@ -393,7 +393,7 @@ export class ReplicatedLogLoop {
     this.#options.logger.error("the log has failed", { error: errorText(error) });
     this.#failure = { error };
     this.#append.abandon();
-    this.#end(new SwarmError("Unavailable", `the manager's log has failed: ${errorText(error)}`, { cause: error }));
+    this.#end(causedBy(error, "Unavailable", "the manager's log has failed"));
   }
 
   #end(error: SwarmError): void {

@@ -12,16 +12,12 @@ const NEWLINE = 0x0a;
 /** Returns the number of the next line, and truncates any partial line left by a power failure. */
 export async function resumeLog(path: string): Promise<number> {
   for (const file of [path, `${path}.1`].filter((name) => existsSync(name))) {
-    const handle = await open(file, "r+");
-    try {
-      const { size } = await handle.stat();
-      const end = await findEnd(handle, size);
-      const completeBytes = end?.completeBytes ?? 0;
-      if (completeBytes < size) await handle.truncate(completeBytes);
-      if (end !== undefined) return end.next;
-    } finally {
-      await handle.close();
-    }
+    await using handle = await open(file, "r+");
+    const { size } = await handle.stat();
+    const end = await findEnd(handle, size);
+    const completeBytes = end?.completeBytes ?? 0;
+    if (completeBytes < size) await handle.truncate(completeBytes);
+    if (end !== undefined) return end.next;
   }
   return 1;
 }

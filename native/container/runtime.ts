@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { invalid, isSwarmError } from "../../proto/base/errors.ts";
+import { invalid, unlessCode } from "../../proto/base/errors.ts";
 import type { Cgroup, CgroupDriver } from "../cgroup/types.ts";
 import { openCgroups } from "../cgroup/cgroup.ts";
 import { readExitFile } from "./exit-file.ts";
@@ -136,12 +136,7 @@ class ShimRuntime implements ContainerRuntime {
 }
 
 async function tryConnect(path: string, signal: AbortSignal): Promise<ShimClient | undefined> {
-  try {
-    return await ShimClient.connect(path, signal);
-  } catch (error) {
-    if (isSwarmError(error, "Unavailable")) return undefined;
-    throw error;
-  }
+  return ShimClient.connect(path, signal).catch(unlessCode("Unavailable"));
 }
 
 export interface ContainerPaths extends OverlayDirs {

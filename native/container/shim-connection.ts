@@ -2,7 +2,7 @@
 
 import { type Socket, connect } from "node:net";
 
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, causedBy } from "../../proto/base/errors.ts";
 import { because } from "../../proto/base/reason.ts";
 import { errnoName } from "../ffi.ts";
 import { type Frame, FrameReader, encodeFrame } from "./frames.ts";
@@ -74,9 +74,7 @@ export function connectShim(path: string, signal: AbortSignal): Promise<Socket> 
     const fail = (error: Error): void => {
       settle();
       socket.destroy();
-      reject(
-        new SwarmError("Unavailable", `cannot connect to the container's shim: ${errorText(error)}`, { cause: error }),
-      );
+      reject(causedBy(error, "Unavailable", "cannot connect to the container's shim"));
     };
     const abort = (): void => {
       settle();

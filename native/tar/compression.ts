@@ -2,7 +2,7 @@
 
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createGzip, createZstdDecompress } from "node:zlib";
-import { SwarmError, errnoOf, errorText } from "../../proto/base/errors.ts";
+import { causedBy, errnoOf } from "../../proto/base/errors.ts";
 import { decompressExternally, type ExternalCompression } from "./external-decompressor.ts";
 import { zstdFrames } from "./zstd-frames.ts";
 
@@ -94,11 +94,7 @@ async function* decompressWithZlib(
   } catch (error) {
     const code = errnoOf(error) ?? "";
     if (!/^(Z_|ZSTD_)/.test(code)) throw error;
-    throw new SwarmError(
-      "InvalidArgument",
-      `corrupt or truncated ${compression} data in archive: ${errorText(error)}`,
-      { cause: error },
-    );
+    throw causedBy(error, "InvalidArgument", `corrupt or truncated ${compression} data in archive`);
   } finally {
     decompressor.destroy();
   }

@@ -3,7 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { pipeline, Readable } from "node:stream";
-import { SwarmError, errorText, hasErrno, invalid } from "../../proto/base/errors.ts";
+import { SwarmError, causedBy, hasErrno, invalid } from "../../proto/base/errors.ts";
 
 export type ExternalCompression = "bzip2" | "xz";
 
@@ -56,8 +56,7 @@ export async function* decompressExternally(
 }
 
 function missing(compression: ExternalCompression, cause: unknown): SwarmError {
-  if (!hasErrno(cause, "ENOENT"))
-    return new SwarmError("Internal", `failed to start ${compression}: ${errorText(cause)}`, { cause });
+  if (!hasErrno(cause, "ENOENT")) return causedBy(cause, "Internal", `failed to start ${compression}`);
   return new SwarmError(
     "FailedPrecondition",
     `the archive is compressed with ${compression}, which is not installed on this host: ` +

@@ -101,18 +101,14 @@ function pack({ dir, file }: { readonly dir: string; readonly file: string }): L
 /** The layer's tar, decompressed. */
 async function* layerBytes(request: LayerRequest): AsyncGenerator<Uint8Array> {
   if (request.length === 0) return;
-  const file = await open(request.file, "r");
-  try {
-    const stored = file.createReadStream({
-      start: request.offset,
-      end: request.offset + request.length - 1,
-      highWaterMark: CHUNK_BYTES,
-      autoClose: false,
-    });
-    yield* decompress(stored as AsyncIterable<Buffer>);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(request.file, "r");
+  const stored = file.createReadStream({
+    start: request.offset,
+    end: request.offset + request.length - 1,
+    highWaterMark: CHUNK_BYTES,
+    autoClose: false,
+  });
+  yield* decompress(stored as AsyncIterable<Buffer>);
 }
 
 /** Converts node:fs errors, such as a full disk, to a SwarmError. */

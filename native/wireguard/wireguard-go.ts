@@ -7,7 +7,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, causedBy, isSwarmError } from "../../proto/base/errors.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
 import { findProgram } from "../confine/confine.ts";
 import type { NetworkWorker } from "../network/network.ts";
@@ -137,7 +137,7 @@ export class WireguardGo implements Wireguard {
           }
         } catch (error) {
           soon.throwIfAborted();
-          throw new SwarmError("Unavailable", `cannot reach wireguard-go: ${errorText(error)}`, { cause: error });
+          throw causedBy(error, "Unavailable", "cannot reach wireguard-go");
         }
         checkReply(reply);
         return reply;

@@ -3,7 +3,7 @@
 import type { Clock } from "./clock.ts";
 import { SwarmError } from "./errors.ts";
 
-export interface ChildAbort {
+export interface ChildAbort extends Disposable {
   readonly signal: AbortSignal;
   abort(reason?: unknown): void;
   /** Detaches from the parent. Call it once the work that used the signal has settled. */
@@ -16,11 +16,8 @@ export function childSignal(parent: AbortSignal): ChildAbort {
   const forward = (): void => controller.abort(parent.reason);
   if (parent.aborted) forward();
   else parent.addEventListener("abort", forward, { once: true });
-  return {
-    signal: controller.signal,
-    abort: (reason) => controller.abort(reason),
-    release: () => parent.removeEventListener("abort", forward),
-  };
+  const release = (): void => parent.removeEventListener("abort", forward);
+  return { signal: controller.signal, abort: (reason) => controller.abort(reason), release, [Symbol.dispose]: release };
 }
 
 /** Settles like `promise`, or rejects with the signal's reason when it aborts. `promise` itself is not cancelled. */
@@ -50,7 +47,7 @@ export async function withDeadline<T>(
   options: { readonly clock: Clock; readonly ms: number; readonly what: string; readonly parent?: AbortSignal },
   action: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
-  const child = childSignal(options.parent ?? new AbortController().signal);
+  using child = childSignal(options.parent ?? new AbortController().signal);
   const cancel = options.clock.after(options.ms, () =>
     child.abort(new SwarmError("DeadlineExceeded", `${options.what} took longer than ${options.ms / 1000} s`)),
   );
@@ -58,6 +55,5 @@ export async function withDeadline<T>(
     return await action(child.signal);
   } finally {
     cancel();
-    child.release();
   }
 }

@@ -55,23 +55,15 @@ export async function writeAllDurably(files: readonly DurableFile[]): Promise<vo
 async function writeTemporary(path: string, content: Content, options: AtomicOptions): Promise<void> {
   const { exclusive = false, mode = 0o600, owner, sync } = options;
   if (exclusive) await rm(path, { force: true });
-  const handle = await open(path, exclusive ? "wx" : "w", mode);
-  try {
-    await writeFile(handle, content);
-    if (owner !== undefined) await handle.chown(owner.uid, owner.gid);
-    if (sync !== false) await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(path, exclusive ? "wx" : "w", mode);
+  await writeFile(handle, content);
+  if (owner !== undefined) await handle.chown(owner.uid, owner.gid);
+  if (sync !== false) await handle.sync();
 }
 
 /** Makes a directory's entries durable. Windows, where only the CLI runs, cannot do that. */
 export async function syncDirectory(path: string): Promise<void> {
   if (process.platform === "win32") return;
-  const handle = await open(path, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(path, "r");
+  await handle.sync();
 }

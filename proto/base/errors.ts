@@ -56,6 +56,11 @@ export function rewrap(cause: SwarmError, message: string, code: ErrorCode = cau
   return new SwarmError(code, message, { cause, reason: cause.reason, details: cause.details });
 }
 
+/** An error that says what failed, followed by the message of its cause. */
+export function causedBy(cause: unknown, code: ErrorCode, what: string): SwarmError {
+  return new SwarmError(code, `${what}: ${errorText(cause)}`, { cause });
+}
+
 /** An error as plain data, for a worker thread or a child process. */
 export type ErrorData = Pick<SwarmError, "code" | "details" | "message" | "reason">;
 
@@ -82,6 +87,18 @@ export function preconditionError(message: string, reason?: Reason): SwarmError 
   return new SwarmError("FailedPrecondition", message, { reason });
 }
 
+export function notFound(message: string): SwarmError {
+  return new SwarmError("NotFound", message);
+}
+
+export function unavailable(message: string): SwarmError {
+  return new SwarmError("Unavailable", message);
+}
+
+export function exhausted(message: string): SwarmError {
+  return new SwarmError("ResourceExhausted", message);
+}
+
 export function unauthenticated(message: string): SwarmError {
   return new SwarmError("Unauthenticated", message);
 }
@@ -104,4 +121,18 @@ export function errnoOf(error: unknown): string | undefined {
 
 export function hasErrno(error: unknown, ...names: readonly string[]): boolean {
   return names.some((name) => name === errnoOf(error));
+}
+
+/** For `catch`: turns a SwarmError with one of `codes`, or with any if none are given, into undefined. */
+export function unlessCode(...codes: readonly ErrorCode[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!isSwarmError(error, ...codes)) throw error;
+  };
+}
+
+/** For `catch`: turns these system errors into undefined. */
+export function unlessErrno(...names: readonly string[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!hasErrno(error, ...names)) throw error;
+  };
 }

@@ -20,7 +20,7 @@ import {
 } from "@grpc/grpc-js";
 import { assert, defined } from "../base/assert.ts";
 import { systemClock } from "../base/clock.ts";
-import { SwarmError, errorText, isSwarmError, preconditionError } from "../base/errors.ts";
+import { SwarmError, causedBy, errorText, isSwarmError, preconditionError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import { Notifier } from "../base/notifier.ts";
 import { because } from "../base/reason.ts";
@@ -205,7 +205,7 @@ export class RpcServer {
       return port;
     } catch (error) {
       injector.destroy();
-      throw new SwarmError("FailedPrecondition", `cannot listen on ${of.name}: ${errorText(error)}`, { cause: error });
+      throw causedBy(error, "FailedPrecondition", `cannot listen on ${of.name}`);
     }
   }
 

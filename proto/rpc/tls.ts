@@ -5,7 +5,7 @@ import { X509Certificate } from "node:crypto";
 import type { PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
 import { createSecureContext } from "node:tls";
 import { ChannelCredentials, type ChannelOptions, ServerCredentials } from "@grpc/grpc-js";
-import { SwarmError, errorText, invalid } from "../base/errors.ts";
+import { SwarmError, causedBy, invalid } from "../base/errors.ts";
 import { digestOf } from "./roots.ts";
 
 export interface TlsIdentity {
@@ -126,7 +126,7 @@ export function certificateDigest(pem: string): string {
   try {
     return digestOf(new X509Certificate(pem));
   } catch (error) {
-    throw new SwarmError("InvalidArgument", `not a certificate: ${errorText(error)}`, { cause: error });
+    throw causedBy(error, "InvalidArgument", "not a certificate");
   }
 }
 

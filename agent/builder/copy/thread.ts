@@ -4,7 +4,7 @@
 import { Worker } from "node:worker_threads";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { type ErrorData, SwarmError, errorText, fromErrorData } from "../../../proto/base/errors.ts";
+import { type ErrorData, SwarmError, causedBy, fromErrorData } from "../../../proto/base/errors.ts";
 import type { Workspace } from "./workspace.ts";
 
 const IDLE_MS = 5_000;
@@ -111,7 +111,7 @@ export class CopyThread implements AsyncDisposable {
   };
 
   readonly #fail = (cause: unknown): void => {
-    this.#failure = new SwarmError("Internal", `the file copy thread exited: ${errorText(cause)}`, { cause });
+    this.#failure = causedBy(cause, "Internal", "the file copy thread exited");
     for (const waiting of this.#waiting.values()) waiting.reject(this.#failure);
   };
 }

@@ -2,7 +2,7 @@
 // an explicit removal deletes them, never the cleanup of this or an earlier release.
 
 import { posix } from "node:path";
-import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
+import { invalid, unlessCode } from "../../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { ANONYMOUS_LABEL } from "../../volume/record.ts";
 import type { EngineDeps } from "../deps.ts";
@@ -48,9 +48,7 @@ export async function releaseVolumes(
   await volumes.forget(stored.id, signal);
   if (!remove) return;
   for (const { source } of volumeMounts(stored).filter(({ volumeLabels }) => ANONYMOUS_LABEL in volumeLabels))
-    await volumes.remove(source, signal).catch((error: unknown) => {
-      if (!isSwarmError(error, "NotFound", "FailedPrecondition")) throw error;
-    });
+    await volumes.remove(source, signal).catch(unlessCode("NotFound", "FailedPrecondition"));
 }
 
 function volumeMounts({ config }: Stored): readonly Mount[] {

@@ -25,7 +25,7 @@ export async function spool(
   target: { readonly path: string; readonly onBytes?: (bytes: Uint8Array) => void },
   signal: AbortSignal,
 ): Promise<number> {
-  const file = await open(target.path, "wx", 0o600);
+  await using file = await open(target.path, "wx", 0o600);
   const iterator = stream[Symbol.asyncIterator]();
   let length = 0;
   let ended = false;
@@ -41,7 +41,6 @@ export async function spool(
   } finally {
     // Not awaited: return() never settles while the source is waiting for its next byte.
     if (!ended) void Promise.resolve(iterator.return?.()).catch(() => undefined);
-    await file.close();
   }
 }
 
@@ -110,17 +109,13 @@ export class Archive {
   }
 
   async *stream(part: ArchivePart): AsyncGenerator<Uint8Array> {
-    const file = await open(this.path, "r");
-    try {
-      for (let done = 0; done < part.length;) {
-        const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, part.length - done));
-        const { bytesRead } = await file.read(buffer, 0, buffer.length, part.offset + done);
-        if (bytesRead === 0) throw new SwarmError("Internal", `${this.path} was truncated while being read`);
-        done += bytesRead;
-        yield buffer.subarray(0, bytesRead);
-      }
-    } finally {
-      await file.close();
+    await using file = await open(this.path, "r");
+    for (let done = 0; done < part.length;) {
+      const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, part.length - done));
+      const { bytesRead } = await file.read(buffer, 0, buffer.length, part.offset + done);
+      if (bytesRead === 0) throw new SwarmError("Internal", `${this.path} was truncated while being read`);
+      done += bytesRead;
+      yield buffer.subarray(0, bytesRead);
     }
   }
 }

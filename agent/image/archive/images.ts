@@ -2,7 +2,7 @@
 // exist, the first provides the tags, and the second the manifests and other platforms.
 
 import { detectCompression } from "../../../native/index.ts";
-import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, unlessCode } from "../../../proto/base/errors.ts";
 import { normalizeArchitecture } from "../../../proto/model/image/architecture.ts";
 import { ArchiveContent, type ArchiveImage, familiarTags } from "./image.ts";
 import type { Archive, ArchivePart } from "./archive.ts";
@@ -59,12 +59,7 @@ function isFor(image: string, machine: string): boolean {
 
 /** Returns nothing if the archive has no image for this platform. The saved image is then loaded as it is. */
 async function othersFor(content: ArchiveContent, wanted: TargetPlatform): Promise<readonly ArchiveImage[]> {
-  try {
-    return await ociImages(content, wanted);
-  } catch (error) {
-    if (isSwarmError(error, "InvalidArgument")) return [];
-    throw error;
-  }
+  return (await ociImages(content, wanted).catch(unlessCode("InvalidArgument"))) ?? [];
 }
 
 async function dockerImage(

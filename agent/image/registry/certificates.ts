@@ -6,7 +6,7 @@ import { readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { type SecureContext, createSecureContext, rootCertificates } from "node:tls";
 import { BoundedMap } from "../../../proto/base/bounded-map.ts";
-import { SwarmError, errorText, hasErrno, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, causedBy, hasErrno, preconditionError } from "../../../proto/base/errors.ts";
 import { readSmallFile } from "../../../proto/base/small-file.ts";
 
 export interface TlsSettings {
@@ -132,5 +132,5 @@ export async function systemAuthorities(): Promise<string> {
 }
 
 function unreadable(path: string, error: unknown): SwarmError {
-  return new SwarmError("FailedPrecondition", `cannot read ${path}: ${errorText(error)}`, { cause: error });
+  return causedBy(error, "FailedPrecondition", `cannot read ${path}`);
 }

@@ -9,7 +9,7 @@ import { CHUNK_BYTES } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { unlessMissing } from "../../../proto/base/disk.ts";
 import { syncDirectory } from "../../../proto/base/durable.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, unlessCode } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Descriptor } from "../content.ts";
 import { digestHex, isSha256 } from "../image-config.ts";
@@ -208,12 +208,8 @@ export class ContentStore {
     const left = new Set(await readdir(join(this.#dir, "incoming")));
     for (const blob of blobs) {
       if (this.has(blob.digest) || !left.has(digestHex(blob.digest))) continue;
-      try {
-        await this.ensure(blob, { ...fetching, origins: [] }, signal);
-      } catch (error) {
-        // The blob is incomplete. The next pull resumes it.
-        if (!isSwarmError(error, "NotFound")) throw error;
-      }
+      // The blob is incomplete. The next pull resumes it.
+      await this.ensure(blob, { ...fetching, origins: [] }, signal).catch(unlessCode("NotFound"));
     }
   }
 

@@ -118,12 +118,11 @@ export async function fetchImage(
 
 /** Waits briefly for the lowest layer. With a fast registry, that layer is then unpacked while the others download. */
 async function headStart(lowest: Promise<undefined> | undefined, clock: Clock, signal: AbortSignal): Promise<void> {
-  const wait = childSignal(signal);
+  using wait = childSignal(signal);
   try {
     await Promise.race([lowest, clock.sleep(HEAD_START_MS, wait.signal)]);
   } finally {
     wait.abort();
-    wait.release();
   }
 }
 

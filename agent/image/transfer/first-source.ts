@@ -36,7 +36,7 @@ const RECHECK_MS = 2_000;
 export async function firstSource(search: SourceSearch, parent: AbortSignal): Promise<ImageSource> {
   const { clock, registry, resolve } = search;
   const near = await search.peers(parent);
-  const child = childSignal(parent);
+  using child = childSignal(parent);
   const { signal } = child;
   const fromPeers = sourceAmong(near, search, signal);
   const recheck = fromLaterPeers(search, signal);
@@ -61,7 +61,6 @@ export async function firstSource(search: SourceSearch, parent: AbortSignal): Pr
     return await Promise.race([fromRegistry(), fromPeers.then((found) => found ?? recheck), recheck]);
   } finally {
     child.abort();
-    child.release();
   }
 }
 

@@ -1,7 +1,7 @@
 // Pulls an image from any origin: selects the manifest for this platform and ingests it.
 
 import { childSignal } from "../../../proto/base/abort.ts";
-import { isSwarmError, SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, unlessCode } from "../../../proto/base/errors.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import { familiarReference, type ImageReference } from "../../../proto/model/image/reference.ts";
 import { type Documents, chooseImage, noMatchingImage } from "../choose-image.ts";
@@ -29,14 +29,10 @@ export async function* pullImage(
   signal: AbortSignal,
 ): AsyncGenerator<ImageProgress> {
   const feed = new ProgressFeed();
-  const until = childSignal(signal);
-  try {
-    yield* feed.until(pull(puller, { ...request, feed }, until.signal), () =>
-      until.abort(new Error("the pull is no longer needed")),
-    );
-  } finally {
-    until.release();
-  }
+  using until = childSignal(signal);
+  yield* feed.until(pull(puller, { ...request, feed }, until.signal), () =>
+    until.abort(new Error("the pull is no longer needed")),
+  );
 }
 
 async function pull(
@@ -82,9 +78,7 @@ async function addOtherPlatforms(
     const found = descriptor.digest === own?.descriptor.digest ? undefined : await get(descriptor);
     if (found === undefined) continue;
     const beside = [descriptor, ...referencedDescriptors(found, () => 0)];
-    await intake.arrive({ ...arrival, beside, feed: new ProgressFeed() }, signal).catch((error: unknown) => {
-      if (!isSwarmError(error, "NotFound")) throw error;
-    });
+    await intake.arrive({ ...arrival, beside, feed: new ProgressFeed() }, signal).catch(unlessCode("NotFound"));
   }
 }
 

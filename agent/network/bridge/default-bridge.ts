@@ -4,7 +4,7 @@
 import { readFile } from "node:fs/promises";
 import { NetworkWorker, ownedFirewallMessage } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, preconditionError, unlessCode } from "../../../proto/base/errors.ts";
 import { type IpRange, covers, networkOf, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
@@ -221,9 +221,7 @@ export class DefaultBridge {
 
   /** A full disk must not prevent a start or a removal. The next save, or the next daemon, catches up. */
   async #saveUnlessFull(): Promise<void> {
-    await this.#save().catch((error: unknown) => {
-      if (!isSwarmError(error, "ResourceExhausted")) throw error;
-    });
+    await this.#save().catch(unlessCode("ResourceExhausted"));
   }
 
   /** Releases the reservations of tasks not in `live`, deletes orphaned veths and repairs the rest. */

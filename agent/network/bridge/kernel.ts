@@ -10,7 +10,7 @@ import {
   rtnetlinkNeighbours,
 } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
-import { hasErrno, preconditionError } from "../../../proto/base/errors.ts";
+import { hasErrno, preconditionError, unlessErrno } from "../../../proto/base/errors.ts";
 import { bridgeAddresses, containerAddressAndRoute } from "./addresses.ts";
 import { HostFirewall } from "./host-firewall.ts";
 import { bindingMessages, neighbourText, taskNeighbours } from "./neighbours.ts";
@@ -302,11 +302,7 @@ export class BridgeKernel {
   }
 
   async #runIgnoring(messages: readonly Message[], ...errnos: readonly string[]): Promise<void> {
-    try {
-      await this.#worker.run([{ protocol: "route", messages }]);
-    } catch (error) {
-      if (!hasErrno(error, ...errnos)) throw error;
-    }
+    await this.#worker.run([{ protocol: "route", messages }]).catch(unlessErrno(...errnos));
   }
 
   async #links(): Promise<readonly rtnetlink.Link[]> {

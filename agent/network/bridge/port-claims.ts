@@ -6,7 +6,7 @@ import { type Socket as UdpSocket, createSocket } from "node:dgram";
 import { closeSync } from "node:fs";
 import { type Server, createServer } from "node:net";
 import type { NetworkWorker } from "../../../native/index.ts";
-import { SwarmError, errnoOf, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, causedBy, errnoOf, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { type PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import { PROTOCOL_NUMBER, printPort } from "../../../proto/model/network/port.ts";
 import { NO_SCTP, supportsSctpNat } from "./sctp.ts";
@@ -94,9 +94,7 @@ export class PortClaims {
       this.#claims.delete(name);
       const errno = errnoOf(error);
       if (errno !== "EADDRINUSE") {
-        throw new SwarmError("FailedPrecondition", `port ${name} cannot be published: ${errorText(error)}`, {
-          cause: error,
-        });
+        throw causedBy(error, "FailedPrecondition", `port ${name} cannot be published`);
       }
       throw new SwarmError(
         "FailedPrecondition",

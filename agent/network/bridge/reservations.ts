@@ -4,7 +4,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText, hasErrno } from "../../../proto/base/errors.ts";
+import { causedBy, errorText, hasErrno } from "../../../proto/base/errors.ts";
 import { readJsonFile } from "../../../proto/base/json-file.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -66,9 +66,7 @@ export class ReservationFile {
       await writeAtomic(path, JSON.stringify(saved), { sync: false, mode: 0o666 });
     } catch (error) {
       const code = hasErrno(error, "ENOSPC") ? "ResourceExhausted" : "Internal";
-      throw new SwarmError(code, `failed to save container address reservations: ${errorText(error)}`, {
-        cause: error,
-      });
+      throw causedBy(error, code, "failed to save container address reservations");
     }
   }
 }

@@ -3,7 +3,7 @@
 
 import { type NetworkWorker, conntrack, rtnetlink } from "../../../native/index.ts";
 import { inBatches } from "../../../proto/base/arrays.ts";
-import { errorText, hasErrno, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError, unlessErrno } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { type ContainerPort, FLOW_PROTOCOLS, protocolOf, stalePortFlows } from "./port-flows.ts";
 
@@ -33,12 +33,8 @@ export async function deleteFlows(
   if (known.length === 0) return;
   const deletions = choose(known, await ownAddresses(worker)).map(conntrack.deleteConnection);
   for (const batch of inBatches(deletions, DELETIONS_MAX)) {
-    try {
-      await worker.run([{ protocol: "nftables", messages: batch }]);
-    } catch (error) {
-      // An entry has expired meanwhile. The kernel still deletes the others.
-      if (!hasErrno(error, "ENOENT")) throw error;
-    }
+    // An entry has expired meanwhile. The kernel still deletes the others.
+    await worker.run([{ protocol: "nftables", messages: batch }]).catch(unlessErrno("ENOENT"));
   }
 }
 

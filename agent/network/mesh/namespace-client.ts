@@ -3,7 +3,7 @@
 
 import { type NetworkWorker, nftables } from "../../../native/index.ts";
 import { inBatches } from "../../../proto/base/arrays.ts";
-import { hasErrno } from "../../../proto/base/errors.ts";
+import { unlessErrno } from "../../../proto/base/errors.ts";
 import type { Message } from "../rule-helpers.ts";
 
 type Answer = Awaited<ReturnType<NetworkWorker["run"]>>[number];
@@ -100,10 +100,5 @@ export class NamespaceClient {
 }
 
 async function allowing<T>(errnos: ReadonlySet<string>, done: Promise<T>): Promise<T | undefined> {
-  try {
-    return await done;
-  } catch (error) {
-    if (hasErrno(error, ...errnos)) return undefined;
-    throw error;
-  }
+  return done.catch(unlessErrno(...errnos));
 }

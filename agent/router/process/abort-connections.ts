@@ -2,7 +2,7 @@
 // `shutdown sessions` sends no response, which makes clients repeat a POST.
 
 import { type NetworkWorker, connectionsOf, destroySocket, dumpConnections } from "../../../native/index.ts";
-import { hasErrno } from "../../../proto/base/errors.ts";
+import { unlessErrno } from "../../../proto/base/errors.ts";
 import { WORKER_ID } from "./haproxy-process.ts";
 
 /** `addrs` has the host:port of tasks. */
@@ -10,9 +10,7 @@ export async function abortConnections(kernel: NetworkWorker, addrs: ReadonlySet
   const [replies = []] = await kernel.run([{ protocol: "sockets", messages: [dumpConnections()] }]);
   for (const tuple of connectionsOf(replies, WORKER_ID)) {
     if (!addrs.has(`${tuple.destination}:${tuple.destinationPort}`)) continue;
-    await kernel.run([{ protocol: "sockets", messages: [destroySocket(tuple)] }]).catch((error: unknown) => {
-      // The connection may have closed meanwhile.
-      if (!hasErrno(error, "ENOENT")) throw error;
-    });
+    // The connection may have closed meanwhile.
+    await kernel.run([{ protocol: "sockets", messages: [destroySocket(tuple)] }]).catch(unlessErrno("ENOENT"));
   }
 }

@@ -97,7 +97,7 @@ class SupervisedHaproxy implements HaproxyProcess {
   /** The master may never respond for a worker that exits, so the worker is watched. */
   async master(line: string, signal: AbortSignal): Promise<string> {
     const [, pid] = /^@!(\d+) /.exec(line) ?? [];
-    const exited = childSignal(signal);
+    using exited = childSignal(signal);
     let cancel: (() => void) | undefined;
     const watch = (): void => {
       if (isAlive(Number(pid))) cancel = this.#options.clock.after(EXIT_POLL_MS, watch);
@@ -108,7 +108,6 @@ class SupervisedHaproxy implements HaproxyProcess {
       return await this.#send({ socket: MASTER_SOCKET, line }, exited.signal);
     } finally {
       cancel?.();
-      exited.release();
     }
   }
 

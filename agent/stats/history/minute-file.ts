@@ -30,14 +30,10 @@ export class MinuteFile {
     slot.writeUInt32LE(crc32(body), 0);
     slot.writeUInt32LE(body.length, 4);
     await mkdir(dirname(this.path), { recursive: true, mode: 0o700 });
-    const file = await open(this.path, constants.O_WRONLY | constants.O_CREAT, 0o600);
-    try {
-      const position = slotOf(minute.atMs) * SLOT_BYTES;
-      for (let done = 0; done < slot.length;)
-        done += (await file.write(slot, done, slot.length - done, position + done)).bytesWritten;
-    } finally {
-      await file.close();
-    }
+    await using file = await open(this.path, constants.O_WRONLY | constants.O_CREAT, 0o600);
+    const position = slotOf(minute.atMs) * SLOT_BYTES;
+    for (let done = 0; done < slot.length;)
+      done += (await file.write(slot, done, slot.length - done, position + done)).bytesWritten;
   }
 
   /** Yields the stored minutes in order. The range must be aligned to minutes, and excludes its end. */

@@ -4,7 +4,7 @@
 import { mkdir, open, stat, statfs, truncate, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
-import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { preconditionError, unlessCode } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { PendingGrowth } from "../record.ts";
 import { checkSpace } from "../space.ts";
@@ -59,10 +59,8 @@ export async function attachImage(dir: string, signal: AbortSignal): Promise<str
     throw preconditionError(`${file} must have exactly one loop device; see "losetup --list"`);
   // Otherwise fstrim, which most hosts run weekly, punches holes in the file.
   await writeFile(`/sys/block/${basename(device)}/queue/discard_max_bytes`, "0");
-  await run(["losetup", "--direct-io=on", device], signal).catch((error: unknown) => {
-    // The host's file system does not support it, which only costs page cache.
-    if (!isSwarmError(error, "FailedPrecondition")) throw error;
-  });
+  // The host's file system does not support it, which only costs page cache.
+  await run(["losetup", "--direct-io=on", device], signal).catch(unlessCode("FailedPrecondition"));
   return device;
 }
 

@@ -155,7 +155,7 @@ export class VolumeJobs {
     const requests = input[Symbol.asyncIterator]();
     const assigned = await this.#authorize(requests, context);
     const { abort, job } = assigned;
-    const call = childSignal(abort.signal);
+    using call = childSignal(abort.signal);
     // The caller may have restarted, long before its previous connection times out.
     assigned.served?.abort(new SwarmError("Cancelled", "a newer connection for the volume job replaced this one"));
     assigned.served = call;
@@ -181,7 +181,6 @@ export class VolumeJobs {
     } finally {
       context.signal.removeEventListener("abort", hangUp);
       call.abort(new SwarmError("Cancelled", "the pipe was closed"));
-      call.release();
     }
   }
 

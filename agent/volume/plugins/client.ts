@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { readAtMost } from "../../../proto/base/bytes.ts";
-import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, causedBy, preconditionError } from "../../../proto/base/errors.ts";
 import { isObject, tryParseJson } from "../../../proto/base/json.ts";
 
 const MEDIA_TYPE = "application/vnd.docker.plugins.v1.2+json";
@@ -25,9 +25,7 @@ export async function callPlugin(socketPath: string, call: PluginCall, signal: A
   const { driver, method } = call;
   const { status, text } = await post(socketPath, call, signal).catch((error: unknown) => {
     signal.throwIfAborted();
-    throw new SwarmError("Unavailable", `volume plugin ${driver}: ${method} failed: ${errorText(error)}`, {
-      cause: error,
-    });
+    throw causedBy(error, "Unavailable", `volume plugin ${driver}: ${method} failed`);
   });
   const reply = parse(text);
   const error = typeof reply?.["Err"] === "string" ? reply["Err"] : "";

@@ -25,7 +25,7 @@ export interface Sending {
 /** The caller ends the pipe, which tells the target that the pass succeeded here. */
 export async function sendVolume(sending: Sending, signal: AbortSignal): Promise<void> {
   const { copies, name, pipe, work } = sending;
-  const connected = childSignal(signal);
+  using connected = childSignal(signal);
   const onClose = (): void =>
     connected.abort(pipe.errored ?? new SwarmError("Unavailable", "the target node disconnected"));
   pipe.once("close", onClose);
@@ -36,7 +36,6 @@ export async function sendVolume(sending: Sending, signal: AbortSignal): Promise
     await copies.pinned({ name, reason: "a move" }, () => sendPass(sending, connected.signal), signal);
   } finally {
     pipe.off("close", onClose);
-    connected.release();
   }
 }
 

@@ -2,7 +2,7 @@
 // second one.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { causedBy } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import { GrpcClient } from "../../../proto/buildkit/client.ts";
 import { CONTROL } from "../../../proto/buildkit/methods.ts";
@@ -81,6 +81,6 @@ async function follow(
     await Promise.race([watched, sleep(LAST_PROGRESS_MS, undefined, { ref: false })]);
     display.end(error instanceof GrpcError ? error.excerpt : undefined);
     signal.throwIfAborted();
-    throw new SwarmError("FailedPrecondition", `failed to solve: ${errorText(error)}`, { cause: error });
+    throw causedBy(error, "FailedPrecondition", "failed to solve");
   }
 }

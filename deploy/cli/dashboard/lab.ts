@@ -40,7 +40,7 @@ export async function enclosingLab(env: Env): Promise<string | undefined> {
 
 /** Prefers a manager that reaches a leader. Every node is a candidate, because workers can be promoted. */
 async function findManager(lab: Lab, env: Env, parent: AbortSignal): Promise<Target> {
-  const probing = childSignal(parent);
+  using probing = childSignal(parent);
   const timer = setTimeout(() => probing.abort(), PROBE_MS);
   const { signal } = probing;
   const managers: Target[] = [];
@@ -63,7 +63,6 @@ async function findManager(lab: Lab, env: Env, parent: AbortSignal): Promise<Tar
   } finally {
     clearTimeout(timer);
     probing.abort();
-    probing.release();
   }
 }
 

@@ -33,7 +33,7 @@ export async function serveOnLoopback(context: Context, source: Source, ports: r
 
 /** Needs no quorum, because the page is most useful when something is wrong. */
 async function checkManager(source: Source, parent: AbortSignal): Promise<void> {
-  const check = childSignal(parent);
+  using check = childSignal(parent);
   try {
     if (await (await source.connect(check.signal).system()).isManager()) return;
     throw preconditionError(
@@ -41,7 +41,6 @@ async function checkManager(source: Source, parent: AbortSignal): Promise<void> 
     );
   } finally {
     check.abort();
-    check.release();
   }
 }
 

@@ -41,7 +41,7 @@ async function requestLink(context: Context, target: Target): Promise<CreateDash
 async function requestFromEach(stored: StoredContext, parent: AbortSignal): Promise<CreateDashboardLinkResponse> {
   const problems: string[] = [];
   for (const endpoint of stored.endpoints) {
-    const attempt = childSignal(parent);
+    using attempt = childSignal(parent);
     const { signal } = attempt;
     const env = { [DATA_VARIABLE]: contextText({ ...stored, endpoints: [endpoint] }) };
     try {
@@ -51,7 +51,6 @@ async function requestFromEach(stored: StoredContext, parent: AbortSignal): Prom
       problems.push(errorText(error));
     } finally {
       attempt.abort();
-      attempt.release();
     }
   }
   throw preconditionError(["no manager serves the dashboard:", ...problems].join("\n  "));

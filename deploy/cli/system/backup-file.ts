@@ -5,7 +5,7 @@ import { rm, stat } from "node:fs/promises";
 import { createReadStream, existsSync } from "node:fs";
 import { inChunks } from "../../../proto/base/bytes.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText, invalid } from "../../../proto/base/errors.ts";
+import { SwarmError, causedBy, invalid } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import type { BackupChunk, RestoreHeader, RestoreUpload } from "../../../proto/gen/local.ts";
 
@@ -29,9 +29,7 @@ export async function writeBackup(path: string, pieces: () => AsyncIterable<Back
   } catch (error) {
     await rm(draft, { force: true });
     if (error instanceof SwarmError) throw error;
-    throw new SwarmError("InvalidArgument", `cannot write the backup to ${path}: ${errorText(error)}`, {
-      cause: error,
-    });
+    throw causedBy(error, "InvalidArgument", `cannot write the backup to ${path}`);
   }
 }
 
@@ -70,7 +68,7 @@ async function mustBeFile(path: string): Promise<void> {
   try {
     isFile = (await stat(path)).isFile();
   } catch (error) {
-    throw new SwarmError("NotFound", `cannot read the backup ${path}: ${errorText(error)}`, { cause: error });
+    throw causedBy(error, "NotFound", `cannot read the backup ${path}`);
   }
   if (!isFile) throw invalid(`${path} is not a regular file; specify a file written by 'tsswarm system backup'`);
 }

@@ -1,7 +1,7 @@
 // Calls for networks of both scopes. The daemon merges the scopes and resolves names. Cluster networks use gRPC where it adds something:
 // the tasks of all nodes, warnings, and the user's name in the cluster's history. A 0.1.0 daemon has only gRPC and only cluster networks.
 
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { unlessCode } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network/driver.ts";
@@ -103,10 +103,7 @@ export class NetworkClient {
   async #clusterRef(ref: string): Promise<string | undefined> {
     const { http, isManager } = await daemonStatus(this.#transports);
     if (!isManager) return undefined;
-    const found = await http?.call("GET /networks/{ref}", on(ref)).catch((error: unknown) => {
-      if (!isSwarmError(error, "NotFound")) throw error;
-      return undefined;
-    });
+    const found = await http?.call("GET /networks/{ref}", on(ref)).catch(unlessCode("NotFound"));
     // The HTTP API also reports "not found" when there is no leader. The cluster's API tells the two apart.
     if (found === undefined) return ref;
     if (found.Scope === "swarm") return found.Id;

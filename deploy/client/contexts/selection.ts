@@ -3,7 +3,7 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { SwarmError, errorText, invalid } from "../../../proto/base/errors.ts";
+import { causedBy, invalid } from "../../../proto/base/errors.ts";
 
 export type Env = Readonly<Record<string, string | undefined>>;
 
@@ -83,9 +83,7 @@ export function savedContext(env: Env): string {
   try {
     return readFileSync(currentContextPath(dir), "utf8").trim();
   } catch (error) {
-    throw new SwarmError("FailedPrecondition", `cannot read the current context: ${errorText(error)}`, {
-      cause: error,
-    });
+    throw causedBy(error, "FailedPrecondition", "cannot read the current context");
   }
 }
 

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, causedBy, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { readBounded } from "../small-files.ts";
 import { type StoredContext, parseContext } from "./parse.ts";
 import { DEFAULT_CONTEXT, type Env, configDir, currentContextPath, localHost } from "./selection.ts";
@@ -78,6 +78,6 @@ async function writePrivate(path: string, text: string): Promise<void> {
     await writeAtomic(path, text, { sync: "data", temporary, exclusive: true });
   } catch (error) {
     if (existsSync(temporary)) await rm(temporary);
-    throw new SwarmError("FailedPrecondition", `cannot write ${path}: ${errorText(error)}`, { cause: error });
+    throw causedBy(error, "FailedPrecondition", `cannot write ${path}`);
   }
 }

@@ -7,7 +7,7 @@ import type { Duplex } from "node:stream";
 import { json, text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { abortable, aborted } from "../../../proto/base/abort.ts";
-import { type ErrorCode, SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { type ErrorCode, causedBy, isSwarmError } from "../../../proto/base/errors.ts";
 import { REASON_HEADER, receivedReason } from "../../../proto/rpc/reason-header.ts";
 import type { JsonObject } from "../../docker/json/value.ts";
 import type { Responses } from "../../docker/json/responses.ts";
@@ -171,9 +171,7 @@ export class HttpTransport {
     if (isSwarmError(error)) return error;
     if (typeof this.#daemon === "string" && (error as NodeJS.ErrnoException).syscall === "connect")
       return cannotConnect(this.#daemon, error);
-    return new SwarmError("Unavailable", `the connection to the daemon was lost: ${errorText(error)}`, {
-      cause: error,
-    });
+    return causedBy(error, "Unavailable", "the connection to the daemon was lost");
   }
 }
 

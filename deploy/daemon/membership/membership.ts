@@ -224,7 +224,7 @@ export class Membership {
   async #becomeManager(signal: AbortSignal): Promise<ManagerServer> {
     const { identity } = this;
     const options = { ...this.#options, addresses: this.#addresses };
-    const child = childSignal(signal);
+    using child = childSignal(signal);
     const unsubscribe = identity.onChange(() => {
       if (identity.info.role === "worker") child.abort(new Error("this node was demoted to a worker"));
     });
@@ -239,7 +239,6 @@ export class Membership {
       return await ManagerServer.join(options, contacts, child.signal);
     } finally {
       unsubscribe();
-      child.release();
     }
   }
 

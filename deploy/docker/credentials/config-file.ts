@@ -6,7 +6,7 @@ import { homedir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
 import { unlessMissing } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, errorText, hasErrno, preconditionError } from "../../../proto/base/errors.ts";
+import { causedBy, errorText, hasErrno, preconditionError } from "../../../proto/base/errors.ts";
 import { isObject } from "../../../proto/base/json.ts";
 import { readSmallFile } from "../../../proto/base/small-file.ts";
 import { VALUES_MAX, hasTooManyValues } from "../../../proto/base/value-limit.ts";
@@ -31,7 +31,7 @@ export async function readConfig(path: string): Promise<Json> {
     return text.trim() === "" ? {} : asObject(parseConfig(text), "the content");
   } catch (error) {
     if (hasErrno(error, "ENOENT")) return {};
-    throw new SwarmError("FailedPrecondition", `cannot read ${path}: ${errorText(error)}`, { cause: error });
+    throw causedBy(error, "FailedPrecondition", `cannot read ${path}`);
   }
 }
 
@@ -50,7 +50,7 @@ export async function writeConfig(path: string, config: Json): Promise<void> {
       await rm(draft, { force: true });
     }
   } catch (error) {
-    throw new SwarmError("FailedPrecondition", `cannot write ${path}: ${errorText(error)}`, { cause: error });
+    throw causedBy(error, "FailedPrecondition", `cannot write ${path}`);
   }
 }
 

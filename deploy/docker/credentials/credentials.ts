@@ -1,7 +1,7 @@
 // Stores registry credentials as Docker does, so that both CLIs share them: in config.json, or in the credential helper
 // that it names. Only one store is consulted for each registry.
 
-import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, causedBy, preconditionError } from "../../../proto/base/errors.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 import {
   type Environment,
@@ -118,9 +118,7 @@ function environmentAuths(env: Environment): Json {
   try {
     return section(asObject(parseConfig(text), "the value"), "auths");
   } catch (error) {
-    throw new SwarmError("FailedPrecondition", `cannot read DOCKER_AUTH_CONFIG: ${errorText(error)}`, {
-      cause: error,
-    });
+    throw causedBy(error, "FailedPrecondition", "cannot read DOCKER_AUTH_CONFIG");
   }
 }
 

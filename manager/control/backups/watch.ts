@@ -22,7 +22,7 @@ export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSi
   let last = progressOf(deps, id);
   if (last.test !== undefined) backupAccess?.requireTestRun(last.test);
   else backupAccess?.requireVolume(store.view(), (last.state ?? last.restore)?.volume ?? "");
-  const watching = childSignal(signal);
+  using watching = childSignal(signal);
   let cancelTimer: (() => void) | undefined;
   const limitWait = ({ restore }: BackupProgress): void => {
     if (restore === undefined || restore.error === "") return;
@@ -44,7 +44,6 @@ export async function* watchBackup(deps: BackupDeps, id: string, signal: AbortSi
   } finally {
     cancelTimer?.();
     watching.abort(new SwarmError("Cancelled", "the watch has ended"));
-    watching.release();
   }
 }
 

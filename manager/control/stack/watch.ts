@@ -39,7 +39,7 @@ export async function* watchDeployment(
   const { id } = first;
   const present = messages(store.view(), stepsOf(store.view(), id), first);
   if (hasEnded(first)) return yield* present;
-  const watching = childSignal(signal);
+  using watching = childSignal(signal);
   try {
     const later = committedChanges(store, watching.signal);
     yield* present;
@@ -55,7 +55,6 @@ export async function* watchDeployment(
     }
   } finally {
     watching.abort(new SwarmError("Cancelled", "the watch has ended"));
-    watching.release();
   }
 }
 

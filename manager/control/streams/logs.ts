@@ -47,7 +47,7 @@ export async function* logs(
   request: LogsRequest,
   { signal }: CallContext,
 ): AsyncGenerator<LogsMessage, void, undefined> {
-  const stop = childSignal(signal);
+  using stop = childSignal(signal);
   const archived = new RedisLogs(deps.redis ?? NO_REDIS, request, stop.signal, deps.logAccess?.allowsListed);
   const reader = new TaskLogs({ ...deps, request, signal: stop.signal }, archived);
   try {
@@ -68,7 +68,6 @@ export async function* logs(
     throw error;
   } finally {
     stop.abort(new SwarmError("Cancelled", "the log reader disconnected"));
-    stop.release();
   }
 }
 

@@ -39,7 +39,7 @@ export async function cancelOperation(
   const isCancelled = kind === "growth" ? isGrowthCancelled : isFailoverCancelled;
   const hosts = copies.map(({ hostname }) => hostname).join(", ");
   const pending = `the ${kind} of volume ${volume} is still pending, because ${hosts} does not respond and may have finished it: "tsswarm volume operations" lists it until the node responds or is removed`;
-  const waiting = childSignal(signal);
+  using waiting = childSignal(signal);
   const cancelTimer = clock.after(CONFIRM_MS, () => waiting.abort(preconditionError(pending)));
   try {
     const changes = committedChanges(store, waiting.signal);
@@ -48,7 +48,6 @@ export async function cancelOperation(
   } finally {
     cancelTimer();
     waiting.abort(new SwarmError("Cancelled", "the wait has ended"));
-    waiting.release();
   }
 }
 

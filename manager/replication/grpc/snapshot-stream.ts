@@ -19,7 +19,7 @@ export async function sendSnapshot(
   options: { readonly channel: RpcChannel; readonly clock: Clock; readonly signal: AbortSignal },
 ): Promise<void> {
   const { channel, clock } = options;
-  const child = childSignal(options.signal);
+  using child = childSignal(options.signal);
   let disarm = (): void => undefined;
   const progress = (): void => {
     disarm();
@@ -36,7 +36,6 @@ export async function sendSnapshot(
   } finally {
     child.abort();
     disarm();
-    child.release();
   }
 }
 

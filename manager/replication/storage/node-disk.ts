@@ -30,12 +30,8 @@ export const nodeDisk: Disk = {
 };
 
 async function syncDir(path: string): Promise<void> {
-  const handle = await open(path, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(path, "r");
+  await handle.sync();
 }
 
 function nodeFile(handle: FileHandle): DiskFile {

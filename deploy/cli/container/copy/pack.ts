@@ -3,7 +3,7 @@
 
 import { type Stats, createReadStream } from "node:fs";
 import { lstat, readdir, readlink } from "node:fs/promises";
-import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { causedBy } from "../../../../proto/base/errors.ts";
 import { TAR_END, memberHeader } from "../../../../proto/base/tar-blocks.ts";
 import { linuxMode, linuxPath } from "../../host-files.ts";
 
@@ -23,7 +23,7 @@ export async function* pack({ path, name }: Member): AsyncGenerator<Uint8Array> 
   try {
     yield* blocksOf({ path: byteString(path), name: byteString(name) }, new Map());
   } catch (error) {
-    throw new SwarmError("FailedPrecondition", `cannot copy ${path}: ${errorText(error)}`, { cause: error });
+    throw causedBy(error, "FailedPrecondition", `cannot copy ${path}`);
   }
   yield TAR_END;
 }

@@ -1,6 +1,6 @@
 // Watches the tasks of drained nodes until they run elsewhere or clearly cannot.
 
-import { type SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError, unlessCode } from "../../../../proto/base/errors.ts";
 import { count, truncateLines } from "../../../../proto/base/text.ts";
 import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
@@ -82,10 +82,7 @@ async function longestWaitMs(
   const control = await client.control();
   let longestMs = 0;
   for (const ref of new Set([...drainingServiceIds, ...startingServiceIds])) {
-    const found = await control.getService({ ref }, { signal: client.signal }).catch((error: unknown) => {
-      if (!isSwarmError(error, "NotFound")) throw error;
-      return undefined;
-    });
+    const found = await control.getService({ ref }, { signal: client.signal }).catch(unlessCode("NotFound"));
     const service = found && normalizeService(found);
     const startMs =
       service && startingServiceIds.includes(ref) ? updatePlanOf(service.spec.update).progressDeadlineMs : 0;

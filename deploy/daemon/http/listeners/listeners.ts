@@ -5,7 +5,7 @@ import { statSync } from "node:fs";
 import { chmod, chown } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { promisify } from "node:util";
-import { SwarmError, errorText, invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { SwarmError, causedBy, errorText, invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import type { Logger } from "../../../../proto/base/log.ts";
 import { Listener } from "../../../../proto/rpc/listener.ts";
 import { claimSocket } from "../../host/claim.ts";
@@ -106,9 +106,7 @@ export class ApiListeners {
   async #listen(at: Parameters<Listener["listen"]>[0], onConnection: (socket: Socket) => void): Promise<Listener> {
     const listener = new Listener(onConnection);
     await listener.listen(at).catch((error: unknown) => {
-      throw new SwarmError("FailedPrecondition", `failed to listen for the Docker API: ${errorText(error)}`, {
-        cause: error,
-      });
+      throw causedBy(error, "FailedPrecondition", "failed to listen for the Docker API");
     });
     this.#listeners.push(listener);
     return listener;

@@ -30,7 +30,7 @@ export async function* runAction(
     Object.assign(run, change);
     changed.raise();
   };
-  const call = childSignal(caller.signal);
+  using call = childSignal(caller.signal);
   const late = new SwarmError("DeadlineExceeded", `it has not finished after ${FOLLOW_MS / 60_000} minutes`);
   const cancelTimer = systemClock.after(FOLLOW_MS, () => call.abort(late));
   const client = watchedClient(caller.client, state, (stage) => update({ stage }));
@@ -56,7 +56,6 @@ export async function* runAction(
   } finally {
     cancelTimer();
     call.abort();
-    call.release();
   }
 }
 

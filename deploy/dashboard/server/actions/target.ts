@@ -2,7 +2,7 @@
 // planned, and they show whether the change was stored.
 
 import { createHash } from "node:crypto";
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, unlessCode } from "../../../../proto/base/errors.ts";
 import type { Node, Service } from "../../../../proto/gen/objects.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import { normalizeNode } from "../../../../proto/model/objects.ts";
@@ -30,10 +30,7 @@ export async function readTarget({ client, signal }: Caller, action: Action): Pr
   if ("node" in action) {
     const node = await control.getNode({ ref: action.node }, { signal });
     const name = nodeName(normalizeNode(node));
-    const named = await control.getNode({ ref: name }, { signal }).catch((error: unknown) => {
-      if (isSwarmError(error)) return undefined;
-      throw error;
-    });
+    const named = await control.getNode({ ref: name }, { signal }).catch(unlessCode());
     const isUsable = named?.id === node.id && name !== "self";
     return { action: { ...action, node: isUsable ? name : node.id }, state: stateOf(node) };
   }

@@ -34,7 +34,7 @@ export async function* maintainDestination(
   const work = { store, clock, repositoryActivity, destinationId, repositories: repositoriesOf(deps), waitMs: WAIT_MS };
   // After its first message, a stream is never repeated on another leader.
   yield MaintenanceProgress.create();
-  const child = childSignal(parent);
+  using child = childSignal(parent);
   const reasons = new Queue<string>(UNREAD_MAX);
   const onWaiting = (reason: string): void => {
     if (reasons.size < UNREAD_MAX && !child.signal.aborted) void reasons.put(reason, child.signal);
@@ -47,7 +47,6 @@ export async function* maintainDestination(
   } finally {
     child.abort(new SwarmError("Cancelled", "the command has ended"));
     await settled;
-    child.release();
   }
 }
 

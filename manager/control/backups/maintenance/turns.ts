@@ -79,7 +79,7 @@ async function untilRestore<T>(
   action: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const destination = destinationOf(work);
-  const child = childSignal(work.signal);
+  using child = childSignal(work.signal);
   const check = (): void => {
     const reason = whyWait(work.store.view(), destination);
     if (reason !== undefined) child.abort(busyError(reason));
@@ -93,7 +93,6 @@ async function untilRestore<T>(
     return await action(child.signal);
   } finally {
     unsubscribe();
-    child.release();
   }
 }
 
