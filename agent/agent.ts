@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { AssertionError } from "../proto/base/assert.ts";
 import { abortable, childSignal, withDeadline } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
+import { errorText, isSwarmError, unavailable } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Notifier } from "../proto/base/notifier.ts";
@@ -214,7 +214,7 @@ export class Agent {
 
   /** Replaces the connection to the manager, which ends its streams. Tasks are unaffected. */
   reconnect(): void {
-    this.#redial.abort(new SwarmError("Unavailable", "the node is reconnecting to the manager"));
+    this.#redial.abort(unavailable("the node is reconnecting to the manager"));
   }
 
   /**

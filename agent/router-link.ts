@@ -1,6 +1,6 @@
 // Connects the router to the leader: passes it the routing part of each network table, and sends its reports.
 
-import { SwarmError } from "../proto/base/errors.ts";
+import { unavailable } from "../proto/base/errors.ts";
 import type { NetworkEntry } from "../proto/gen/networks.ts";
 import type { RouterEntry, RouterReport } from "../proto/gen/routes.ts";
 import { withKeptRoutes } from "./kept-routes.ts";
@@ -79,7 +79,7 @@ export class RouterLink {
   }
 
   async #report(report: RouterReport, signal: AbortSignal): Promise<void> {
-    if (this.#send === undefined) throw new SwarmError("Unavailable", "no manager is connected");
+    if (this.#send === undefined) throw unavailable("no manager is connected");
     await this.#send({ ...report, appliedSequence: Math.max(0, report.appliedSequence - this.#offset) }, signal);
   }
 }

@@ -1,7 +1,7 @@
 // The network part of a session: follows the leader's network table, acknowledges it, and connects the node's networks
 // and router to the leader.
 
-import { SwarmError } from "../proto/base/errors.ts";
+import { unavailable } from "../proto/base/errors.ts";
 import { Notifier } from "../proto/base/notifier.ts";
 import { Group } from "../proto/base/task-group.ts";
 import type { PathReport, SessionMessage } from "../proto/gen/dispatcher.ts";
@@ -104,13 +104,13 @@ export async function followNetworks(
       sequence = applied;
       due.raise();
     }
-    throw new SwarmError("Unavailable", "the manager ended the network update stream");
+    throw unavailable("the manager ended the network update stream");
   });
   group.spawn(async (stop) => {
     if (acceptsAcknowledgeStream === true)
       await Array.fromAsync(client.acknowledgeStream(acknowledgements(stop), { signal: stop }));
     else for await (const request of acknowledgements(stop)) await client.acknowledge(request, bounded(stop));
-    throw new SwarmError("Unavailable", "the manager ended the acknowledgement stream");
+    throw unavailable("the manager ended the acknowledgement stream");
   });
   try {
     await group.join();

@@ -4,7 +4,7 @@
 
 import { abortable, aborted, withDeadline } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
-import { SwarmError } from "../proto/base/errors.ts";
+import { SwarmError, unavailable } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import {
@@ -282,5 +282,5 @@ function encoded(description: NodeDescription): string {
 }
 
 function streamEnded(what: string): SwarmError {
-  return new SwarmError("Unavailable", `the manager ended the ${what}`);
+  return unavailable(`the manager ended the ${what}`);
 }

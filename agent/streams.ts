@@ -3,7 +3,7 @@
 
 import { AssertionError } from "../proto/base/assert.ts";
 import { childSignal } from "../proto/base/abort.ts";
-import { SwarmError, errorText, invalid, isSwarmError } from "../proto/base/errors.ts";
+import { SwarmError, errorText, exhausted, invalid, isSwarmError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Queue } from "../proto/base/queue.ts";
@@ -94,10 +94,7 @@ export class Streams {
     yield { frame: { $case: "accept", value: request.streamId } };
     try {
       if (options.refused) {
-        throw new SwarmError(
-          "ResourceExhausted",
-          `this node is already serving ${STREAMS_MAX} streams; try again later`,
-        );
+        throw exhausted(`this node is already serving ${STREAMS_MAX} streams; try again later`);
       }
       if (request.open === undefined) throw invalid("the stream request does not specify a task");
       yield* this.#worker.stream(request.open, options.input, options.signal);

@@ -6,7 +6,7 @@ import { assert } from "../proto/base/assert.ts";
 import { type ChildAbort, childSignal } from "../proto/base/abort.ts";
 import { Backoff } from "../proto/base/backoff.ts";
 import type { Clock } from "../proto/base/clock.ts";
-import { SwarmError, errorText } from "../proto/base/errors.ts";
+import { SwarmError, errorText, unavailable } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Notifier } from "../proto/base/notifier.ts";
 import type { Random } from "../proto/base/random.ts";
@@ -142,7 +142,7 @@ export class TaskManager {
   /** Serves one exec, logs or attach stream of this task. */
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
     if (this.#controller === undefined) {
-      throw new SwarmError("Unavailable", `task ${this.#task.id} is still being set up on this node; try again`);
+      throw unavailable(`task ${this.#task.id} is still being set up on this node; try again`);
     }
     return this.#controller.stream(open, input, signal);
   }

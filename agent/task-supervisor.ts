@@ -5,7 +5,7 @@ import { inBatches } from "../proto/base/arrays.ts";
 import { assert } from "../proto/base/assert.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { abortable, aborted, withDeadline } from "../proto/base/abort.ts";
-import { SwarmError, errorText, isSwarmError } from "../proto/base/errors.ts";
+import { errorText, isSwarmError, notFound, unavailable } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Notifier } from "../proto/base/notifier.ts";
@@ -190,32 +190,31 @@ export class TaskSupervisor {
     if (open.kind?.$case === "figures") return this.#stats(open.kind.value, signal);
     if (open.kind?.$case === "volumes" && this.#options.volumes) return this.#options.volumes(open.kind.value, signal);
     const entry = this.#entries.get(open.taskId);
-    if (entry === undefined) throw new SwarmError("NotFound", `task ${open.taskId} is not on this node`);
+    if (entry === undefined) throw notFound(`task ${open.taskId} is not on this node`);
     return entry.manager.stream(open, input, signal);
   }
 
   #api(open: ApiOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
     const { api } = this.#options;
-    if (api === undefined) throw new SwarmError("Unavailable", "this node is shutting down and serves no API");
+    if (api === undefined) throw unavailable("this node is shutting down and serves no API");
     return api(open, input, signal);
   }
 
   #probe(open: ProbeOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
     const { probe } = this.#options;
-    if (probe === undefined) throw new SwarmError("Unavailable", "this node does not support network probes");
+    if (probe === undefined) throw unavailable("this node does not support network probes");
     return probe(open, input, signal);
   }
 
   #receiveImage(open: ImageOpen, signal: AbortSignal): AsyncIterable<StreamFrame> {
     const { receiveImage } = this.#options;
-    if (receiveImage === undefined)
-      throw new SwarmError("Unavailable", "this node does not accept images from other nodes");
+    if (receiveImage === undefined) throw unavailable("this node does not accept images from other nodes");
     return receiveImage(open, signal);
   }
 
   #stats(open: FiguresOpen, signal: AbortSignal): AsyncIterable<StreamFrame> {
     const { stats } = this.#options;
-    if (stats === undefined) throw new SwarmError("Unavailable", "this node does not collect stats");
+    if (stats === undefined) throw unavailable("this node does not collect stats");
     return stats(open, signal);
   }
 

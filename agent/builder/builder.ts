@@ -7,7 +7,7 @@ import { FileWorkers, removeTree } from "../../native/index.ts";
 import { type ChildAbort, abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
 import { cached } from "../../proto/base/cached.ts";
 import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
-import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { invalid, unavailable } from "../../proto/base/errors.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
 import { longId } from "../engine/deps.ts";
 import { type TargetPlatform, platformText } from "../image/platform.ts";
@@ -77,7 +77,7 @@ export class ImageBuilder implements Builder {
 
   async close(): Promise<void> {
     const { clock, logger, records } = this.#options;
-    for (const stop of this.#running.keys()) stop.abort(new SwarmError("Unavailable", "the daemon is shutting down"));
+    for (const stop of this.#running.keys()) stop.abort(unavailable("the daemon is shutting down"));
     const ended = Promise.allSettled(this.#running.values());
     await withDeadline({ clock, ms: CLOSE_MS, what: "stopping builds" }, (signal) => abortable(ended, signal)).catch(
       () => logger.warn("builds did not stop in time and will be cleaned up at the next start"),

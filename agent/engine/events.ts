@@ -3,7 +3,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { exhausted } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { NOT_STRICT, type Strict } from "../../proto/model/strict.ts";
 
@@ -133,7 +133,7 @@ export class EventBus {
         while (next === this.#count) await more.wait(signal);
         const event = this.#ring[next % EVENTS_RETAINED];
         if (event === undefined || this.#count - next > EVENTS_RETAINED)
-          throw new SwarmError("ResourceExhausted", "the client fell behind the event stream; reconnect to continue");
+          throw exhausted("the client fell behind the event stream; reconnect to continue");
         yield event;
       }
     } finally {

@@ -1,7 +1,7 @@
 // Requests node certificates from managers, with a join token or with the node's current certificate. The token is sent
 // only to a manager whose root CA matches the digest in the token.
 
-import { SwarmError, errorText, hasReason, invalid, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasReason, invalid, isSwarmError, unavailable } from "../../proto/base/errors.ts";
 import { type IssueNodeCertificateResponse, NodeCaService } from "../../proto/gen/ca.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { parseJoinToken } from "../../proto/model/join-token.ts";
@@ -186,5 +186,5 @@ async function firstResponse<T>(
       failures.push(errorText(error));
     }
   }
-  throw new SwarmError("Unavailable", failures.length === 0 ? "no manager address is known" : failures.join("; "));
+  throw unavailable(failures.length === 0 ? "no manager address is known" : failures.join("; "));
 }

@@ -1,6 +1,6 @@
 // Selects the image for a platform from a manifest or an index, which may be nested. The caller supplies the documents.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { type SwarmError, notFound } from "../../proto/base/errors.ts";
 import type { Descriptor, ManifestBytes } from "./content.ts";
 import { invalidImage } from "./image-config.ts";
 import { type Manifest, mediaTypeOf, parseManifest } from "./manifest.ts";
@@ -78,8 +78,5 @@ export function noMatchingImage(root: Manifest, wanted: TargetPlatform): SwarmEr
     return invalidImage(`it is not a runnable image (its type is ${JSON.stringify(root.what.slice(0, 100))})`);
   const all = root.kind === "image" ? [] : root.entries.flatMap(({ platform }) => platform ?? []);
   const only = all.length === 0 ? "" : `; available platforms: ${all.slice(0, 20).map(platformText).join(", ")}`;
-  return new SwarmError(
-    "NotFound",
-    `no matching manifest for ${platformText(wanted)} in the manifest list entries${only}`,
-  );
+  return notFound(`no matching manifest for ${platformText(wanted)} in the manifest list entries${only}`);
 }

@@ -4,7 +4,7 @@
 import { withDeadline } from "../../proto/base/abort.ts";
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError, preconditionError, rewrap } from "../../proto/base/errors.ts";
+import { errorText, isSwarmError, preconditionError, rewrap, unavailable } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerSpec, RegistryLogin } from "../../proto/gen/specs.ts";
@@ -102,8 +102,7 @@ export class ImageProvider {
       throw withDemoHint(wanted.image, await this.#explained(wanted, error));
     }
     const fetched = await this.#find(wanted);
-    if (fetched === undefined)
-      throw new SwarmError("Unavailable", `image ${wanted.image} was removed right after it was pulled`);
+    if (fetched === undefined) throw unavailable(`image ${wanted.image} was removed right after it was pulled`);
     return this.#resolve(wanted, fetched);
   }
 

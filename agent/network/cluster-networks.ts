@@ -4,7 +4,7 @@
 
 import type { NetworkComponent, NetworkSandbox, NetworkTable, Resolver } from "./component.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, unavailable } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Notifier } from "../../proto/base/notifier.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
@@ -451,5 +451,5 @@ export class ClusterNetworks {
 }
 
 function unknown(networkId: string): SwarmError {
-  return new SwarmError("Unavailable", `network ${networkId} is not known on this node; the task will be retried`);
+  return unavailable(`network ${networkId} is not known on this node; the task will be retried`);
 }

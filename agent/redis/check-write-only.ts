@@ -1,6 +1,6 @@
 // Verifies that Redis lets the workers' user neither read records nor use the usual commands to delete them.
 
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { errorText, unavailable } from "../../proto/base/errors.ts";
 import type { RedisConnection } from "./connection.ts";
 import { clusterKey } from "./keys.ts";
 
@@ -22,8 +22,7 @@ export async function checkWriteOnly(connection: RedisConnection, signal: AbortS
   };
   for (const [command, ...args] of FORBIDDEN)
     if (!(await connection.call((client) => client.call(command, key, ...args).then(() => false, isDenied), signal)))
-      throw new SwarmError(
-        "Unavailable",
+      throw unavailable(
         `Redis at ${connection.setting.address}: the user may run ${command}; give it the write-only ACL from the Redis guide`,
       );
 }

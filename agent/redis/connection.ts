@@ -5,7 +5,7 @@ import { isIP } from "node:net";
 import type { Redis, RedisOptions } from "ioredis";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../proto/base/errors.ts";
+import { type SwarmError, errorText, unavailable } from "../../proto/base/errors.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import type { RedisSetting } from "../../proto/gen/redis.ts";
 import { type RedisUrl, parseRedisUrl } from "../../proto/model/redis/url.ts";
@@ -102,7 +102,7 @@ export class RedisConnection {
     const message = sanitizeLine(text.replace(/(, with args| script: ).*/s, "")).slice(0, ERROR_LENGTH_MAX);
     const hint = ERROR_HINTS.find(([pattern]) => pattern.test(message))?.[1];
     const why = hint === undefined ? message : `${hint} (${message})`;
-    return new SwarmError("Unavailable", `Redis at ${this.setting.address}: ${why}`);
+    return unavailable(`Redis at ${this.setting.address}: ${why}`);
   }
 }
 

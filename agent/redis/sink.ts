@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { isSwarmError, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { RedisSetting, RedisStatus } from "../../proto/gen/redis.ts";
 import type {
@@ -182,7 +182,7 @@ export class RedisSink implements RecordSink {
   }
 
   #requireSender(): Sender {
-    if (this.#sender === undefined) throw new SwarmError("Unavailable", ADDRESS_UNKNOWN);
+    if (this.#sender === undefined) throw unavailable(ADDRESS_UNKNOWN);
     return this.#sender;
   }
 

@@ -9,7 +9,7 @@ import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { syncDirectory } from "../../proto/base/durable.ts";
-import { SwarmError, errnoOf, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText, exhausted, notFound } from "../../proto/base/errors.ts";
 import { KeyedLock } from "../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
@@ -101,7 +101,7 @@ export class VolumeCatalog {
   /** Throws NotFound. */
   find(name: string): StoredVolume {
     const volume = this.get(name);
-    if (volume === undefined) throw new SwarmError("NotFound", `get ${name}: no such volume`);
+    if (volume === undefined) throw notFound(`get ${name}: no such volume`);
     return volume;
   }
 
@@ -115,8 +115,7 @@ export class VolumeCatalog {
 
   checkRoom(): void {
     if (this.#records.size < VOLUMES_MAX) return;
-    throw new SwarmError(
-      "ResourceExhausted",
+    throw exhausted(
       `this node has reached the limit of ${VOLUMES_MAX} volumes; remove some with "tsswarm volume prune"`,
     );
   }

@@ -1,7 +1,7 @@
 // Prunes volumes on a cluster node. A volume that a service refers to is kept, even if no container currently uses it.
 
 import { inBatches } from "../../proto/base/arrays.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { unavailable } from "../../proto/base/errors.ts";
 import { plural } from "../../proto/base/text.ts";
 import type { PruneVolumesResponse } from "../../proto/gen/local.ts";
 import { isPrunable } from "./copy-rules.ts";
@@ -41,8 +41,7 @@ export async function* pruneUnneeded(
   const what = `${kept} named ${plural(kept, "volume was", "volumes were")} not pruned`;
   const remedy = 'remove volumes by name with "tsswarm volume rm"';
   if (unknown === "no leader")
-    throw new SwarmError(
-      "Unavailable",
+    throw unavailable(
       `${what}: no manager is available to confirm which volumes the services need; try again later, or ${remedy}`,
     );
   const warning = `${what}: the leader is older than 0.3.0 and cannot report which volumes the services need; upgrade the managers, or ${remedy}`;

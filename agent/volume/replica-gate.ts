@@ -3,7 +3,7 @@
 
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { isSwarmError, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import type { VolumeReport } from "../../proto/gen/volumes.ts";
 import { type VolumeRecord, copyOf } from "./record.ts";
 
@@ -59,8 +59,7 @@ export class ReplicaGate {
     };
     await withDeadline({ clock, ms: GATE_WAIT_MS, what: "asking the leader", parent }, wait).catch((error: unknown) => {
       if (!isSwarmError(error, "DeadlineExceeded")) throw error;
-      throw new SwarmError(
-        "Unavailable",
+      throw unavailable(
         `volume ${name} has replicas, and no leader has confirmed since the daemon started that this copy is the current one: restore the connection to a majority of the managers`,
       );
     });

@@ -2,7 +2,7 @@
 // unknown, so they must be reads or carry a request ID. When the client's signal aborts, all throw its reason.
 
 import { childSignal } from "../../proto/base/abort.ts";
-import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, unavailable } from "../../proto/base/errors.ts";
 import type { StoreChange, WatchRequest } from "../../proto/gen/control.ts";
 import { isFromDaemon } from "./errors.ts";
 import type { OperationClient } from "./operation.ts";
@@ -79,7 +79,7 @@ export async function follow<Value, Result>(
   let respondedMs: number | undefined;
   let lostMs: number | undefined;
   for (;;) {
-    let failure = new SwarmError("Unavailable", "the manager stopped responding");
+    let failure = unavailable("the manager stopped responding");
     let isChecking = false;
     try {
       for await (const value of options.open()) {

@@ -2,7 +2,7 @@
 // of Control and Local (deploy/packaging/client/declarations.ts). Exported types must not depend on Node's.
 
 import { systemClock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, unavailable } from "../../proto/base/errors.ts";
 import { ControlService } from "../../proto/gen/control.ts";
 import { LocalService } from "../../proto/gen/local.ts";
 import type { Service } from "../../proto/rpc/methods.ts";
@@ -118,7 +118,7 @@ function bind(
     // The CLI exits with 1 here. A script must not take the old image for the new one either.
     if (kept === undefined) return result;
     const message = `${kept} could not be looked up, so its services keep their current image: try again later`;
-    throw new SwarmError("Unavailable", message);
+    throw unavailable(message);
   };
 }
 

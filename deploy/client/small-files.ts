@@ -2,7 +2,7 @@
 
 import { isUtf8 } from "node:buffer";
 import { closeSync, openSync, readSync } from "node:fs";
-import { SwarmError, errorText, invalid } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, exhausted, invalid } from "../../proto/base/errors.ts";
 import { SMALL_FILE_BYTES_MAX as BYTES_MAX } from "../../proto/base/small-file.ts";
 import { printBytes } from "../../proto/base/units.ts";
 import { VALUES_MAX } from "../../proto/base/value-limit.ts";
@@ -26,7 +26,7 @@ export async function readInput(stdin: AsyncIterable<Buffer>): Promise<Buffer> {
 
 function bounded(name: string, content: Buffer): Buffer {
   if (content.length <= BYTES_MAX) return content;
-  throw new SwarmError("ResourceExhausted", `${name} is larger than ${printBytes(BYTES_MAX)}`);
+  throw exhausted(`${name} is larger than ${printBytes(BYTES_MAX)}`);
 }
 
 /** Reads at most one byte more than the limit. */
@@ -53,8 +53,7 @@ export function linesOf(bytes: Buffer, name: string): readonly string[] {
   if (isUtf16(bytes)) throw invalid(`${name}: line 1 is UTF-16, not UTF-8: save the file as UTF-8`);
   const text = bytes.toString("utf8").replace(/^\uFEFF/, "");
   const lines = text.split(text.includes("\n") ? /\r?\n/ : "\r", VALUES_MAX + 2);
-  if (lines.length > VALUES_MAX + 1)
-    throw new SwarmError("ResourceExhausted", `${name} is too long: the limit is ${VALUES_MAX} lines or values`);
+  if (lines.length > VALUES_MAX + 1) throw exhausted(`${name} is too long: the limit is ${VALUES_MAX} lines or values`);
   const strange =
     text.includes(REPLACEMENT) && !isUtf8(bytes) ? lines.findIndex((line) => line.includes(REPLACEMENT)) : -1;
   if (strange >= 0)

@@ -18,7 +18,7 @@ import {
 } from "../../agent/index.ts";
 import type { BootstrapResult, ClusterControl, GroupManager, RestoreGroupRequest } from "../../manager/index.ts";
 import { abortable } from "../../proto/base/abort.ts";
-import { SwarmError, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import { because } from "../../proto/base/reason.ts";
 import type {
   DiskUsageResponse,
@@ -390,8 +390,7 @@ export class SwarmNode {
     const { connection } = agent;
     if (connection.kind === "connected")
       return { nodeId, role: role === "manager" ? NodeRole.MANAGER : NodeRole.WORKER };
-    throw new SwarmError(
-      "Unavailable",
+    throw unavailable(
       `this node is already part of that swarm, but cannot reach a manager at ${remoteAddrs.join(", ")}: ${connection.error}`,
     );
   }

@@ -6,7 +6,7 @@ import { mkdir, readFile, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { unlessMissing } from "../../proto/base/disk.ts";
 import { writeAtomic } from "../../proto/base/durable.ts";
-import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { invalid, notFound } from "../../proto/base/errors.ts";
 import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
 import { type Topology, layoutOf } from "./topology.ts";
 
@@ -170,10 +170,7 @@ export async function saveLab(lab: Lab): Promise<void> {
 export async function readLab(name: string): Promise<Lab> {
   const lab = await findLab(name);
   if (lab === undefined) {
-    throw new SwarmError(
-      "NotFound",
-      `lab "${name}" not found; create it with 'tsswarm lab up', or see 'tsswarm lab ls'`,
-    );
+    throw notFound(`lab "${name}" not found; create it with 'tsswarm lab up', or see 'tsswarm lab ls'`);
   }
   return lab;
 }
@@ -194,8 +191,7 @@ async function findLab(name: string): Promise<Lab | undefined> {
 export function nodeOf(lab: Lab, name: string): LabNode {
   const node = lab.nodes.find((each) => each.name === name);
   if (node === undefined) {
-    throw new SwarmError(
-      "NotFound",
+    throw notFound(
       `lab "${lab.name}" has no node "${name}"; its nodes are ${lab.nodes.map((each) => each.name).join(", ")}`,
     );
   }

@@ -2,7 +2,7 @@
 // other networks and the nodes' own routes.
 
 import { cached } from "../../proto/base/cached.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, exhausted } from "../../proto/base/errors.ts";
 import { type IpRange, networkOf, overlaps, parseCidr, printCidr } from "../../proto/base/ip.ts";
 import type { AddressPool, IpamConfig, NetworkSpec } from "../../proto/gen/specs.ts";
 import type { Network } from "../../proto/gen/objects.ts";
@@ -143,8 +143,7 @@ function fromPools(pools: readonly AddressPool[], choices: readonly (readonly Su
     }
   }
   const names = pools.map(({ base, size }) => `${base} in /${size} subnets`).join(", ");
-  throw new SwarmError(
-    "ResourceExhausted",
+  throw exhausted(
     `could not find an available, non-overlapping address pool: ${names} are all in use by networks; remove unused networks, specify a --subnet, or set larger pools with \`tsswarm swarm update --default-addr-pool\``,
   );
 }
@@ -155,8 +154,7 @@ function localSubnet(vni: number, holders: readonly SubnetHolder[]): string {
       yield { bits: 128, prefix: ULA.prefix, address: ULA.address + (BigInt(next) << 64n) };
   };
   const free = firstFree(candidates(), holders);
-  if (free === undefined)
-    throw new SwarmError("ResourceExhausted", "no subnet of fd00:100::/32 is free; specify an IPv6 --subnet");
+  if (free === undefined) throw exhausted("no subnet of fd00:100::/32 is free; specify an IPv6 --subnet");
   return printCidr(free);
 }
 
@@ -170,7 +168,6 @@ function freeVni(networks: readonly NormalizedNetwork[], gap: number): number {
   if (next <= VNI_MAX) return next;
   let vni = VNI_MIN;
   while (used.has(vni)) vni += 1;
-  if (vni > VNI_MAX)
-    throw new SwarmError("ResourceExhausted", `all ${VNI_MAX - VNI_MIN} VXLAN network identifiers are in use`);
+  if (vni > VNI_MAX) throw exhausted(`all ${VNI_MAX - VNI_MIN} VXLAN network identifiers are in use`);
   return vni;
 }

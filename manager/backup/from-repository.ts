@@ -2,7 +2,7 @@
 // them any time, but only managers have the passphrase that encrypts the state and the time inside it.
 
 import { Readable } from "node:stream";
-import { SwarmError, errorText, invalid, isSwarmError, preconditionError, rewrap } from "../../proto/base/errors.ts";
+import { errorText, invalid, isSwarmError, notFound, preconditionError, rewrap } from "../../proto/base/errors.ts";
 import type { BackupRepository } from "../../proto/gen/backup-specs.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../proto/model/encrypted-backup.ts";
 import type { BackupSource } from "../../proto/model/image/backup.ts";
@@ -61,10 +61,7 @@ export async function fetchClusterState(
 function choose(backups: readonly StoredBackup[], ref: string): StoredBackup {
   const [first, ...others] = backups.filter(({ id }) => id.startsWith(ref));
   if (first === undefined)
-    throw new SwarmError(
-      "NotFound",
-      `the repository has no backup ${ref === "" ? "" : `${ref} `}of a cluster's state; ${LIST}`,
-    );
+    throw notFound(`the repository has no backup ${ref === "" ? "" : `${ref} `}of a cluster's state; ${LIST}`);
   if (ref !== "" && others.length > 0) throw preconditionError(`backup ${ref} is ambiguous; give more of its ID`);
   if (others.some(({ clusterId }) => clusterId !== first.clusterId))
     throw preconditionError(`the repository holds the states of several clusters; ${LIST}`);

@@ -1,7 +1,7 @@
 // Stores the cluster's encrypted state in a backup destination, with the images that only the cluster has.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { preconditionError, unavailable } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { BackupDestination, MissingImage } from "../../proto/gen/backups.ts";
 import { nodeName } from "../../proto/model/node.ts";
@@ -38,7 +38,7 @@ export async function backUpClusterState(
 ): Promise<StateBackup> {
   const { clock, random, store } = deps;
   const [cluster] = store.view().clusters.all();
-  if (cluster === undefined) throw new SwarmError("Unavailable", "the cluster's state is not loaded yet");
+  if (cluster === undefined) throw unavailable("the cluster's state is not loaded yet");
   if (passphrase === "" || repository === undefined)
     throw preconditionError(`destination ${name} has no passphrase: set it with 'tsswarm volume destination update'`);
   const self = store.view().nodes.get(deps.nodeId);

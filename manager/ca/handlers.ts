@@ -3,7 +3,14 @@
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { equalValues } from "../../proto/base/equal.ts";
-import { SwarmError, invalid, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
+import {
+  SwarmError,
+  exhausted,
+  invalid,
+  isSwarmError,
+  preconditionError,
+  unavailable,
+} from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type {
@@ -94,12 +101,12 @@ class NodeCa {
 
   cluster(): NormalizedCluster {
     for (const cluster of this.#options.store.view().clusters.all()) return cluster;
-    throw new SwarmError("Unavailable", "this manager has no cluster yet; try again");
+    throw unavailable("this manager has no cluster yet; try again");
   }
 
   async limited<T>(request: { readonly csrPem: Uint8Array }, issue: () => Promise<T>): Promise<T> {
     if (this.#inProgress >= CONCURRENT_REQUESTS_MAX)
-      throw new SwarmError("ResourceExhausted", "too many concurrent certificate requests; try again");
+      throw exhausted("too many concurrent certificate requests; try again");
     if (request.csrPem.length > CSR_LENGTH_MAX)
       throw invalid(`the certificate signing request is longer than ${CSR_LENGTH_MAX} bytes`);
     this.#inProgress += 1;

@@ -3,7 +3,7 @@
 
 import { abortable } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { exhausted, unavailable } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { Store } from "../store/store.ts";
@@ -47,7 +47,7 @@ export class BatchWriter {
   async write(writes: readonly Write[]): Promise<void> {
     if (writes.length === 0) return;
     if (this.#waiting.length + writes.length > WAITING_MAX)
-      throw new SwarmError("ResourceExhausted", "the manager has too many reports queued; try again later");
+      throw exhausted("the manager has too many reports queued; try again later");
     const caller: Caller = { left: writes.length, done: Promise.withResolvers() };
     for (const write of writes) this.#waiting.push({ write, caller });
     this.#notice.raise();
@@ -64,7 +64,7 @@ export class BatchWriter {
         await this.#flush(signal);
       }
     } finally {
-      const stopped = new SwarmError("Unavailable", "the manager is stopping");
+      const stopped = unavailable("the manager is stopping");
       for (const { caller } of this.#waiting) caller.done.reject(stopped);
       this.#waiting = [];
     }

@@ -1,7 +1,7 @@
 // The dispatcher, as in SwarmKit: registers nodes, tracks their heartbeats, sends them their tasks and records task
 // statuses. It makes no decisions about tasks.
 
-import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { preconditionError, unavailable } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
@@ -104,10 +104,7 @@ export class Dispatcher {
       isHere: (nodeId) => this.#sessions.get(nodeId) !== undefined,
       onVerdict: (nodeId, isGone) => this.#networks?.noteHost(nodeId, isGone),
       onUnresponsive: (nodeId) =>
-        this.#sessions.end(
-          nodeId,
-          new SwarmError("Unavailable", `heartbeat of node ${nodeId} timed out; register again`),
-        ),
+        this.#sessions.end(nodeId, unavailable(`heartbeat of node ${nodeId} timed out; register again`)),
     });
     const fallback = new FallbackRouters({
       clock,
@@ -309,7 +306,7 @@ export class Dispatcher {
   }
 
   #feed(): NetworkFeed {
-    if (this.#networks === undefined) throw new SwarmError("Unavailable", "the manager is starting or stopping");
+    if (this.#networks === undefined) throw unavailable("the manager is starting or stopping");
     return this.#networks;
   }
 

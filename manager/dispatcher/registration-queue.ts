@@ -3,7 +3,7 @@
 
 import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { unavailable } from "../../proto/base/errors.ts";
 import { BatchWindow } from "./batch-window.ts";
 
 /** Queued nodes are admitted one per timer, so a busy event loop admits fewer. */
@@ -35,7 +35,7 @@ export class RegistrationQueue {
   async #wait(nodeId: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     // The older call would be admitted last, and end the newer session.
-    this.#remove((each) => each.nodeId === nodeId)?.reject(new SwarmError("Unavailable", "the node registered again"));
+    this.#remove((each) => each.nodeId === nodeId)?.reject(unavailable("the node registered again"));
     const waiter = { nodeId, ...Promise.withResolvers<undefined>() };
     this.#waiting.push(waiter);
     if (!this.#isDraining) this.#drain();

@@ -1,7 +1,7 @@
 // The nodes' current sessions. Registers them, and checks that a call belongs to one.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { newId } from "../../proto/model/ids.ts";
@@ -49,7 +49,7 @@ export class SessionRegistry {
     const before = this.#sessions.get(nodeId);
     if (before !== undefined && before.id === sessionId) return before;
     if (!this.#registrations.admit(nodeId))
-      throw new SwarmError("Unavailable", `node ${nodeId} is registering too often; wait a few seconds`);
+      throw unavailable(`node ${nodeId} is registering too often; wait a few seconds`);
     this.end(nodeId, preconditionError(`a newer session of node ${nodeId} replaced this one`));
     const session = new Session({ id: newId(this.#options.random), nodeId });
     this.#sessions.set(nodeId, session);
@@ -80,7 +80,7 @@ export class SessionRegistry {
 
   /** Ends all sessions and rejects new ones. */
   close(): void {
-    this.#closeReason = new SwarmError("Unavailable", "the manager is stopping");
+    this.#closeReason = unavailable("the manager is stopping");
     for (const nodeId of this.#sessions.keys()) this.end(nodeId, this.#closeReason);
   }
 }

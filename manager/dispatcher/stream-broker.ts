@@ -4,7 +4,7 @@
 
 import { abortable, childSignal } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { SwarmError, exhausted, invalid, notFound, unavailable } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { StreamRequest } from "../../proto/gen/dispatcher.ts";
 import type { StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
@@ -128,10 +128,7 @@ export class StreamBroker {
     { open, input }: { readonly open: StreamOpen; readonly input: AsyncIterable<StreamFrame> },
   ): BrokeredStream {
     if (this.#of(target.nodeId).length >= NODE_STREAMS_MAX) {
-      throw new SwarmError(
-        "ResourceExhausted",
-        `node ${target.nodeName} already has ${NODE_STREAMS_MAX} open streams; close some and try again`,
-      );
+      throw exhausted(`node ${target.nodeName} already has ${NODE_STREAMS_MAX} open streams; close some and try again`);
     }
     const request: StreamRequest = { streamId: newId(this.#random), open };
     const opened = Promise.withResolvers<AsyncIterator<StreamFrame>>();
@@ -159,7 +156,7 @@ export class StreamBroker {
   #claim(nodeId: string, streamId: string): BrokeredStream {
     const stream = this.#streams.get(streamId);
     if (stream === undefined || stream.accepted || stream.over.signal.aborted)
-      throw new SwarmError("NotFound", "no client is waiting for this stream");
+      throw notFound("no client is waiting for this stream");
     if (stream.target.nodeId !== nodeId)
       throw new SwarmError("PermissionDenied", "this stream was announced to another node");
     stream.accepted = true;
@@ -185,8 +182,7 @@ function isLast({ frame }: StreamFrame): boolean {
 }
 
 function openTimeoutError({ nodeName }: StreamTarget): SwarmError {
-  return new SwarmError(
-    "Unavailable",
+  return unavailable(
     `node ${nodeName} did not open the stream within ${OPEN_MS_MAX / 1000} s: it may be down or unreachable; see tsswarm node ls`,
   );
 }

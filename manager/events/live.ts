@@ -2,7 +2,7 @@
 // decodes every entry. A listener that falls far behind loses its queue and catches up from history by itself.
 
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { exhausted } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import type { CommitRange, History } from "../history/types.ts";
@@ -87,10 +87,7 @@ export class LiveEvents {
 
   #add(): Listener {
     if (this.#listeners.size >= LISTENERS_MAX)
-      throw new SwarmError(
-        "ResourceExhausted",
-        `${LISTENERS_MAX} clients are already listening to this manager's events; use another manager`,
-      );
+      throw exhausted(`${LISTENERS_MAX} clients are already listening to this manager's events; use another manager`);
     if (this.#listeners.size === 0) {
       this.#reading = new AbortController();
       void this.#read(this.#reading.signal);

@@ -4,7 +4,7 @@
 import { withDeadline } from "../../proto/base/abort.ts";
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { exhausted } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -103,8 +103,7 @@ async function gather(stream: AsyncIterable<SegmentBlock>): Promise<readonly Seg
   for await (const block of stream) {
     blocks.push(block);
     sizeBytes += block.packed.length;
-    if (sizeBytes > SEGMENT_BYTES_MAX)
-      throw new SwarmError("ResourceExhausted", `a segment is larger than ${SEGMENT_BYTES_MAX} bytes`);
+    if (sizeBytes > SEGMENT_BYTES_MAX) throw exhausted(`a segment is larger than ${SEGMENT_BYTES_MAX} bytes`);
   }
   return blocks;
 }

@@ -1,7 +1,7 @@
 // Answers history queries from the segments. Each reader holds its own state, so the number of readers is limited.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { type SwarmError, exhausted, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import { printTimestamp, printEarliestTimestamp } from "../../proto/base/timestamp.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
@@ -139,14 +139,13 @@ export class Reader implements History {
   }
 
   async #wait(reader: Notifier, ms: number, signal: AbortSignal): Promise<void> {
-    if (this.#isClosed) throw new SwarmError("Unavailable", "the manager is stopping");
+    if (this.#isClosed) throw unavailable("the manager is stopping");
     await reader.waitAtMost(this.#options.clock, ms === Infinity ? ms : Math.min(ms, RECHECK_MS), signal);
   }
 
   #admit(readersMax: number): Notifier {
     if (this.#readers.size >= readersMax)
-      throw new SwarmError(
-        "ResourceExhausted",
+      throw exhausted(
         "too many clients are reading this manager's events and history; try again later or use another manager",
       );
     const reader = new Notifier();

@@ -2,7 +2,7 @@
 // or nearly full, entries are buffered in memory up to a limit and then dropped, leaving a gap.
 
 import type { Clock, UnixMs } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { exhausted } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { SegmentBlock, SegmentSpan } from "../../proto/gen/history-segments.ts";
@@ -115,8 +115,7 @@ export class Writer {
       await segments.giveUp(segment);
       freeBytes += segment.diskBytes;
     }
-    if (freeBytes < RESERVE_BYTES)
-      throw new SwarmError("ResourceExhausted", `less than ${RESERVE_BYTES >> 20} MiB of disk space is free`);
+    if (freeBytes < RESERVE_BYTES) throw exhausted(`less than ${RESERVE_BYTES >> 20} MiB of disk space is free`);
   }
 
   async #freeBytes(): Promise<number> {

@@ -3,7 +3,7 @@
 
 import { abortable, childSignal, type ChildAbort } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { type SwarmError, unavailable } from "../../proto/base/errors.ts";
 import { nodeNameOf } from "../../proto/model/node.ts";
 import type { GroupLog } from "../membership/group-log.ts";
 import type { LeaderServices } from "./services.ts";
@@ -80,11 +80,7 @@ export class LeaderLocator {
   /** Returns an error that explains why no leader is available. */
   problem(): SwarmError {
     const { log, store } = this.#options;
-    if (log.isRemoved)
-      return new SwarmError(
-        "Unavailable",
-        "this node is no longer a swarm manager; run the command on another manager",
-      );
+    if (log.isRemoved) return unavailable("this node is no longer a swarm manager; run the command on another manager");
     if (log.diskFull !== undefined) return diskFullError(log.diskFull);
     const { clusters, nodes } = store.view();
     const nameOf = (nodeId: string): string => nodeNameOf(nodes, nodeId);
@@ -103,7 +99,7 @@ export class LeaderLocator {
         cancel = undefined;
         return;
       }
-      const end = (): void => child.abort(new SwarmError("Unavailable", "the called manager is no longer the leader"));
+      const end = (): void => child.abort(unavailable("the called manager is no longer the leader"));
       if (options.graceMs === 0) end();
       else cancel ??= this.#options.clock.after(options.graceMs, end);
     };

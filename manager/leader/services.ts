@@ -2,7 +2,7 @@
 // instance is created for each term, so no state carries over.
 
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { type SwarmError, unavailable } from "../../proto/base/errors.ts";
 import { Group } from "../../proto/base/task-group.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -242,7 +242,7 @@ export class LeaderServices {
     try {
       await group.join();
     } finally {
-      this.end(new SwarmError("Unavailable", "the manager is stopping"));
+      this.end(unavailable("the manager is stopping"));
     }
   }
 }

@@ -3,7 +3,7 @@
 
 import { abortable } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, invalid, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { RaftJoinRequest, RaftJoinResponse, RaftMembershipService } from "../../proto/gen/raft.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
@@ -70,7 +70,7 @@ async function join(
   const node = nodeOf(store, nodeId);
   if (node.spec.role !== NodeRole.MANAGER || node.role !== NodeRole.MANAGER)
     throw preconditionError(`node ${nodeId} has the worker role; promote it with \`tsswarm node promote\``);
-  if (joining.has(nodeId)) throw new SwarmError("Unavailable", `node ${nodeId} is already joining; wait or try again`);
+  if (joining.has(nodeId)) throw unavailable(`node ${nodeId} is already joining; wait or try again`);
   joining.add(nodeId);
   try {
     const before = log.members().find((member) => member.nodeId === nodeId);
@@ -125,7 +125,7 @@ async function leave(options: MembershipOptions, { caller, signal }: CallContext
   while (log.members().some((member) => member.nodeId === nodeId)) {
     if (log.status().role !== "leader") throw new SwarmError("NotLeader", "this manager is no longer the leader");
     if (clock.monotonicMs() >= untilMs)
-      throw new SwarmError("Unavailable", `node ${nodeId} is still a member of the Raft group; try again`);
+      throw unavailable(`node ${nodeId} is still a member of the Raft group; try again`);
     await abortable(clock.sleep(LEAVE_POLL_MS, signal), signal);
   }
   if (hasRegistered(nodeOf(store, nodeId))) return {};

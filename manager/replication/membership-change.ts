@@ -12,7 +12,7 @@ import {
   decodeConfChange,
 } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError, errorText, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, notFound, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { RaftMember } from "../../proto/gen/raft.ts";
 import type { Member, Membership } from "./membership.ts";
@@ -124,7 +124,7 @@ export class MembershipChanges {
 
   #find(raftId: RaftId): MemberView {
     const view = this.#options.views().find((each) => each.raftId === raftId);
-    if (view === undefined) throw new SwarmError("NotFound", `no manager has the raft id ${raftId}`);
+    if (view === undefined) throw notFound(`no manager has the raft id ${raftId}`);
     return view;
   }
 
@@ -146,8 +146,7 @@ export class MembershipChanges {
     const { type, member } = change;
     const context = type === "removeNode" ? new Uint8Array(0) : RaftMember.encode(member).finish();
     const placed = this.#options.propose({ type, raftId: member.raftId, context });
-    if ("kind" in placed)
-      throw new SwarmError("Unavailable", "the leader is not accepting changes right now; try again later");
+    if ("kind" in placed) throw unavailable("the leader is not accepting changes right now; try again later");
     const pending: Pending = { ...placed, outcome: "pending" };
     this.#pending = pending;
     const outcome = await this.#options.waits.until(
@@ -155,14 +154,12 @@ export class MembershipChanges {
       { deadlineMs: this.#options.nowMs() + CHANGE_TIMEOUT_MS, late: () => unknownOutcomeError(member), signal },
     );
     if (outcome === "lost") throw unknownOutcomeError(member);
-    if (outcome === "refused")
-      throw new SwarmError("Unavailable", "another membership change is in progress; try again shortly");
+    if (outcome === "refused") throw unavailable("another membership change is in progress; try again shortly");
   }
 }
 
 function unknownOutcomeError({ addr }: Member): SwarmError {
-  return new SwarmError(
-    "Unavailable",
+  return unavailable(
     `the change of manager ${addr} may or may not have been made: the leader lost its quorum; check before retrying`,
   );
 }

@@ -3,7 +3,7 @@
 
 import type { Index, ReadState, StepError } from "raft-ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { type SwarmError, exhausted } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 
 /** Timeout for a majority to confirm a read. */
@@ -54,9 +54,7 @@ export class Reads {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (signal.aborted) return Promise.reject(signal.reason as Error);
     if (this.#count >= WAITING_MAX)
-      return Promise.reject(
-        new SwarmError("ResourceExhausted", "too many reads are waiting on this manager; try again later"),
-      );
+      return Promise.reject(exhausted("too many reads are waiting on this manager; try again later"));
     return new Promise((resolve, reject) => {
       const end = (action: () => void) => (): void => {
         if (barrier.isOver) return;

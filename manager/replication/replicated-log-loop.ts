@@ -21,7 +21,7 @@ import {
 } from "raft-ts";
 import { aborted } from "../../proto/base/abort.ts";
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError, causedBy, errorText, preconditionError } from "../../proto/base/errors.ts";
+import { type SwarmError, causedBy, errorText, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import type { ReleaseInfo } from "../../proto/model/levels.ts";
 import { AppendLoop } from "./append-loop.ts";
 import { ApplyLoop } from "./apply-loop.ts";
@@ -150,9 +150,8 @@ export class ReplicatedLogLoop {
     this.#transport = options.transport({
       receive: (messages) => this.guard(() => this.#receive(messages)),
       receiveSnapshot: async (snapshot, signal) => {
-        if (!this.isRunning) throw new SwarmError("Unavailable", "the manager is not running");
-        if (!this.#hears(snapshot.message.from))
-          throw new SwarmError("Unavailable", "snapshot rejected: another manager is the leader");
+        if (!this.isRunning) throw unavailable("the manager is not running");
+        if (!this.#hears(snapshot.message.from)) throw unavailable("snapshot rejected: another manager is the leader");
         await this.#snapshots.receive(snapshot, signal);
       },
       unreachable: (id) => this.guard(() => this.node.reportUnreachable(id)),
@@ -215,7 +214,7 @@ export class ReplicatedLogLoop {
       this.guard(() => void this.node.campaign());
     await Promise.race([aborted(signal), aborted(this.#ended.signal)]);
     if (this.#failure !== undefined) throw this.#failure.error;
-    this.#end(new SwarmError("Unavailable", "the manager is stopping"));
+    this.#end(unavailable("the manager is stopping"));
   }
 
   close(): Promise<void> {
@@ -318,7 +317,7 @@ export class ReplicatedLogLoop {
   }
 
   #stepSnapshot(message: Message): boolean {
-    if (!this.isRunning) throw new SwarmError("Unavailable", "the manager is stopping");
+    if (!this.isRunning) throw unavailable("the manager is stopping");
     this.#hasAcceptedSnapshot = false;
     this.guard(() => {
       this.peers.recordContact(message.from);
@@ -407,7 +406,7 @@ export class ReplicatedLogLoop {
   }
 
   async #close(): Promise<void> {
-    this.#end(new SwarmError("Unavailable", "the manager is stopping"));
+    this.#end(unavailable("the manager is stopping"));
     await this.#append.close();
     await this.#snapshots.idle();
     await this.#options.storage.close();

@@ -3,7 +3,7 @@
 
 import { ENTRY_CONF_CHANGE, type Entry, type HardState, type Index, RawNode, encodeConfChange } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { preconditionError, unavailable } from "../../proto/base/errors.ts";
 import type { StoreChanges } from "../../proto/gen/control.ts";
 import { RaftMember } from "../../proto/gen/raft.ts";
 import { encodeStored } from "../../proto/model/stored-changes.ts";
@@ -58,8 +58,7 @@ export async function forceNewCluster(
     for (const changes of (await options.ifIncomplete?.()) ?? [])
       entries.push({ index: ++index, term, type: 0, data: encodeStored(changes) });
   const result = await storage.append({ hard: { term, vote: raftId, commit: index }, entries });
-  if (result.kind === "full")
-    throw new SwarmError("Unavailable", `the disk is full: ${result.reason}; free some space first`);
+  if (result.kind === "full") throw unavailable(`the disk is full: ${result.reason}; free some space first`);
 }
 
 function confEntry(

@@ -6,7 +6,7 @@ import { AssertionError, assert } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { type ChildAbort, childSignal } from "../../proto/base/abort.ts";
 import { diskErrorCode } from "../../proto/base/disk.ts";
-import { SwarmError, errorText, invalid, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, invalid, isSwarmError, unavailable } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { LogSnapshotMeta, LogStorage } from "./replicated-log-storage.ts";
 import type { IncomingSnapshot, Transport } from "./transport.ts";
@@ -138,8 +138,7 @@ export class Snapshots {
     const { message, membership, chunks } = incoming;
     const ref = message.snapshot;
     if (message.type !== "snap" || ref === null) throw invalid("a snapshot must come with a snap message");
-    if (this.#incoming !== undefined)
-      throw new SwarmError("Unavailable", "another snapshot is being received; try again later");
+    if (this.#incoming !== undefined) throw unavailable("another snapshot is being received; try again later");
     const meta: LogSnapshotMeta = { index: ref.index, term: ref.term, membership };
     const installed = Promise.withResolvers<undefined>() as PromiseWithResolvers<unknown> as PromiseWithResolvers<void>;
     installed.promise.catch(() => undefined);

@@ -3,7 +3,7 @@
 
 import type { BasicStatus, Entry, Index, RaftId, Status, StepError, Term } from "raft-ts";
 import { assert } from "../../proto/base/assert.ts";
-import { SwarmError, errorText, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, notFound, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import { because } from "../../proto/base/reason.ts";
 import type { StoreChanges } from "../../proto/gen/control.ts";
 import { type ReleaseInfo, THIS_RELEASE } from "../../proto/model/levels.ts";
@@ -180,7 +180,7 @@ export class ReplicatedLog implements Proposer {
    * within 5 s, or the signal's reason.
    */
   readBarrier(signal: AbortSignal): Promise<void> {
-    if (this.isRemoved) return Promise.reject(new SwarmError("Unavailable", REMOVED));
+    if (this.isRemoved) return Promise.reject(unavailable(REMOVED));
     return this.#reads.barrier(signal);
   }
 
@@ -221,12 +221,10 @@ export class ReplicatedLog implements Proposer {
     }
     if (successor === self) return;
     const target = this.members().find((view) => view.raftId === successor);
-    if (target === undefined || target.isLearner)
-      throw new SwarmError("NotFound", `no voting manager has the raft id ${successor}`);
+    if (target === undefined || target.isLearner) throw notFound(`no voting manager has the raft id ${successor}`);
     const { term } = node.basicStatus().hard;
     this.#loop.guard(() => node.transferLeader(successor));
-    const late = (): Error =>
-      new SwarmError("Unavailable", `manager ${target.addr} did not take over; this manager remains the leader`);
+    const late = (): Error => unavailable(`manager ${target.addr} did not take over; this manager remains the leader`);
     await this.#waits.until(
       () => {
         const { hard, leader } = node.basicStatus();
@@ -346,7 +344,7 @@ export class ReplicatedLog implements Proposer {
   /** Explains why this manager cannot commit. */
   #unavailable(): SwarmError {
     const { role, leader } = this.status();
-    if (this.isRemoved) return new SwarmError("Unavailable", REMOVED);
+    if (this.isRemoved) return unavailable(REMOVED);
     if (role === "leader" || leader === undefined)
       return new SwarmError("Unavailable", noQuorumMessage(this.members()), { reason: because("no-leader") });
     const message = `this manager is not the leader; send the request to ${leader.addr}`;

@@ -1,6 +1,6 @@
 // Builds the error for a cluster without a leader: which managers are reachable and how to recover.
 
-import { SwarmError, hasReason } from "../../proto/base/errors.ts";
+import { SwarmError, hasReason, unavailable } from "../../proto/base/errors.ts";
 import { because } from "../../proto/base/reason.ts";
 import { plural } from "../../proto/base/text.ts";
 import type { Cluster } from "../../proto/gen/objects.ts";
@@ -14,8 +14,7 @@ export function noLeaderError(
 ): SwarmError {
   const voters = members.filter((member) => !member.isLearner);
   if (voters.length === 0)
-    return new SwarmError(
-      "Unavailable",
+    return unavailable(
       "this manager is still joining and has no cluster state yet; try again shortly, or check that the other managers can reach its --advertise-addr",
     );
   const reachable = voters.filter((member) => member.reachable || member.isSelf);

@@ -1,7 +1,7 @@
 // The context for processing one deployment in one run of the passes: its current steps, and atomic writes.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { SwarmError, isSwarmError, hasReason } from "../../proto/base/errors.ts";
+import { exhausted, hasReason, isSwarmError } from "../../proto/base/errors.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
 import { type NormalizedStep, type NormalizedDeployment, withoutPayload } from "../../proto/model/service/stack.ts";
@@ -44,9 +44,7 @@ export function write({ tx, limit }: Turn, action: () => void): void {
   tx.nested(() => {
     action();
     if (tx.fits(isFirst ? Infinity : limit, [])) return;
-    throw isFirst
-      ? new SwarmError("ResourceExhausted", "the change is too large for the Raft log")
-      : new TransactionFull();
+    throw isFirst ? exhausted("the change is too large for the Raft log") : new TransactionFull();
   });
 }
 

@@ -4,7 +4,7 @@
 
 import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { SwarmError, exhausted, invalid } from "../../proto/base/errors.ts";
 import { deepFreeze } from "../../proto/base/freeze.ts";
 import { type StoreChanges, StoreChange_Action } from "../../proto/gen/control.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
@@ -140,9 +140,7 @@ export class Store implements ReplayTarget {
   update<T>(fn: (tx: WriteTx) => T, origin: Origin = {}): Promise<T> {
     if (this.#waiting.length === 0 && this.#hasRoom()) return this.#execute(fn, origin);
     if (this.#waiting.length >= WAITING_MAX) {
-      return Promise.reject(
-        new SwarmError("ResourceExhausted", "the manager has too many changes waiting for its log; try again later"),
-      );
+      return Promise.reject(exhausted("the manager has too many changes waiting for its log; try again later"));
     }
     return new Promise((resolve) => {
       this.#waiting.push(() => resolve(this.#execute(fn, origin)));

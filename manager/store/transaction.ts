@@ -2,7 +2,7 @@
 
 import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, notFound, preconditionError } from "../../proto/base/errors.ts";
 import { deepFreeze } from "../../proto/base/freeze.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { Feature, FeatureFinder } from "../../proto/model/feature-finder.ts";
@@ -182,7 +182,7 @@ export class Transactions {
     const table = this.#tables.rows[kind];
     const found = (id: string): Objects[K] => {
       const object = table.get(id);
-      if (object === undefined) throw new SwarmError("NotFound", `${kind} ${id} not found`);
+      if (object === undefined) throw notFound(`${kind} ${id} not found`);
       return object;
     };
     return {

@@ -3,7 +3,7 @@
 import { mkdirSync, readFileSync, readdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errnoOf, errorText } from "../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText, exhausted } from "../../proto/base/errors.ts";
 
 /** The depth limit for walking child cgroups. The kernel sets none, so a container could nest them without end. */
 const DEPTH_MAX = 32;
@@ -89,10 +89,7 @@ export function childCgroups(dir: string): readonly string[] {
 /** Returns `dir` and all its descendants, deepest first. */
 export function cgroupTree(dir: string, depth = 0): readonly string[] {
   if (depth > DEPTH_MAX)
-    throw new SwarmError(
-      "ResourceExhausted",
-      `cgroup ${dir} is nested more than ${DEPTH_MAX} levels deep; remove it manually`,
-    );
+    throw exhausted(`cgroup ${dir} is nested more than ${DEPTH_MAX} levels deep; remove it manually`);
   return [...childCgroups(dir).flatMap((child) => cgroupTree(join(dir, child), depth + 1)), dir];
 }
 

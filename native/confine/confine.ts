@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Duplex, type Readable, type Writable } from "node:stream";
-import { SwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, unavailable } from "../../proto/base/errors.ts";
 import { defaultVolumePath } from "../binaries.ts";
 import { type ConfinedProgram, capabilityMask, mountArguments, systemCallFilter } from "./policy.ts";
 
@@ -71,10 +71,7 @@ export function startConfined(program: ConfinedProgram, signal: AbortSignal): Co
   const { stderr, stdin, stdout } = child;
   if (child.pid === undefined || stdin === null || stdout === null || stderr === null) {
     ended.resolve(KILLED);
-    throw new SwarmError(
-      "Unavailable",
-      `cannot start ${defaultVolumePath()}; check that it exists, and the daemon's limits`,
-    );
+    throw unavailable(`cannot start ${defaultVolumePath()}; check that it exists, and the daemon's limits`);
   }
   for (const stream of child.stdio) stream?.on("error", () => undefined);
   let tail = "";

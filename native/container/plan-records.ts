@@ -1,6 +1,6 @@
 // Encodes the records of a shim plan. The opcodes must match native/common/plan.h, which a test checks.
 
-import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { exhausted, invalid } from "../../proto/base/errors.ts";
 
 export const PLAN_OP = {
   NAMESPACES: 1,
@@ -82,7 +82,7 @@ export class PlanWriter {
   finish(): Buffer {
     const plan = Buffer.concat(this.#parts);
     if (plan.length > PLAN_BYTES_MAX) {
-      throw new SwarmError("ResourceExhausted", "the container's arguments, environment and mounts exceed 4 MiB");
+      throw exhausted("the container's arguments, environment and mounts exceed 4 MiB");
     }
     return plan;
   }

@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 
 import { abortable } from "../../proto/base/abort.ts";
 import { inChunks } from "../../proto/base/bytes.ts";
-import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { type SwarmError, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import { FRAME, FRAME_STDIN_MAX, type Frame, encodeSize } from "./frames.ts";
 import { ShimConnection, connectShim, resultError } from "./shim-connection.ts";
 import type { ExecSession } from "../types.ts";
@@ -164,8 +164,7 @@ class ShimSession implements ExecSession {
 }
 
 function disconnectedError(): SwarmError {
-  return new SwarmError(
-    "Unavailable",
+  return unavailable(
     "the session was disconnected: its output was not read fast enough, or the container's shim exited",
   );
 }

@@ -2,7 +2,7 @@
 // order.
 
 import { abortable } from "../../proto/base/abort.ts";
-import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { SwarmError, invalid, unavailable } from "../../proto/base/errors.ts";
 import { FRAME, type Frame, encodeSize } from "./frames.ts";
 import { ShimConnection, connectShim, resultError } from "./shim-connection.ts";
 
@@ -110,5 +110,5 @@ export class ShimClient {
 }
 
 function gone(): SwarmError {
-  return new SwarmError("Unavailable", "the container's shim has exited");
+  return unavailable("the container's shim has exited");
 }

@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, notFound, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import { execCgroupDir } from "../cgroup/exec.ts";
 import type { Cgroup } from "../cgroup/types.ts";
 import type { ThawControl } from "../cgroup/types.ts";
@@ -177,15 +177,12 @@ export class ShimContainer implements Container {
         throw error;
       }
     }
-    throw new SwarmError(
-      "Unavailable",
-      `container ${this.id} was lost: its shim exited without writing an exit record`,
-    );
+    throw unavailable(`container ${this.id} was lost: its shim exited without writing an exit record`);
   }
 
   #cgroup(): Cgroup {
     const { cgroup } = this.#options;
-    if (cgroup === undefined) throw new SwarmError("NotFound", `container ${this.id} no longer has a cgroup`);
+    if (cgroup === undefined) throw notFound(`container ${this.id} no longer has a cgroup`);
     return cgroup;
   }
 }

@@ -4,7 +4,7 @@
 import { closeSync, writeFileSync } from "node:fs";
 
 import { abortable } from "../../proto/base/abort.ts";
-import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { preconditionError, unavailable } from "../../proto/base/errors.ts";
 import { check, libc } from "../ffi.ts";
 import { type StartedProgram, readAll, reap, startProgram } from "../launch.ts";
 
@@ -97,5 +97,5 @@ function parseReady(text: string): CreatedContainer {
   const ready = /^R (\d+) (\d+)\n$/.exec(text);
   if (ready !== null) return { pid: Number(ready[1]), shimPid: Number(ready[2]) };
   if (text.startsWith("E ")) throw preconditionError(text.slice(2).trim());
-  throw new SwarmError("Unavailable", "the container's shim exited before the container was created");
+  throw unavailable("the container's shim exited before the container was created");
 }

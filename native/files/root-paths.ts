@@ -1,7 +1,7 @@
 // Resolves paths inside a container's root, so that neither symlinks nor ".." can escape it. Paths are byte strings.
 // Blocks, so use it only in a Worker.
 
-import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { type SwarmError, invalid, notFound } from "../../proto/base/errors.ts";
 import { openEntry } from "../tar/entry-handle.ts";
 import { cleanPath } from "../tar/layer-applier.ts";
 import { close, type DirFd, openInRoot, openRoot, readLink } from "../tar/layer-syscalls.ts";
@@ -106,7 +106,7 @@ export function resolveSymlinks(root: DirFd, parts: readonly string[]): readonly
 }
 
 function missing(path: string): SwarmError {
-  return new SwarmError("NotFound", `${quoteName(path)} does not exist`);
+  return notFound(`${quoteName(path)} does not exist`);
 }
 
 function looping(path: string): SwarmError {

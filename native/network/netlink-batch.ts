@@ -1,6 +1,6 @@
 // A batch of netlink messages that are sent together, and the interpretation of its replies. Does no I/O.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { unavailable } from "../../proto/base/errors.ts";
 import { FLAGS, type NetlinkMessage, type ReceivedMessage, decodeMessages, encodeMessage } from "./netlink-bytes.ts";
 import { NetlinkReplies } from "./netlink-replies.ts";
 
@@ -40,7 +40,6 @@ export function collectReplies(batch: NetlinkBatch, received: Buffer): NetlinkRe
  */
 export function answersOf(replies: NetlinkReplies): readonly ReceivedMessage[] {
   const answers = replies.all();
-  if (replies.isInterrupted)
-    throw new SwarmError("Unavailable", "netlink dump was interrupted by concurrent changes; try again");
+  if (replies.isInterrupted) throw unavailable("netlink dump was interrupted by concurrent changes; try again");
   return answers;
 }

@@ -3,7 +3,7 @@
 import { Worker } from "node:worker_threads";
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { type ErrorData, SwarmError, fromErrorData } from "../../proto/base/errors.ts";
+import { type ErrorData, SwarmError, exhausted, fromErrorData, unavailable } from "../../proto/base/errors.ts";
 
 export interface LayerRequest {
   /** The file that contains the layer's tar, plain or compressed. */
@@ -94,10 +94,7 @@ export class LayerUnpacker {
   async #do(task: LayerTask, signal: AbortSignal): Promise<LayerResult | undefined> {
     signal.throwIfAborted();
     if (this.#waiting.length >= WAITING_MAX) {
-      throw new SwarmError(
-        "ResourceExhausted",
-        `${WAITING_MAX} layers are already waiting to be unpacked; try again later`,
-      );
+      throw exhausted(`${WAITING_MAX} layers are already waiting to be unpacked; try again later`);
     }
     const id = ++this.#lastId;
     const cancel = (): void => this.#cancel(id, signal);
@@ -121,7 +118,7 @@ export class LayerUnpacker {
     const worker = this.#worker;
     this.#worker = undefined;
     await worker?.terminate();
-    this.#failAll(new SwarmError("Unavailable", "the daemon is stopping"));
+    this.#failAll(unavailable("the daemon is stopping"));
   }
 
   #cancel(id: number, signal: AbortSignal): void {

@@ -1,7 +1,7 @@
 // The types and limits of the tar reader. Names are byte strings, which are JavaScript strings with one character per
 // byte (latin1), because Linux file names need not be UTF-8.
 
-import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import { type SwarmError, exhausted, invalid } from "../../proto/base/errors.ts";
 
 export type TarKind = "file" | "directory" | "symlink" | "hardlink" | "character" | "block" | "fifo";
 
@@ -68,7 +68,7 @@ export function tarError(offset: number, what: string): SwarmError {
 }
 
 export function tarTooLarge(offset: number, what: string): SwarmError {
-  return new SwarmError("ResourceExhausted", `tar archive exceeds a limit at byte ${offset}: ${what}`);
+  return exhausted(`tar archive exceeds a limit at byte ${offset}: ${what}`);
 }
 
 /** Quotes a byte string for an error message, truncating it if it is long. */

@@ -1,6 +1,6 @@
 // The text protocol of wireguard-go's configuration socket (https://www.wireguard.com/xplatform/). Pure.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { unavailable } from "../../proto/base/errors.ts";
 import { errnoError } from "../ffi.ts";
 import { wireguardPublicKey } from "./keys.ts";
 import type { PeerChange, PeerState, WireguardChange, WireguardEndpoint, WireguardState } from "./types.ts";
@@ -35,7 +35,7 @@ function peerLines({ allowedIps, endpoint, keepaliveSeconds, publicKey, remove }
 /** Throws unless the reply is complete and reports success. The reply may contain the private key. */
 export function checkReply(reply: string): void {
   const errno = /(?:^|\n)errno=-?(\d+)\n\n$/.exec(reply)?.[1];
-  if (errno === undefined) throw new SwarmError("Unavailable", "wireguard-go sent an incomplete reply");
+  if (errno === undefined) throw unavailable("wireguard-go sent an incomplete reply");
   if (errno !== "0") throw errnoError(Number(errno), "wireguard-go rejected the request");
 }
 

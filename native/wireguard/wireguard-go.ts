@@ -7,7 +7,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, causedBy, isSwarmError } from "../../proto/base/errors.ts";
+import { causedBy, isSwarmError, unavailable } from "../../proto/base/errors.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
 import { findProgram } from "../confine/confine.ts";
 import type { NetworkWorker } from "../network/network.ts";
@@ -103,7 +103,7 @@ export class WireguardGo implements Wireguard {
     if ((await this.#poll(isOver, START_MS_MAX, signal)) && !(await hasExited())) return;
     const output = `${await this.#log("stdout.log")}${await this.#log("stderr.log")}`.split("\n");
     const reason = output.find((line) => /ERROR|\[ALERT\]|\[SUPERVISOR\]/.test(line)) ?? "timed out";
-    throw new SwarmError("Unavailable", `${this.#options.program} did not start: ${reason}`);
+    throw unavailable(`${this.#options.program} did not start: ${reason}`);
   }
 
   /** Returns false after the timeout. */

@@ -1,6 +1,6 @@
 // The sending side of a directory transfer: lists the entries, then sends the files that the receiver requests.
 
-import { SwarmError, invalid, preconditionError } from "../base/errors.ts";
+import { invalid, preconditionError, unavailable } from "../base/errors.ts";
 import { Packet, PacketType, type Stat } from "../gen/buildkit.ts";
 import type { Messages } from "./messages.ts";
 
@@ -37,5 +37,5 @@ async function serve(call: Messages<Packet, Packet>, readers: readonly OfferedEn
     for await (const data of read()) if (data.length > 0) await call.send({ ...last, data });
     await call.send(last);
   }
-  throw new SwarmError("Unavailable", "the file transfer was interrupted");
+  throw unavailable("the file transfer was interrupted");
 }

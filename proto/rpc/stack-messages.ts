@@ -1,6 +1,6 @@
 // Sends a stack to the leader in several small messages, because as few as five configs can exceed the message limit.
 
-import { SwarmError } from "../base/errors.ts";
+import { unavailable } from "../base/errors.ts";
 import { NetworkSpec } from "../gen/specs.ts";
 import { DeployOptions, DeployStackRequest, StackFile, StackService, StackSpec } from "../gen/stacks.ts";
 import { checkStackSize } from "../model/service/stack-size.ts";
@@ -38,7 +38,7 @@ export async function receiveStack(
     parts.push(part);
   }
   // The first message went to a manager that has since lost leadership.
-  if (options === undefined) throw new SwarmError("Unavailable", "the stack upload was incomplete; try again");
+  if (options === undefined) throw unavailable("the stack upload was incomplete; try again");
   const stack = {
     name: options.stack,
     networks: parts.flatMap(({ networks }) => networks),

@@ -5,7 +5,7 @@ import { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
 import { assert } from "../base/assert.ts";
 import { type Clock, systemClock } from "../base/clock.ts";
-import { SwarmError, unauthenticated } from "../base/errors.ts";
+import { unauthenticated, unavailable } from "../base/errors.ts";
 import { DEFAULTS } from "../model/defaults.ts";
 import type { Caller } from "./caller.ts";
 import { issuerDigest, keyHashOf } from "./roots.ts";
@@ -93,7 +93,7 @@ interface Session {
 function sessionOf(call: object): Session {
   const session = at(at(at(call, "call"), "stream"), "session");
   const socket = at(session, "socket");
-  if (socket === undefined) throw new SwarmError("Unavailable", "the client disconnected");
+  if (socket === undefined) throw unavailable("the client disconnected");
   assert(socket instanceof TLSSocket, "only TLS listeners identify callers by certificate");
   return session as Session;
 }

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { mkdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { withDeadline } from "../../../proto/base/abort.ts";
-import { SwarmError, isSwarmError, invalid } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { type GitRepository, redactUrlCredentials } from "./source-url.ts";
 import { warnOrThrow } from "./fetch-checks.ts";
 import { type GitServer, gitAuthEnv } from "./git-auth.ts";
@@ -98,9 +98,6 @@ async function checkSize(commit: string, options: GitOptions): Promise<void> {
     files += lines.length;
     for (const line of lines) bytes += bsize + Number(/ (\d+)\t/.exec(line)?.[1] ?? 0);
     if (files > FILES_MAX || bytes > (bavail * bsize) / 2)
-      throw new SwarmError(
-        "ResourceExhausted",
-        "the checkout has more than a million files or would use more than half of the free disk space",
-      );
+      throw exhausted("the checkout has more than a million files or would use more than half of the free disk space");
   }
 }

@@ -1,7 +1,7 @@
 // Resolves the images that a build starts from or copies from: locally if present, otherwise from their registries.
 // Only an image for this node is pulled under its name. One for another platform is stored in the build cache.
 
-import { SwarmError, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import { isSwarmError, notFound, rewrap } from "../../../proto/base/errors.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import {
@@ -121,7 +121,7 @@ async function borrow(job: Job, lookup: Lookup, index: Descriptor | undefined): 
   if (listed !== undefined || registry === undefined) return listed;
   const image = await fetchToCache(job, lookup, { root: await registry.resolve(job.signal), origins });
   if (image !== undefined) return image;
-  throw new SwarmError("NotFound", `no matching manifest for ${platformText(platform)} in the manifest list entries`);
+  throw notFound(`no matching manifest for ${platformText(platform)} in the manifest list entries`);
 }
 
 /** Records each layer in the build cache, so that the next build does not download it again. */

@@ -3,7 +3,7 @@
 
 import { Readable } from "node:stream";
 import { TarReader, type TarSink, blocking, decompress, detectCompression } from "../../../native/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { exhausted, isSwarmError } from "../../../proto/base/errors.ts";
 import { type Content, ContentReader, extend, headOf, storedBytes } from "./content.ts";
 import { PART_BYTES } from "./draft.ts";
 import { type Target, putEntry } from "./entries.ts";
@@ -77,8 +77,7 @@ function growthLimit({ extents }: Content): (bytes: number) => void {
     throwIfStopped();
     left -= bytes;
     if (left >= 0) return;
-    throw new SwarmError(
-      "ResourceExhausted",
+    throw exhausted(
       `the archive unpacks to more than 2 GiB and ${GROWTH_MAX} times its size: if that is intended, COPY it and unpack it with RUN`,
     );
   };

@@ -1,7 +1,7 @@
 // A writable in-memory tree with a memory limit. Its `children` hold only what differs from the layers below.
 
 import { blocking } from "../../../native/index.ts";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { exhausted, invalid } from "../../../proto/base/errors.ts";
 import {
   type FileMetadata,
   type Directory,
@@ -32,8 +32,7 @@ export class Draft {
   spend(bytes: number): void {
     this.#leftBytes -= bytes;
     if (this.#leftBytes >= 0) return;
-    throw new SwarmError(
-      "ResourceExhausted",
+    throw exhausted(
       "too many files: a context or step is limited to about a million; exclude some with .dockerignore or --exclude",
     );
   }

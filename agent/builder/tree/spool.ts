@@ -4,7 +4,7 @@
 import { appendFileSync, mkdirSync, statfsSync } from "node:fs";
 import { dirname } from "node:path";
 import { blocking, collectChunks } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { exhausted } from "../../../proto/base/errors.ts";
 import type { Content } from "./content.ts";
 
 const CHECK_BYTES = 32 * 1024 * 1024;
@@ -42,8 +42,7 @@ export function requireFreeSpace(dir: string, bytes: number): void {
   mkdirSync(dir, { recursive: true, mode: 0o700 });
   const { bavail, bsize } = statfsSync(dir);
   if (bavail * bsize - bytes >= FREE_BYTES_MIN) return;
-  throw new SwarmError(
-    "ResourceExhausted",
+  throw exhausted(
     "no space left on device for this build's files: exclude some with .dockerignore, or run tsswarm builder prune",
   );
 }

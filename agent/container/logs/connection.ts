@@ -9,7 +9,7 @@ import { TLSSocket, connect as connectTls } from "node:tls";
 import { connectDatagram } from "../../../native/index.ts";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import type { Collector, TlsFiles } from "./collector.ts";
 
 export interface Connection {
@@ -134,7 +134,7 @@ async function stream(socket: Socket, clock: Clock, signal: AbortSignal): Promis
   try {
     await once(socket, socket instanceof TLSSocket ? "secureConnect" : "connect", { signal });
     if (socket instanceof TLSSocket) await untilClosed(socket, { clock, ms: TLS_REJECTION_MS }, signal);
-    if (socket.destroyed) throw new SwarmError("Unavailable", "the collector closed the connection");
+    if (socket.destroyed) throw unavailable("the collector closed the connection");
   } catch (error) {
     socket.destroy();
     throw error;
@@ -145,7 +145,7 @@ async function stream(socket: Socket, clock: Clock, signal: AbortSignal): Promis
       const written = new Promise<number>((resolve, reject) => {
         socket.write(Buffer.concat(messages), (error) => {
           if (!error && !socket.destroyed) resolve(messages.length);
-          else reject(error ?? new SwarmError("Unavailable", "the collector closed the connection"));
+          else reject(error ?? unavailable("the collector closed the connection"));
         });
       });
       return abortable(written, until);

@@ -1,7 +1,7 @@
 // This node's execs, in memory. They are removed with their container. At the limit, the oldest one that is not running
 // is evicted.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import type { EngineExec } from "../types.ts";
 
 export const EXECS_RETAINED = 4_096;
@@ -24,7 +24,7 @@ export class Execs {
 
   find(id: string): EngineExec {
     const exec = this.#byId.get(id);
-    if (exec === undefined) throw new SwarmError("NotFound", `No such exec instance: ${id}`);
+    if (exec === undefined) throw notFound(`No such exec instance: ${id}`);
     return exec;
   }
 

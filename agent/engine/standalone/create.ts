@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { removeTree } from "../../../native/index.ts";
 import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
 import { syncDirectory } from "../../../proto/base/durable.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { exhausted } from "../../../proto/base/errors.ts";
 import { StoredState } from "../../../proto/gen/containers.ts";
 import type { Mount } from "../../../proto/gen/specs.ts";
 import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
@@ -37,8 +37,7 @@ export async function createStandalone(
 ): Promise<EngineContainer> {
   const { clock, directory, random } = deps;
   if (directory.size >= CONTAINERS_MAX)
-    throw new SwarmError(
-      "ResourceExhausted",
+    throw exhausted(
       `this node has reached the limit of ${CONTAINERS_MAX} containers; remove some with "tsswarm container prune"`,
     );
   const image = await deps.image(request.config.container?.image ?? "");

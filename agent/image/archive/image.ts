@@ -1,6 +1,6 @@
 // An image in an archive, independent of the archive's format, and the archive as an origin of blobs.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import { familiarReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import type { Archive, ArchivePart } from "./archive.ts";
 import type { ChosenImage } from "../choose-image.ts";
@@ -59,7 +59,7 @@ export class ArchiveContent implements Origin {
   }
 
   async *blob(blob: Descriptor, range: { readonly from: number }): AsyncGenerator<Uint8Array> {
-    if (!this.has(blob.digest)) throw new SwarmError("NotFound", `blob ${blob.digest} not found in the archive`);
+    if (!this.has(blob.digest)) throw notFound(`blob ${blob.digest} not found in the archive`);
     const { offset, length } = this.#find(blob.digest);
     yield* this.archive.stream({ offset: offset + range.from, length: length - range.from });
   }

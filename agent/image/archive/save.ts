@@ -1,7 +1,7 @@
 // `docker save`: writes one tar that is both a docker-archive and an OCI layout. The same images yield the same bytes.
 // Each blob is included once and unchanged, so loading the tar elsewhere preserves the digests.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, notFound, unavailable } from "../../../proto/base/errors.ts";
 import { memberBlocks, memberHeader, padToBlock, TAR_END } from "../../../proto/base/tar-blocks.ts";
 import { fullReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import type { Descriptor, OutgoingBlob } from "../content.ts";
@@ -38,7 +38,7 @@ export async function* saveImages(
     for (const descriptor of contentOf(root)) {
       const blob = blobOf(sender, root, descriptor);
       if (blob === undefined)
-        throw new SwarmError("NotFound", `content ${descriptor.digest} of image ${image.id} is missing: pull it again`);
+        throw notFound(`content ${descriptor.digest} of image ${image.id} is missing: pull it again`);
       // As in Docker, configs and layers have the image's date, and manifests have none.
       blobs.set(descriptor.digest, { ...blob, mtimeS: isDocument(descriptor.mediaType) ? 0 : createdS });
     }
@@ -103,7 +103,7 @@ async function* member(path: string, blob: DatedBlob, signal: AbortSignal): Asyn
     done += piece.length;
     yield piece;
   }
-  if (done !== sizeBytes) throw new SwarmError("Unavailable", `${digest} ended after ${done} of ${sizeBytes} bytes`);
+  if (done !== sizeBytes) throw unavailable(`${digest} ended after ${done} of ${sizeBytes} bytes`);
   yield padToBlock(Buffer.alloc(sizeBytes % 512)).subarray(sizeBytes % 512);
 }
 

@@ -4,7 +4,7 @@
 import { link, mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { removeTree } from "../../../native/index.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { BackupImage, ExportedImages } from "../../../proto/model/image/backup.ts";
 import type { Descriptor } from "../content.ts";
 import { digestHex, sha256, sha256Of } from "../image-config.ts";
@@ -67,7 +67,7 @@ export function completeRoots({ content, images }: ImageStorage, digest: string)
 
 function entryOf(storage: ImageStorage, image: BackupImage): CatalogEntry {
   const roots = completeRoots(storage, image.digest);
-  if (roots[0] === undefined) throw new SwarmError("NotFound", "the leader does not have it");
+  if (roots[0] === undefined) throw notFound("the leader does not have it");
   const content = new Map(roots.flatMap(contentOf).map((blob) => [blob.digest, blob]));
   return { ...image, manifests: roots[0].manifests, content: [...content.values()] };
 }

@@ -1,6 +1,6 @@
 // Loads the images of a backup. Only the catalog's digest is trusted, and everything else is verified from it.
 
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { LoadedBackupImage } from "../../../proto/gen/local.ts";
 import type { BackupSource } from "../../../proto/model/image/backup.ts";
 import { type ChosenImage, type Document, chooseImage } from "../choose-image.ts";
@@ -48,8 +48,7 @@ async function load(
   { entry, source }: { readonly source: BackupSource; readonly entry: CatalogEntry },
   signal: AbortSignal,
 ): Promise<void> {
-  if (entry.content.length === 0)
-    throw new SwarmError("NotFound", "the backup lacks it, and it could not be read from an earlier one");
+  if (entry.content.length === 0) throw notFound("the backup lacks it, and it could not be read from an earlier one");
   const documents = new Map<string, Document & { readonly mediaType: string }>();
   for (const descriptor of [...entry.manifests, ...entry.content.filter(({ mediaType }) => isDocument(mediaType))]) {
     const { digest, mediaType } = descriptor;

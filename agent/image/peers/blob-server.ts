@@ -4,7 +4,7 @@
 import { childSignal } from "../../../proto/base/abort.ts";
 import { inChunks } from "../../../proto/base/bytes.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted, invalid, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import { BlobChunk, type BlobsService, type ReadBlobRequest } from "../../../proto/gen/blobs.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
@@ -93,7 +93,7 @@ export class BlobServer {
         yield* part;
         return;
       }
-      if (!mayCome) throw new SwarmError("NotFound", `content ${digest} of image ${image} not found on this node`);
+      if (!mayCome) throw notFound(`content ${digest} of image ${image} not found on this node`);
       await clock.sleep(POLL_MS, signal);
       if (clock.monotonicMs() - signMs < KEEPALIVE_MS) continue;
       signMs = clock.monotonicMs();
@@ -145,7 +145,7 @@ export class BlobServer {
 }
 
 function busy(): SwarmError {
-  return new SwarmError("ResourceExhausted", "this node is serving images to too many nodes: try another one");
+  return exhausted("this node is serving images to too many nodes: try another one");
 }
 
 /** Adds one to a node's count until the returned function is called. */

@@ -1,7 +1,7 @@
 // Presents other nodes as one origin of an image. An interrupted transfer resumes from the next node. When no node is
 // left, the leader is queried for more. If it knows none, the caller moves on to its next origin.
 
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { BlobChunk, ImageSource } from "../../../proto/gen/blobs.ts";
 import type { Descriptor, ManifestBytes, Origin } from "../content.ts";
@@ -104,7 +104,7 @@ export class PeerOrigin implements Origin {
           }
           if (offset >= sizeBytes) return;
           lacking.add(nodeId);
-          why = new SwarmError("Unavailable", `node ${nodeName} sent only ${offset} of ${sizeBytes} bytes`);
+          why = unavailable(`node ${nodeName} sent only ${offset} of ${sizeBytes} bytes`);
         } catch (error) {
           signal.throwIfAborted();
           if (!isSwarmError(error)) throw error;

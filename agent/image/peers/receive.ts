@@ -2,7 +2,7 @@
 // progress.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import type { ImageOpen, StreamFrame } from "../../../proto/gen/streams.ts";
 import { type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
@@ -60,8 +60,7 @@ async function* fetch(
     const origins = await peers.origins(digest, signal);
     const [others] = origins;
     if (others === undefined)
-      throw new SwarmError(
-        "NotFound",
+      throw notFound(
         `no other node can provide image ${digest}: the node that has it may have only just received it, or its image port is blocked (run tsswarm network doctor)`,
       );
     const { bytes, mediaType } = await others.manifest(digest, signal);

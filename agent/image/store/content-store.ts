@@ -9,7 +9,7 @@ import { CHUNK_BYTES } from "../../../native/index.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import { unlessMissing } from "../../../proto/base/disk.ts";
 import { syncDirectory } from "../../../proto/base/durable.ts";
-import { SwarmError, unlessCode } from "../../../proto/base/errors.ts";
+import { type SwarmError, notFound, unavailable, unlessCode } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Descriptor } from "../content.ts";
 import { digestHex, isSha256 } from "../image-config.ts";
@@ -148,7 +148,7 @@ export class ContentStore {
         } else if (incoming.state === "coming") {
           await incoming.grownBeyond(at, signal);
         } else if (incoming.length <= at) {
-          throw new SwarmError("Unavailable", `download of ${digest} stopped after ${at} bytes`);
+          throw unavailable(`download of ${digest} stopped after ${at} bytes`);
         }
       }
     } finally {
@@ -240,5 +240,5 @@ export class ContentStore {
 }
 
 export function missingContent(digest: string): SwarmError {
-  return new SwarmError("NotFound", `content ${digest} not found on this node`);
+  return notFound(`content ${digest} not found on this node`);
 }

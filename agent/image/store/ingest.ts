@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { removeTree } from "../../../native/index.ts";
 import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
-import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { exhausted, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { ImageProgress } from "../../../proto/gen/local.ts";
 import { EVERY_STACK } from "../../../proto/model/users/images.ts";
 import { Archive, spool } from "../archive/archive.ts";
@@ -153,7 +153,7 @@ export class ImageIngester {
     take: (file: string) => AsyncGenerator<ImageProgress>,
   ): AsyncGenerator<ImageProgress> {
     if (this.#loads >= LOADS_MAX) {
-      throw new SwarmError("ResourceExhausted", `${LOADS_MAX} image loads are already in progress: try again later`);
+      throw exhausted(`${LOADS_MAX} image loads are already in progress: try again later`);
     }
     this.#loads++;
     const file = this.#storage.temporary();

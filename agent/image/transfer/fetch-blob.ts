@@ -4,7 +4,7 @@
 import { abortable, childSignal } from "../../../proto/base/abort.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { errorText, isSwarmError, SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, notFound, unavailable } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { Origin } from "../content.ts";
 import { invalidImage } from "../image-config.ts";
@@ -42,7 +42,7 @@ export async function fetchBlob(
   const backoff = new Backoff({ ...RETRY, random: fetching.random });
   // The origins whose bytes are in the file. Undefined stands for bytes from an earlier attempt.
   let contributors = new Set<Origin | undefined>(incoming.length > 0 ? [undefined] : []);
-  let failure: unknown = new SwarmError("NotFound", `blob ${digest} not found in any source`);
+  let failure: unknown = notFound(`blob ${digest} not found in any source`);
   while (left.size > 0) {
     for (const origin of left) {
       const before = incoming.length;
@@ -112,8 +112,7 @@ async function receive(
   const watch = (length: number): void => {
     cancel = clock.after(SLOWEST.ms, () => {
       if (done - length >= SLOWEST.bytes) watch(done);
-      else
-        until.abort(new SwarmError("Unavailable", `download of ${incoming.blob.digest} from ${origin.name} stalled`));
+      else until.abort(unavailable(`download of ${incoming.blob.digest} from ${origin.name} stalled`));
     });
   };
   watch(done);

@@ -1,6 +1,6 @@
 // Helper origins: one that serves local data, and a wrapper that reports whether an origin was used.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import type { Origin } from "../content.ts";
 
 /** Serves blobs only. `read` returns the full content of a blob. */
@@ -8,7 +8,7 @@ export function localOrigin(read: (digest: string) => AsyncIterable<Uint8Array> 
   return {
     name: "this node",
     repository: undefined,
-    manifest: (digest) => Promise.reject(new SwarmError("NotFound", `manifest ${digest} not found on this node`)),
+    manifest: (digest) => Promise.reject(notFound(`manifest ${digest} not found on this node`)),
     blob: async function* ({ digest }, { from }) {
       let skip = from;
       for await (const piece of read(digest)) {

@@ -1,7 +1,7 @@
 // Collects an image for a push: all manifests and blobs under its digest, or only this platform's image if the other
 // platforms were never stored.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { Descriptor, OutgoingImage, OutgoingBlob } from "../content.ts";
 import { contentOf, type ImageRoot } from "../store/image-metadata.ts";
 import { isDocument, referencedDescriptors } from "../manifest.ts";
@@ -19,8 +19,7 @@ export async function prepareOutgoing(sender: Sender, found: ImageMatch, signal:
   const all = await everything(sender, { root, top }, signal);
   if (all !== undefined) return { root: top, ...all, notes };
   const alone = await everything(sender, { root, top: own }, signal);
-  if (alone === undefined)
-    throw new SwarmError("NotFound", `content of image ${found.image.id} is missing: pull or load it again`);
+  if (alone === undefined) throw notFound(`content of image ${found.image.id} is missing: pull or load it again`);
   const note = `Not all multiplatform-content is present and only the available single-platform image was pushed: ${top.digest} -> ${own.digest}`;
   return { root: own, ...alone, notes: [...notes, note] };
 }

@@ -1,7 +1,7 @@
 // Pulls an image from any origin: selects the manifest for this platform and ingests it.
 
 import { childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError, isSwarmError, unlessCode } from "../../../proto/base/errors.ts";
+import { type SwarmError, isSwarmError, notFound, unlessCode } from "../../../proto/base/errors.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import { familiarReference, type ImageReference } from "../../../proto/model/image/reference.ts";
 import { type Documents, chooseImage, noMatchingImage } from "../choose-image.ts";
@@ -47,7 +47,7 @@ async function pull(
   const chosen = await chooseImage(root, wanted, { get });
   if (chosen === undefined) {
     const found = await get(root);
-    if (found === undefined) throw new SwarmError("NotFound", `manifest for ${nameOf(reference)} not found`);
+    if (found === undefined) throw notFound(`manifest for ${nameOf(reference)} not found`);
     throw noMatchingImage(parseManifest(found), wanted);
   }
   const arrival: IngestRequest = {

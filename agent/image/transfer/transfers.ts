@@ -1,7 +1,7 @@
 // Pulls and pushes images. Connects the image store and the registry client, which do not depend on each other.
 
 import { childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, notFound } from "../../../proto/base/errors.ts";
 import { ImageProgress, type PullImageRequest, type PushImageRequest } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { normalizeArchitecture } from "../../../proto/model/image/architecture.ts";
@@ -75,7 +75,7 @@ export class Transfers {
     const names = allTags ? await this.#tagsHere(repository) : [familiarReference(reference)];
     const [first] = names;
     if (first === undefined || (await images.find(imageId ?? first)) === undefined)
-      throw new SwarmError("NotFound", `An image does not exist locally with the tag: ${repository}`);
+      throw notFound(`An image does not exist locally with the tag: ${repository}`);
     yield line(`The push refers to repository [${reference.domain}/${reference.path}]`);
     for (const name of names) {
       const image = await images.outgoing(imageId ?? name, signal);

@@ -4,7 +4,7 @@
 import { readFile } from "node:fs/promises";
 import { NetworkWorker, ownedFirewallMessage } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, preconditionError, unlessCode } from "../../../proto/base/errors.ts";
+import { errorText, preconditionError, unavailable, unlessCode } from "../../../proto/base/errors.ts";
 import { type IpRange, covers, networkOf, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
@@ -384,7 +384,7 @@ export class DefaultBridge {
   }
 
   #started(): IpRange {
-    if (this.#subnet === undefined) throw new SwarmError("Unavailable", "the default bridge is not started");
+    if (this.#subnet === undefined) throw unavailable("the default bridge is not started");
     return this.#subnet;
   }
 

@@ -6,7 +6,14 @@ import { type Socket as UdpSocket, createSocket } from "node:dgram";
 import { closeSync } from "node:fs";
 import { type Server, createServer } from "node:net";
 import type { NetworkWorker } from "../../../native/index.ts";
-import { SwarmError, causedBy, errnoOf, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import {
+  SwarmError,
+  causedBy,
+  errnoOf,
+  exhausted,
+  isSwarmError,
+  preconditionError,
+} from "../../../proto/base/errors.ts";
 import { type PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import { PROTOCOL_NUMBER, printPort } from "../../../proto/model/network/port.ts";
 import { NO_SCTP, supportsSctpNat } from "./sctp.ts";
@@ -70,10 +77,7 @@ export class PortClaims {
         if (!isSwarmError(error, "FailedPrecondition")) throw error;
       }
     }
-    throw new SwarmError(
-      "ResourceExhausted",
-      `no free port in the range ${DYNAMIC_PORTS.first}-${DYNAMIC_PORTS.last} on this node`,
-    );
+    throw exhausted(`no free port in the range ${DYNAMIC_PORTS.first}-${DYNAMIC_PORTS.last} on this node`);
   }
 
   /** Claims the port. Throws FailedPrecondition if a container (named in the error) or another process has it. */

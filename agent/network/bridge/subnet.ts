@@ -1,7 +1,7 @@
 // Allocates addresses in a node bridge's subnet. A subnet with host bits, as `--bip` gives it, has that address as its
 // gateway. Any other has its first address. Pure.
 
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { exhausted, invalid } from "../../../proto/base/errors.ts";
 import { type IpRange, networkOf, parseCidr, printAddress, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 
 /** Returns the subnet without host bits. Throws InvalidArgument. */
@@ -52,8 +52,7 @@ export function nextAddress(
     const address = addressAt(subnet, offset);
     if (address !== gateway && !options.taken.has(address)) return address;
   }
-  throw new SwarmError(
-    "ResourceExhausted",
+  throw exhausted(
     `no free address in ${printCidr(subnet)}, the subnet of this node's bridge: ${options.taken.size} are in use; remove containers, or set a larger subnet with \`tsswarmd --bip\``,
   );
 }

@@ -3,7 +3,7 @@
 
 import { existsSync } from "node:fs";
 import { rtnetlink, rtnetlinkLinks } from "../../../native/index.ts";
-import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
+import { hasErrno, unavailable } from "../../../proto/base/errors.ts";
 import type { LeftoverDevices } from "./leftover-devices.ts";
 import type { NamespaceClient } from "../mesh/namespace-client.ts";
 import type { OverlayDevice } from "../overlay/plan.ts";
@@ -36,8 +36,7 @@ export async function ensureInterface(space: NamespaceClient, request: Interface
   const present = await deviceIn(space, { pid, mac: device.mac });
   if (present === undefined) await make(space, request);
   const link = present ?? (await deviceIn(space, { pid, mac: device.mac }));
-  if (link === undefined)
-    throw new SwarmError("Unavailable", `interface on network ${network} was deleted while it was being created`);
+  if (link === undefined) throw unavailable(`interface on network ${network} was deleted while it was being created`);
   const { index, up } = link;
   if (under.kind === "bridge") await keepPlugged(space, request);
   if (link.mtu !== mtu) await space.route({ pid }, [rtnetlinkLinks.setMtu({ index, mtu })]);

@@ -9,7 +9,7 @@ import { withDeadline } from "../../../proto/base/abort.ts";
 import { BoundedMap } from "../../../proto/base/bounded-map.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { RCODE } from "./answer.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted, unavailable } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 
 /** Timeout per server. Clients give up after five seconds. */
@@ -81,7 +81,7 @@ export class Forwarder {
     let running = this.#inFlight.get(key);
     if (running === undefined) {
       if (this.#inFlight.size >= IN_FLIGHT_MAX)
-        throw new SwarmError("ResourceExhausted", `too many concurrent DNS queries (limit ${IN_FLIGHT_MAX})`);
+        throw exhausted(`too many concurrent DNS queries (limit ${IN_FLIGHT_MAX})`);
       running = this.#queryAll(query, to).finally(() => this.#inFlight.delete(key));
       this.#inFlight.set(key, running);
       running.then(
@@ -140,7 +140,7 @@ export class Forwarder {
       let received = Buffer.alloc(0);
       signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
       socket.on("error", reject);
-      socket.on("end", () => reject(new SwarmError("Unavailable", `DNS server ${server} closed the connection`)));
+      socket.on("end", () => reject(unavailable(`DNS server ${server} closed the connection`)));
       socket.on("data", (bytes) => {
         received = Buffer.concat([received, bytes]);
         if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) {

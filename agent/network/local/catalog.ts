@@ -1,7 +1,7 @@
 // Creates, finds and removes local networks, stores them on disk and keeps their kernel state repaired.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, exhausted, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { because } from "../../../proto/base/reason.ts";
@@ -191,10 +191,7 @@ export class Catalog {
     if (known.some(({ name }) => name === spec.name))
       throw new SwarmError("AlreadyExists", `network with name ${spec.name} already exists`);
     if (this.custom().length >= NETWORKS_MAX)
-      throw new SwarmError(
-        "ResourceExhausted",
-        `a host can have at most ${NETWORKS_MAX} networks: remove some with \`network prune\``,
-      );
+      throw exhausted(`a host can have at most ${NETWORKS_MAX} networks: remove some with \`network prune\``);
     if (spec.ipv6 && !(await isIpv6Enabled()))
       throw invalid("IPv6 is disabled on this host: create the network without it");
     const device = spec.options[OPTION.device];

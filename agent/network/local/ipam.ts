@@ -1,6 +1,6 @@
 // Allocates subnets to new local networks and addresses to their containers. Pure.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted } from "../../../proto/base/errors.ts";
 import { type IpRange, covers, overlaps, printAddress, printCidr, toIpRange } from "../../../proto/base/ip.ts";
 import { type AddressPool, IpamConfig, type NetworkSpec } from "../../../proto/gen/specs.ts";
 import { LOCAL_POOL_V6, withIpamDefaults, isHostAddress, splitSubnet } from "../../../proto/model/network/ipam.ts";
@@ -55,8 +55,7 @@ function freeSubnet(pools: readonly AddressPool[], others: readonly { readonly r
   for (const { base, size } of pools)
     for (const part of splitSubnet(toIpRange(base), size))
       if (!others.some(({ range }) => overlaps(range, part))) return printCidr(part);
-  throw new SwarmError(
-    "ResourceExhausted",
+  throw exhausted(
     `all predefined address pools have been fully subnetted: networks or host routes use all ${printPools(pools)}; ` +
       "remove networks with `network prune`, specify --subnet, or set other pools with `tsswarmd --default-address-pool`",
   );
@@ -90,8 +89,7 @@ export function chooseAddress(
     const address = printAddress(each);
     if (holderOf(address) === undefined && isHostAddress({ subnet, address })) return `${address}/${prefix}`;
   }
-  throw new SwarmError(
-    "ResourceExhausted",
+  throw exhausted(
     `no available IPv${bits === 32 ? 4 : 6} addresses on this network's address pools: ${network} (${ipRange})`,
   );
 }

@@ -10,7 +10,7 @@ import {
   rtnetlinkNeighbours,
   rtnetlinkRouting,
 } from "../../../native/index.ts";
-import { SwarmError, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { isSwarmError, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { vxlanOverhead } from "../../../proto/model/network/driver.ts";
 import { type MeshVeth, MeshVeths } from "./veths.ts";
 import { type MeshConstants, constantsOf, hostSettings, ingressSettings } from "./static-config.ts";
@@ -116,7 +116,7 @@ export class MeshKernel {
 
   async plug(veth: MeshVeth & { readonly pid: number }): Promise<void> {
     const built = this.#built;
-    if (built === undefined) throw new SwarmError("Unavailable", "the routing mesh is not ready on this node");
+    if (built === undefined) throw unavailable("the routing mesh is not ready on this node");
     await this.#veths.plug(veth, this.#mtuOf(built.plan));
     await this.#writeEntries(built.devices, this.#wanted(built.plan));
   }
@@ -337,5 +337,5 @@ function cidr(address: string): string {
 }
 
 function missing(name: string): never {
-  throw new SwarmError("Unavailable", `network interface ${name} was deleted while it was being created; retrying`);
+  throw unavailable(`network interface ${name} was deleted while it was being created; retrying`);
 }

@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { NO_EGRESS_HOOK, type NetworkWorker, lacksEgressHook } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
@@ -107,10 +107,7 @@ export class Mesh implements NetworkComponent {
     if (this.#lacksEgressHook) throw preconditionError(NO_EGRESS_HOOK);
     const plan = this.#plan(table);
     if (plan === undefined)
-      throw new SwarmError(
-        "Unavailable",
-        "this node has no address on the ingress network yet; the task will be retried",
-      );
+      throw unavailable("this node has no address on the ingress network yet; the task will be retried");
     if (!this.#kernel.isBuilt) await this.#follow(plan, table);
     const address = pairOf(ingress.addresses.map(stripPrefixLength));
     if (address === undefined)

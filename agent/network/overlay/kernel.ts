@@ -10,7 +10,7 @@ import {
   rtnetlinkNeighbours,
   rtnetlinkRouting,
 } from "../../../native/index.ts";
-import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
+import { hasErrno, unavailable } from "../../../proto/base/errors.ts";
 import { vxlanOverhead } from "../../../proto/model/network/driver.ts";
 import type { LocalDataPath } from "../path/source-address.ts";
 import { LeftoverDevices } from "../device/leftover-devices.ts";
@@ -258,8 +258,5 @@ function removing(entry: OverlayEntry, index: number): Message {
 }
 
 function missingDevice(name: string): never {
-  throw new SwarmError(
-    "Unavailable",
-    `an interface of network ${name} was deleted while it was being created; retrying`,
-  );
+  throw unavailable(`an interface of network ${name} was deleted while it was being created; retrying`);
 }

@@ -1,6 +1,6 @@
 // Reports a node's network diagnostics: its data path to the managers, and also its repairs to `network doctor`.
 
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { errorText, unavailable } from "../../../proto/base/errors.ts";
 import { parseAddress } from "../../../proto/base/ip.ts";
 import type { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { NodeEntry } from "../../../proto/gen/networks.ts";
@@ -104,7 +104,7 @@ export class NetworkDiagnostics {
   #describe(path: DataPath | undefined): ProbeNodeInfo {
     const { components, self, table } = this.#options.node();
     if (self === undefined || path === undefined)
-      throw new SwarmError("Unavailable", "this node has not received the network table yet; try again in a moment");
+      throw unavailable("this node has not received the network table yet; try again in a moment");
     const tunnel = tunnelOf(components);
     const overlays = [...table.networks.values()].filter((each) => each.vni > 0 && !isDirect(each));
     const ready = {

@@ -4,7 +4,7 @@
 
 import type { NetworkWorker } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { exhausted, invalid } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
 import type {
   ProbeOpen,
@@ -84,10 +84,7 @@ export class Prober {
   ): AsyncGenerator<StreamFrame, void, undefined> {
     if (open.token.length !== TOKEN_BYTES) throw invalid(`a probe token must be ${TOKEN_BYTES} bytes`);
     if (this.#runs >= RUNS_MAX)
-      throw new SwarmError(
-        "ResourceExhausted",
-        `${RUNS_MAX} probes are already running on this node; try again in a minute`,
-      );
+      throw exhausted(`${RUNS_MAX} probes are already running on this node; try again in a minute`);
     this.#runs += 1;
     const opened: ProbeSocket[] = [];
     try {

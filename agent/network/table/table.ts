@@ -1,7 +1,7 @@
 // This node's copy of the network table. It applies the leader's messages, checks their order and reports what each
 // changed. Pure.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted } from "../../../proto/base/errors.ts";
 import {
   type EndpointEntry,
   type NetworkEntry,
@@ -75,8 +75,7 @@ export class NetworkTableCopy implements NetworkTable {
     const changes = [...this.#pending, ...message.changes];
     const isComplete = message.complete || this.#pending.length > 0;
     if (message.more) {
-      if (changes.length > PENDING_MAX)
-        throw new SwarmError("ResourceExhausted", `the network table has more than ${PENDING_MAX} rows`);
+      if (changes.length > PENDING_MAX) throw exhausted(`the network table has more than ${PENDING_MAX} rows`);
       this.#pending = changes;
       return undefined;
     }

@@ -3,7 +3,7 @@
 // affects only the containers that use it.
 
 import { type NetworkWorker, PacketListener, type QueuedPacket, nftables, statements } from "../../../native/index.ts";
-import { SwarmError, hasErrno } from "../../../proto/base/errors.ts";
+import { hasErrno, unavailable } from "../../../proto/base/errors.ts";
 import { covers, parseAddress, parseCidr } from "../../../proto/base/ip.ts";
 import { isDirectEntry } from "../direct/plan.ts";
 import { AddressDirectory, type AddressTarget } from "../direct/address-directory.ts";
@@ -155,7 +155,7 @@ export class VirtualAddresses implements NetworkComponent {
     }
     const all = attachments.flatMap(({ network }) => this.#directory.addressesOn(network.id));
     if (await container.client.begin({ subnets, queue: undefined }, [...before, ...all])) return;
-    throw new SwarmError("Unavailable", `the kernel rejected the virtual IP rules of task ${taskId}`);
+    throw unavailable(`the kernel rejected the virtual IP rules of task ${taskId}`);
   }
 
   /** Returns whether the kernel supports packet queues. */

@@ -15,7 +15,7 @@ import {
 } from "../../../native/index.ts";
 import { childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, hasErrno, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { hasErrno, isSwarmError, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
@@ -101,7 +101,7 @@ class SupervisedHaproxy implements HaproxyProcess {
     let cancel: (() => void) | undefined;
     const watch = (): void => {
       if (isAlive(Number(pid))) cancel = this.#options.clock.after(EXIT_POLL_MS, watch);
-      else exited.abort(new SwarmError("Unavailable", `HAProxy's worker ${pid} has exited`));
+      else exited.abort(unavailable(`HAProxy's worker ${pid} has exited`));
     };
     if (pid !== undefined) watch();
     try {

@@ -3,7 +3,7 @@
 import { open } from "node:fs/promises";
 import { connect } from "node:net";
 import { readAtMost } from "../../../proto/base/bytes.ts";
-import { SwarmError, errnoOf, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, errorText, exhausted, isSwarmError } from "../../../proto/base/errors.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
 
 export const MASTER_SOCKET = "master.sock";
@@ -48,8 +48,7 @@ async function exchange(
   try {
     socket.end(`${line}\n`);
     const bytes = await readAtMost(socket, RESPONSE_BYTES_MAX);
-    if (bytes === undefined)
-      throw new SwarmError("ResourceExhausted", `HAProxy's response is larger than ${RESPONSE_BYTES_MAX} bytes`);
+    if (bytes === undefined) throw exhausted(`HAProxy's response is larger than ${RESPONSE_BYTES_MAX} bytes`);
     return bytes.toString("utf8");
   } finally {
     signal.removeEventListener("abort", abort);

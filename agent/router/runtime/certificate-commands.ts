@@ -1,6 +1,6 @@
 // Adds certificates to a running worker and removes them.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
 import { CERTIFICATE_LIST, type CertificateFile, DEFAULT_CERTIFICATE, listLine } from "../config/certificates.ts";
 import type { Worker } from "./worker.ts";
@@ -41,7 +41,7 @@ async function runSteps(worker: Worker, file: CertificateFile, steps: readonly S
     const other = /ongoing transaction is about '([\w/.]+)'/.exec(response)?.[1];
     if (other !== undefined) await worker.query([`abort ssl cert ${other}`]);
     if (other !== undefined || response.trim() === "")
-      throw new SwarmError("Unavailable", `HAProxy did not take the certificate for ${file.host}`);
+      throw unavailable(`HAProxy did not take the certificate for ${file.host}`);
     return response.replace(/\s+/g, " ").trim().slice(0, 300);
   }
   return undefined;

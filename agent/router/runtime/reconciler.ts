@@ -1,7 +1,7 @@
 // Brings HAProxy to a table: writes the files, reloads only if it must, and sends the difference as commands.
 
 import { AssertionError } from "../../../proto/base/assert.ts";
-import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { errorText, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
 import type { ListedCertificate } from "../config/certificates.ts";
 import { layoutOf, renderConfig } from "../config/config-file.ts";
@@ -191,7 +191,7 @@ export class Reconciler {
     }
     this.#failedReload = undefined;
     const { current } = await process.workers(signal);
-    if (current === undefined) throw new SwarmError("Unavailable", "HAProxy exited right after it started");
+    if (current === undefined) throw unavailable("HAProxy exited right after it started");
     logger.debug("HAProxy has a new worker", { pid: current });
     const worker = new Worker(process, current, signal);
     // If the socket keeps failing, reading the state throws the reason.

@@ -1,6 +1,6 @@
 // Sends commands to HAProxy's workers.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
 import type { HaproxyProcess } from "../types.ts";
 
@@ -84,7 +84,7 @@ export function oldWorker(process: Pick<HaproxyProcess, "master">, pid: number, 
 }
 
 function gone(pid: number): SwarmError {
-  return new SwarmError("Unavailable", `HAProxy's worker ${pid} did not respond`);
+  return unavailable(`HAProxy's worker ${pid} did not respond`);
 }
 
 function* batches(commands: readonly string[]): Generator<string> {

@@ -1,7 +1,7 @@
 // Fetches a task's secrets and configs from the leader, and retries while there is no leader. Nothing is cached.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import type { FileVersion } from "../../../proto/gen/objects.ts";
 import type { ReportProgress } from "../../../proto/model/task/status.ts";
@@ -31,7 +31,7 @@ export class FileSource {
     const onRetry = (error: unknown): void =>
       report({ message: withCause("waiting for its secrets and configs", errorText(error)) });
     return retry({ clock: this.#clock, signal, delay: RETRY_MS, retryIf, onRetry }, () => {
-      if (this.#read === undefined) throw new SwarmError("Unavailable", "no manager is reachable");
+      if (this.#read === undefined) throw unavailable("no manager is reachable");
       return allOf(this.#read(taskId, signal));
     });
   }

@@ -4,7 +4,7 @@
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { removeLargeTree, syncFileSystem } from "../../../native/index.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, exhausted, isSwarmError } from "../../../proto/base/errors.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import { sizeOption, sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { RESIZED_BYTES_MIN } from "../btrfs/image.ts";
@@ -99,8 +99,7 @@ async function fillSized(
 }
 
 function nodeIsFull({ name }: VolumeTemplate): SwarmError {
-  return new SwarmError(
-    "ResourceExhausted",
+  return exhausted(
     `the node ran out of disk space for volume ${name}; free some space on the node, or choose another with --node`,
   );
 }

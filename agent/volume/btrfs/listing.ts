@@ -1,6 +1,6 @@
 // Lists a volume's snapshots for users, and deletes the kept ones on request.
 
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { VolumeSnapshot } from "../../../proto/gen/local.ts";
 import { kindOf } from "../backends.ts";
 import { copyOf } from "../record.ts";
@@ -37,10 +37,7 @@ export function removeVolumeSnapshot(
     const snapshots = await pool.snapshots();
     const snapshot = snapshots.find((each) => idOf(each) === id);
     if (snapshot === undefined)
-      throw new SwarmError(
-        "NotFound",
-        `volume ${name} has no snapshot ${JSON.stringify(id.slice(0, 80))} on this node`,
-      );
+      throw notFound(`volume ${name} has no snapshot ${JSON.stringify(id.slice(0, 80))} on this node`);
     if (snapshot.kind !== "kept")
       throw preconditionError(
         `snapshot ${id} of volume ${name} is used for replication, and is deleted when it is no longer needed`,

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { VolumeTool } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
@@ -103,7 +103,7 @@ export class Pool {
 
   /** Stops all work, and waits for its processes to exit. */
   async interrupt(reason: string): Promise<void> {
-    for (const stop of this.#work.keys()) stop.abort(new SwarmError("Unavailable", reason));
+    for (const stop of this.#work.keys()) stop.abort(unavailable(reason));
     await Promise.allSettled(this.#work.values());
   }
 

@@ -3,7 +3,7 @@
 import { readdir } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import { CONFINED_POOL, startStreaming } from "./commands.ts";
 import { RESIZED_BYTES_MIN, imageBytes, spaceOf } from "./image.ts";
 import { deleteLive } from "./live.ts";
@@ -148,5 +148,5 @@ async function checkReceived(dir: string, uuid: string, signal: AbortSignal): Pr
   const isAlone = (await readdir(dir)).length === 1 && (await hasSubvolume(dir));
   const info = isAlone ? await inspectSubvolume(dir, signal) : undefined;
   if (info?.isReadOnly !== true || info.receivedUuid !== uuid)
-    throw new SwarmError("Unavailable", "the other node did not send the complete snapshot that it announced");
+    throw unavailable("the other node did not send the complete snapshot that it announced");
 }

@@ -6,7 +6,7 @@ import { rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { defined } from "../../../proto/base/assert.ts";
 import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import type { VolumeDisk } from "../../../proto/gen/volumes.ts";
 import { type SizedOptions, sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { exists, isEmpty } from "../content.ts";
@@ -192,7 +192,7 @@ export class SizedVolumes implements VolumeBackend {
   }
 
   #stopSending(path: string): void {
-    this.#senders.get(path)?.stop.abort(new SwarmError("Unavailable", "the copy is no longer the current one"));
+    this.#senders.get(path)?.stop.abort(unavailable("the copy is no longer the current one"));
     this.#senders.delete(path);
   }
 }

@@ -4,7 +4,7 @@
 import type { Duplex, Writable } from "node:stream";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { type SwarmError, invalid, unavailable } from "../../../proto/base/errors.ts";
 import { isStringRecord } from "../../../proto/base/json.ts";
 import { CAPACITY_BYTES_MAX, sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { ANONYMOUS_LABEL } from "../record.ts";
@@ -97,7 +97,7 @@ export class Wire {
     const pieces: Buffer[] = [];
     for (let bytes = 0; bytes <= MESSAGE_BYTES_MAX;) {
       const piece = await this.read(signal);
-      if (piece === undefined) throw new SwarmError("Unavailable", "the other node ended the transfer early");
+      if (piece === undefined) throw unavailable("the other node ended the transfer early");
       const end = piece.indexOf(NEWLINE);
       pieces.push(end < 0 ? piece : piece.subarray(0, end));
       bytes += piece.length;

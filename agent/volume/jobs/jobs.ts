@@ -5,7 +5,16 @@ import type { Duplex } from "node:stream";
 import { abortable, childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, invalid, isSwarmError, rewrap, errorData } from "../../../proto/base/errors.ts";
+import {
+  SwarmError,
+  errorData,
+  errorText,
+  invalid,
+  isSwarmError,
+  notFound,
+  rewrap,
+  unavailable,
+} from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { because, type Reason } from "../../../proto/base/reason.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
@@ -66,7 +75,7 @@ export class VolumeJobs {
     const left = new AbortController();
     this.#member = { nodeId, dial, signal: left.signal };
     return async () => {
-      const stopping = new SwarmError("Unavailable", "the daemon is stopping");
+      const stopping = unavailable("the daemon is stopping");
       left.abort(stopping);
       this.#member = undefined;
       this.#assigned.clear(stopping);
@@ -142,7 +151,7 @@ export class VolumeJobs {
     const { peerName, peerProblem } = assigned.latest;
     if (addr === undefined) {
       const reason = peerProblem || "it has not connected to the leader; check that its daemon is running";
-      throw new SwarmError("Unavailable", `cannot copy from node ${peerName || nodeId}: ${reason}`);
+      throw unavailable(`cannot copy from node ${peerName || nodeId}: ${reason}`);
     }
     const call = { link: dial({ addr, nodeId }), jobId, peerName, clock: this.#options.clock };
     return openPipe(call, signal).catch((error: unknown) => {
@@ -191,7 +200,7 @@ export class VolumeJobs {
     if (jobId === undefined) throw invalid("the first frame must name a volume job");
     const assigned = await this.#assigned.until(() => this.#assigned.get(jobId), parent);
     if (assigned === undefined)
-      throw new SwarmError("NotFound", "it has not received the volume job; check its connection to the managers");
+      throw notFound("it has not received the volume job; check its connection to the managers");
     const { nodeId, peerNodeId } = assigned.job;
     if (caller.kind !== "node" || caller.nodeId !== nodeId || peerNodeId !== this.#member?.nodeId)
       throw new SwarmError("PermissionDenied", "the volume job is not between these two nodes");

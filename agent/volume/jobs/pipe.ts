@@ -4,7 +4,7 @@
 import type { Duplex } from "node:stream";
 import { abortable, childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorData } from "../../../proto/base/errors.ts";
+import { SwarmError, errorData, unavailable } from "../../../proto/base/errors.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import type { PipeFrame, VolumePipeService } from "../../../proto/rpc/volume-pipe.ts";
 import { PipeEnd } from "./pipe-end.ts";
@@ -55,7 +55,7 @@ export async function openPipe({ clock, jobId, link, peerName }: Call, parent: A
   try {
     const deadline = { clock, ms: ACCEPT_MS_MAX, what: "connecting to its --image-port", parent };
     const accepted = await withDeadline(deadline, (until) => abortable(responses.next(), until));
-    if (accepted.done === true) throw new SwarmError("Unavailable", "it closed the connection");
+    if (accepted.done === true) throw unavailable("it closed the connection");
   } catch (error) {
     throw fail(error);
   }

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { readAtMost } from "../../../proto/base/bytes.ts";
-import { SwarmError, causedBy, preconditionError } from "../../../proto/base/errors.ts";
+import { causedBy, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { isObject, tryParseJson } from "../../../proto/base/json.ts";
 
 const MEDIA_TYPE = "application/vnd.docker.plugins.v1.2+json";
@@ -34,7 +34,7 @@ export async function callPlugin(socketPath: string, call: PluginCall, signal: A
     throw preconditionError(`volume plugin ${driver}: ${method}: ${message}`);
   }
   if (reply !== undefined) return reply;
-  throw new SwarmError("Unavailable", `volume plugin ${driver}: ${method} failed: the response is not a JSON object`);
+  throw unavailable(`volume plugin ${driver}: ${method} failed: the response is not a JSON object`);
 }
 
 /** Returns the named field of a JSON object, or undefined for any other value. */
@@ -54,7 +54,7 @@ async function post(
   try {
     const [response] = (await once(sent.end(JSON.stringify(body)), "response", { signal })) as [IncomingMessage];
     const bytes = await readAtMost(response, RESPONSE_BYTES_MAX);
-    if (bytes === undefined) throw new SwarmError("Unavailable", "the response is larger than 4 MiB");
+    if (bytes === undefined) throw unavailable("the response is larger than 4 MiB");
     return { status: response.statusCode ?? 0, text: bytes.toString() };
   } finally {
     sent.destroy();

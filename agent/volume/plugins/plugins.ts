@@ -3,7 +3,7 @@
 
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError, rewrap, unavailable } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PLUGIN_GUIDE } from "../../../proto/model/volume/drivers.ts";
 import { VOLUMES_MAX, isVolumeName } from "../../../proto/model/volume/volume.ts";
@@ -94,7 +94,7 @@ export class VolumePlugins {
       if (plugin === undefined || !this.#isRecent(plugin)) {
         const problem = plugin?.problem ?? `there is no ${driver}.sock in ${dirs[0] ?? ""}`;
         const message = `volume driver ${driver} is not available on this node: ${problem}; start the plugin (${PLUGIN_GUIDE})`;
-        throw new SwarmError("Unavailable", message);
+        throw unavailable(message);
       }
       await clock.sleep(RETRY_MS, parent);
     }
@@ -196,7 +196,7 @@ export class VolumePlugins {
     const probe = async (): Promise<void> => {
       const { Implements: kinds } = await send("Plugin.Activate");
       if (!Array.isArray(kinds) || !kinds.includes("VolumeDriver"))
-        throw new SwarmError("Unavailable", "the plugin is not a volume driver");
+        throw unavailable("the plugin is not a volume driver");
       // Plugins need not implement this method.
       plugin.scope ??= await send("VolumeDriver.Capabilities").then(
         (reply) => (fieldOf(reply["Capabilities"], "Scope") === "global" ? "global" : "local"),

@@ -3,7 +3,7 @@
 
 import type { Readable, Writable } from "node:stream";
 import { inChunks } from "../../../proto/base/bytes.ts";
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { type SwarmError, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { isStringRecord } from "../../../proto/base/json.ts";
 import type { TreeSize } from "./mirror.ts";
 
@@ -117,5 +117,5 @@ function invalidMessage(what: string): SwarmError {
 }
 
 function closed(): SwarmError {
-  return new SwarmError("Unavailable", "the connection between the nodes closed during the copy");
+  return unavailable("the connection between the nodes closed during the copy");
 }

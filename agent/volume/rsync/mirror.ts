@@ -10,7 +10,7 @@ import { mkdir, readFile, rename, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { type TreeTotals, measureTree, pruneTree } from "../../../native/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { exhausted } from "../../../proto/base/errors.ts";
 import { DATA } from "../record.ts";
 import type { VolumeStaging } from "../types.ts";
 
@@ -83,8 +83,7 @@ export class Mirror {
     const needed = wanted.entries - kept.entries;
     // File systems without a fixed number of inodes report none.
     if (files > 0 && needed > ffree)
-      throw new SwarmError(
-        "ResourceExhausted",
+      throw exhausted(
         `${what} needs ${needed} inodes, but this node's disk has only ${ffree} free; delete some files there`,
       );
   }

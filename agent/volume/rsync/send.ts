@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { scanTree, syncFileSystem } from "../../../native/index.ts";
 import { abortable, childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import type { CopyWork } from "../../../proto/gen/volume-jobs.ts";
 import { DATA, type VolumeRecord, copyOf } from "../record.ts";
 import type { VolumeCopies } from "../types.ts";
@@ -26,8 +26,7 @@ export interface Sending {
 export async function sendVolume(sending: Sending, signal: AbortSignal): Promise<void> {
   const { copies, name, pipe, work } = sending;
   using connected = childSignal(signal);
-  const onClose = (): void =>
-    connected.abort(pipe.errored ?? new SwarmError("Unavailable", "the target node disconnected"));
+  const onClose = (): void => connected.abort(pipe.errored ?? unavailable("the target node disconnected"));
   pipe.once("close", onClose);
   try {
     rsyncPath();

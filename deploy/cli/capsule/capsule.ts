@@ -1,7 +1,7 @@
 // `tsswarm capsule`: shows the records that nodes retain of exited tasks.
 
 import type { Command } from "commander";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { invalid, notFound } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import type { CapsulesRequest, NodeCapsule } from "../../../proto/gen/control.ts";
 import { type Context, warn } from "../context.ts";
@@ -90,10 +90,7 @@ async function readCapsules(context: Context, request: CapsulesRequest): Promise
 async function newest(context: Context, ref: string): Promise<NodeCapsule> {
   const [found] = await readCapsules(context, { task: ref, service: "", nodeRef: "", withLog: true });
   if (found !== undefined) return found;
-  throw new SwarmError(
-    "NotFound",
-    `no capsule found for task ${ref}: the task has not exited, or its capsule has expired`,
-  );
+  throw notFound(`no capsule found for task ${ref}: the task has not exited, or its capsule has expired`);
 }
 
 function rowOf(

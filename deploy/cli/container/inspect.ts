@@ -1,7 +1,7 @@
 // `tsswarm container inspect`, and `tsswarm inspect`, which tries every kind of object in Docker's order.
 
 import { type Command, Option } from "commander";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { Json } from "../../docker/json/value.ts";
 import type { ObjectKind } from "../../client/api/system.ts";
 import type { Context } from "../context.ts";
@@ -56,7 +56,7 @@ async function find(context: Context, ref: string, { size = false, type }: Inspe
       if (type !== undefined || !isAbsent) throw error;
     }
   }
-  throw new SwarmError("NotFound", `No such object: ${ref}`);
+  throw notFound(`No such object: ${ref}`);
 }
 
 async function* availableKinds(context: Context): AsyncGenerator<ObjectKind> {

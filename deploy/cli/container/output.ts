@@ -1,7 +1,7 @@
 // Copies a container's output to the CLI's streams. It is raw with a TTY, and otherwise multiplexed in stdout and
 // stderr frames.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import { END_STREAM } from "../../docker/json/end-frame.ts";
 import { type Context, writeAll } from "../context.ts";
 
@@ -37,5 +37,5 @@ async function* unframed(
     }
   }
   if (missing > 0 || rest.length > 0 || (marksEnd && stream !== END_STREAM))
-    throw new SwarmError("Unavailable", "the connection to the daemon was lost in the middle of the output");
+    throw unavailable("the connection to the daemon was lost in the middle of the output");
 }

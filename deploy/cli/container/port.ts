@@ -1,7 +1,7 @@
 // Formats a container's ports for `tsswarm port` and `tsswarm ps`.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import type { ListedPort } from "../../docker/json/responses.ts";
 import { type Context, print } from "../context.ts";
 
@@ -20,7 +20,7 @@ export function addPort(command: Command, context: Context): void {
           ),
         );
       if (requested !== undefined && lines.length === 0)
-        throw new SwarmError("NotFound", `no public port '${requested}' published for ${ref}`);
+        throw notFound(`no public port '${requested}' published for ${ref}`);
       for (const line of lines) print(context, line);
     });
 }

@@ -1,7 +1,7 @@
 // `tsswarm context`: the subcommands that list, select and remove saved contexts.
 
 import type { Command } from "commander";
-import { SwarmError, errorText, invalid, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { errorText, invalid, isSwarmError, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { Json } from "../../docker/json/value.ts";
 import { type Context, print, warn } from "../context.ts";
 import { type ListOptions, type Row, printList } from "../format/list.ts";
@@ -106,7 +106,7 @@ export function addContext(command: Command, context: Context): void {
 
 async function remove(env: Env, name: string, force: boolean): Promise<void> {
   if (name === DEFAULT_CONTEXT) throw invalid(`context "${name}" cannot be removed`);
-  if (!hasContext(env, name) && !force) throw new SwarmError("NotFound", `context "${name}" does not exist`);
+  if (!hasContext(env, name) && !force) throw notFound(`context "${name}" does not exist`);
   const isCurrent = savedContext(env) === name;
   if (isCurrent && !force) throw preconditionError(`context "${name}" is in use, set -f flag to force remove`);
   await removeContext(env, name);

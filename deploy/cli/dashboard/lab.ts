@@ -2,7 +2,7 @@
 
 import { statSync } from "node:fs";
 import { childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { type Lab, labNodePaths, listLabs, readLab } from "../../lab/lab.ts";
 import type { DaemonClient } from "../../client/client.ts";
 import type { Env, Target } from "../../client/contexts/selection.ts";
@@ -48,7 +48,7 @@ async function findManager(lab: Lab, env: Env, parent: AbortSignal): Promise<Tar
     const target = { host: `unix://${labNodePaths(lab.name, node).socket}`, env };
     // Each probe has its own signal, because a lab can have more nodes than a signal may have listeners.
     const client = connectUntil(target, AbortSignal.any([signal]));
-    if (!(await (await client.system()).isManager())) throw new SwarmError("Unavailable", `${node} is not a manager`);
+    if (!(await (await client.system()).isManager())) throw unavailable(`${node} is not a manager`);
     managers.push(target);
     await (await client.control()).getCluster({}, { signal });
     return target;

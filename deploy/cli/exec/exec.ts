@@ -1,7 +1,7 @@
 // `tsswarm exec`: resolves the target to a local container or a task on any node, and runs a command in it.
 
 import type { Command } from "commander";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { addDetachKeys } from "../container/attach.ts";
 import { runSession } from "../container/session.ts";
 import type { Context } from "../context.ts";
@@ -88,6 +88,6 @@ async function execInContainer(context: Context, { argv, flags, id }: ExecReques
   });
   if (outcome === "detached") return;
   const exitCode = await containers.execExitCode(execId);
-  if (exitCode === null) throw new SwarmError("Unavailable", "the connection was lost before the command ended");
+  if (exitCode === null) throw unavailable("the connection was lost before the command ended");
   context.exit(exitCode);
 }

@@ -2,7 +2,7 @@
 
 import { inChunks } from "../../../proto/base/bytes.ts";
 import type { ExecOpen, StreamFrame } from "../../../proto/gen/streams.ts";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { invalid, unavailable } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
 import { type Context, warn, writeAll } from "../context.ts";
 import { variablesOf } from "../options.ts";
@@ -109,5 +109,5 @@ async function showOutput(context: Context, answers: AsyncIterable<StreamFrame>)
         break;
     }
   }
-  throw new SwarmError("Unavailable", "the connection to the task was lost before the command ended");
+  throw unavailable("the connection to the task was lost before the command ended");
 }

@@ -1,6 +1,6 @@
 // `tsswarm image push --to-nodes`: copies a local image to other nodes, so that tasks there start without a pull.
 
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { notFound, preconditionError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { SendImageMessage } from "../../../proto/gen/control.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -16,7 +16,7 @@ export interface ToNodesOptions {
 export async function pushToNodes(context: Context, ref: string, { nodes, quiet }: ToNodesOptions): Promise<void> {
   const { signal, stdout } = context;
   const { image } = await (await context.local()).inspectImage({ ref }, { signal });
-  if (image === undefined) throw new SwarmError("NotFound", `No such image: ${ref}`);
+  if (image === undefined) throw notFound(`No such image: ${ref}`);
   if (image.digest === "")
     throw preconditionError(
       `image ${ref} has no digest because an older tsswarm version loaded it, so it cannot be sent to other nodes: load it again`,

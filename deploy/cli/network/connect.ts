@@ -1,7 +1,7 @@
 // `tsswarm network connect` and `disconnect`. A local container is connected while it runs. On a manager, a service
 // with that name takes precedence, and its tasks are replaced as in an update.
 
-import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { Context } from "../context.ts";
 import { labelsOf } from "../options.ts";
 import { runUpdate } from "../service/update.ts";
@@ -72,7 +72,7 @@ async function isService(context: Context, ref: string): Promise<boolean> {
       isSwarmError(error, "Unavailable") ? undefined : absent(error),
     );
   if (found === undefined && container === undefined)
-    throw new SwarmError("NotFound", `service ${ref} not found: specify a service, or a container on this node`);
+    throw notFound(`service ${ref} not found: specify a service, or a container on this node`);
   return found !== undefined && container?.Name !== `/${ref}`;
 }
 

@@ -1,6 +1,6 @@
 // `tsswarm route inspect`.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import type { RouterStatus } from "../../../proto/gen/routes.ts";
 import { isRedirect } from "../../../proto/model/routes/routes.ts";
 import { findSite, printRoute } from "../../../proto/model/routes/text.ts";
@@ -37,7 +37,7 @@ export async function inspectRoutes(
     get: async (ref) => {
       routing ??= await fetchRouting(context, []);
       const site = findSite(ref, routing.sites, ({ name }) => [name]);
-      if (site === undefined) throw new SwarmError("NotFound", `no such route: ${ref}`);
+      if (site === undefined) throw notFound(`no such route: ${ref}`);
       return { site, routers: routing.routers };
     },
     json,

@@ -1,6 +1,6 @@
 // `tsswarm service history` and `service diff`: lists a service's revisions and compares them.
 
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { notFound, preconditionError } from "../../../proto/base/errors.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import {
   type NormalizedRevision,
@@ -70,8 +70,5 @@ function find(
   const found = revisions.find(({ number }) => number === wanted.number);
   if (found !== undefined) return found;
   const there = revisions.map(({ number }) => number).join(", ");
-  throw new SwarmError(
-    "NotFound",
-    `service ${wanted.ref} has no revision ${wanted.number}: available revisions are ${there}`,
-  );
+  throw notFound(`service ${wanted.ref} has no revision ${wanted.number}: available revisions are ${there}`);
 }

@@ -1,6 +1,6 @@
 // `tsswarm stack ls`, `ps` and `services`. A stack consists of the services with its label, however they were deployed.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
@@ -38,7 +38,7 @@ export async function listStackTasks(context: Context, stack: string, options: T
     const filters = [...filtersOf(options.filter), { key: "service", values: ids.splice(0, FILTER_VALUES_MAX) }];
     tasks = tasks.concat((await collectPages(control.listTasks({ filters }, { signal: context.signal }))).tasks);
   }
-  if (tasks.length === 0) throw new SwarmError("NotFound", `nothing found in stack: ${stack}`);
+  if (tasks.length === 0) throw notFound(`nothing found in stack: ${stack}`);
   await printTasks(context, tasks, options);
 }
 

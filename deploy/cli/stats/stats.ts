@@ -1,6 +1,6 @@
 // `service stats` and `node stats`: shows a live table or past usage.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import { printTimestamp } from "../../../proto/base/timestamp.ts";
 import { OTHER_SERVICES } from "../../../proto/model/monitoring/stats.ts";
 import { type Context, printable, warn, writeAll } from "../context.ts";
@@ -51,7 +51,7 @@ async function showHistory(context: Context, found: ClusterStats, query: StatsQu
   const reach = Number.isFinite(found.oldestMs)
     ? `Stats are available from ${printTimestamp(found.oldestMs)}.`
     : "Nodes record stats at the end of each minute.";
-  if (found.nodes.length === 0) throw new SwarmError("NotFound", `No stats were recorded for that time. ${reach}`);
+  if (found.nodes.length === 0) throw notFound(`No stats were recorded for that time. ${reach}`);
   const isNamed = query.kind === "service" && query.refs.length > 0;
   const services = found.services.filter(({ usage }) => !isNamed || usage.name !== OTHER_SERVICES);
   if (services.length < found.services.length)
@@ -59,8 +59,7 @@ async function showHistory(context: Context, found: ClusterStats, query: StatsQu
       context,
       `warning: a node had too many services to record individually: usage recorded as ${OTHER_SERVICES} is not shown`,
     );
-  if (found.unknown.length > 0)
-    throw new SwarmError("NotFound", `no such service, now or at that time: ${found.unknown.join(", ")}`);
+  if (found.unknown.length > 0) throw notFound(`no such service, now or at that time: ${found.unknown.join(", ")}`);
   await writeAll(context.stdout, printable(context, tableOf({ ...found, services }, query), query.flags.format));
   warn(context, reach);
 }

@@ -1,7 +1,7 @@
 // `tsswarm swarm webhook`: lists webhooks with their delivery status and sends test alerts.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
@@ -51,8 +51,7 @@ async function test(context: Context, given: readonly string[]): Promise<void> {
   const { signal } = context;
   const control = await context.control();
   const refs = given.length > 0 ? given : (await control.listWebhooks({}, { signal })).webhooks.map(({ id }) => id);
-  if (refs.length === 0)
-    throw new SwarmError("NotFound", "the swarm has no webhook: add one with 'tsswarm swarm update --webhook URL'");
+  if (refs.length === 0) throw notFound("the swarm has no webhook: add one with 'tsswarm swarm update --webhook URL'");
   await forEachRef(context, refs, async (ref) => {
     const { error } = await control.testWebhook({ ref }, { signal });
     const name = URL.parse(ref)?.origin ?? ref;

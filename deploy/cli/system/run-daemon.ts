@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { type DaemonArguments, SHUTDOWN_VARIABLE } from "../../../proto/base/daemon-arguments.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import { BIN_DIR } from "../../lab/process.ts";
 import type { Context } from "../context.ts";
 
@@ -22,6 +22,5 @@ export async function runDaemon(
   });
   daemon.stderr.pipe(context.stderr, { end: false });
   await once(daemon, "close");
-  if (daemon.exitCode !== 0)
-    throw new SwarmError("Unavailable", "tsswarmd failed to stop the containers; see its messages above");
+  if (daemon.exitCode !== 0) throw unavailable("tsswarmd failed to stop the containers; see its messages above");
 }

@@ -1,7 +1,7 @@
 // Obtains a credential and prints it as a context file. The private key is generated here and is never sent.
 
 import { generateKeyPairSync } from "node:crypto";
-import { SwarmError, errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, invalid, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import { NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
 import type { IssuedCredential } from "../../../proto/gen/users.ts";
@@ -39,8 +39,7 @@ export async function printCredential(
   };
   const failure = await writeOutput(context, `${JSON.stringify(file, null, 2)}\n`);
   if (failure !== undefined)
-    throw new SwarmError(
-      "Unavailable",
+    throw unavailable(
       `the credential of user ${ref} was issued but cannot be written (${errorText(failure)}); ${recovery}`,
     );
   const [newest, ...earlier] = user?.credentials ?? [];

@@ -1,7 +1,7 @@
 // `tsswarm volume operations` and `tsswarm volume cancel`.
 
 import type { Command } from "commander";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import { type Context, print } from "../context.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
@@ -42,10 +42,7 @@ export function addOperationCommands(command: Command, context: Context): void {
       const { operations } = await control.listVolumeOperations({}, { signal });
       const kinds = new Set(operations.filter((each) => each.volume === volume).map(({ kind }) => kind));
       if (kinds.size === 0)
-        throw new SwarmError(
-          "NotFound",
-          `volume ${volume} has no pending operation: "tsswarm volume operations" lists them`,
-        );
+        throw notFound(`volume ${volume} has no pending operation: "tsswarm volume operations" lists them`);
       for (const kind of kinds) {
         if (kind === "restore") await control.cancelVolumeRestore({ ref: volume }, { signal });
         else await control.cancelVolumeOperation({ kind, volume }, { signal });

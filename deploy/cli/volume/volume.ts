@@ -1,7 +1,7 @@
 // `tsswarm volume`: manages this node's volumes. The cluster-wide commands are in cluster.ts.
 
 import type { Command } from "commander";
-import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Volume } from "../../../proto/gen/local.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -83,7 +83,7 @@ export function addVolume(command: Command, context: Context): void {
         format: options.format,
         get: async (name) => {
           const { volume } = await local.inspectVolume({ name }, { signal });
-          if (volume === undefined) throw new SwarmError("NotFound", `get ${name}: no such volume`);
+          if (volume === undefined) throw notFound(`get ${name}: no such volume`);
           return volume;
         },
         json: volumeJson,

@@ -1,6 +1,6 @@
 // Calls for the containers of the daemon's node and their execs. `ref` is a container's name, ID or ID prefix.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import { END_FRAME_HEADER } from "../../docker/json/end-frame.ts";
 import type {
@@ -205,8 +205,7 @@ function on(ref: string, query: Call["query"] = {}): Call {
 
 async function exitCodeOf(results: AsyncIterable<Responses["POST /containers/{ref}/wait"]>): Promise<number> {
   const [result] = await Array.fromAsync(results);
-  if (result === undefined)
-    throw new SwarmError("Unavailable", "the connection to the daemon was lost before the container exited");
+  if (result === undefined) throw unavailable("the connection to the daemon was lost before the container exited");
   const message = result.Error?.Message ?? "";
   if (message !== "") throw daemonError("FailedPrecondition", message);
   return result.StatusCode;

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { SwarmError, causedBy, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { causedBy, invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import { readBounded } from "../small-files.ts";
 import { type StoredContext, parseContext } from "./parse.ts";
 import { DEFAULT_CONTEXT, type Env, configDir, currentContextPath, localHost } from "./selection.ts";
@@ -29,8 +29,7 @@ export function hasContext(env: Env, name: string): boolean {
 export function readContext(env: Env, name: string): StoredContext {
   if (name === DEFAULT_CONTEXT)
     return { version: 1, endpoints: [localHost(env)], description: "The daemon on this host" };
-  if (!hasContext(env, name))
-    throw new SwarmError("NotFound", `context "${name}" does not exist: see "tsswarm context ls"`);
+  if (!hasContext(env, name)) throw notFound(`context "${name}" does not exist: see "tsswarm context ls"`);
   const path = contextPath(env, name);
   return parseContext(readBounded(path), path);
 }

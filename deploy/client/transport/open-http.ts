@@ -1,7 +1,7 @@
 // Finds the HTTP API of the daemon that -H or TSSWARM_HOST names.
 
 import { accessSync } from "node:fs";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import { apiSocketOf } from "../../../proto/base/socket-links.ts";
 import { cannotConnect } from "../errors.ts";
 import { HttpTransport } from "./http.ts";
@@ -15,8 +15,7 @@ export function openHttpTransport(socket: string, signal: AbortSignal): HttpTran
   } catch (error) {
     throw cannotConnect(socket, error);
   }
-  throw new SwarmError(
-    "Unavailable",
+  throw unavailable(
     `unix://${socket} does not serve standalone containers: a tsswarm daemon of version 0.2.0 or later is required`,
   );
 }

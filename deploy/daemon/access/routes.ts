@@ -1,7 +1,7 @@
 // Puts the gate in front of every route of the Docker API.
 
 import { defined } from "../../../proto/base/assert.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { Permission } from "../../../proto/model/users/permissions.ts";
 import type { Route, Routes } from "../http/route.ts";
 import { ROUTE_PERMISSIONS, type RouteKey } from "./route-permissions.ts";
@@ -23,7 +23,7 @@ export function gateRoutes(routes: Routes): Routes {
         return await route(await backend.gate.authorize(request, permission, key), backend);
       } catch (error) {
         if (LOOKUPS.includes(key) && request.caller.kind === "user" && isSwarmError(error, "PermissionDenied"))
-          throw new SwarmError("NotFound", error.message);
+          throw notFound(error.message);
         await backend.gate.auditFailure(
           request,
           key.replace("{ref}", () => request.ref),

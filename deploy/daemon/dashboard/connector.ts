@@ -3,7 +3,7 @@
 import type { Socket } from "node:net";
 import { socketPair } from "../../../native/index.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
-import { SwarmError, errorData } from "../../../proto/base/errors.ts";
+import { errorData, exhausted, unavailable } from "../../../proto/base/errors.ts";
 import type { UserAdmission } from "../remote/user-admission.ts";
 import type { ServerProcess } from "./server-process.ts";
 import type { Tickets } from "./tickets.ts";
@@ -40,14 +40,14 @@ export class Connector {
   async #open(ticket: string): Promise<Socket> {
     const caller = this.#tickets.callerOf(ticket);
     if ((this.#pending.get(ticket) ?? 0) > PENDING_MAX)
-      throw new SwarmError("ResourceExhausted", `user ${caller.name} is opening too many connections; try again later`);
+      throw exhausted(`user ${caller.name} is opening too many connections; try again later`);
     const user = await this.#users.authenticate(caller);
     const [near, far] = socketPair();
     // Its reader in the dashboard's process sees any error.
     far.on("error", () => undefined);
     try {
       if (this.#users.accept(near, caller, user)) return far;
-      throw new SwarmError("Unavailable", "this node is no longer a manager");
+      throw unavailable("this node is no longer a manager");
     } catch (error) {
       near.destroy();
       far.destroy();

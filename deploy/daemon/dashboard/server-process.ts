@@ -4,7 +4,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import type { Socket } from "node:net";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { errorText, unavailable } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { DaemonMessage } from "../../dashboard/team/messages.ts";
@@ -92,7 +92,7 @@ export class ServerProcess {
   /** The process has no state to save. */
   kill(reason: string): void {
     if (this.signal.aborted) return;
-    this.#ended.abort(new SwarmError("Unavailable", reason));
+    this.#ended.abort(unavailable(reason));
     this.#child.kill("SIGKILL");
   }
 

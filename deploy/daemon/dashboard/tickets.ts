@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted, isSwarmError } from "../../../proto/base/errors.ts";
 import type { UserCaller } from "../remote/api.ts";
 
 /** More than the number of credentials that a cluster can have. */
@@ -28,7 +28,7 @@ export class Tickets {
   issue(caller: UserCaller): string {
     const [existing] = this.#issued.entries().find(([, each]) => each.caller.keyHash === caller.keyHash) ?? [];
     if (existing === undefined && this.#issued.size >= TICKETS_MAX)
-      throw new SwarmError("ResourceExhausted", `${TICKETS_MAX} credentials use this dashboard; try again later`);
+      throw exhausted(`${TICKETS_MAX} credentials use this dashboard; try again later`);
     const ticket = existing ?? randomBytes(32).toString("base64url");
     const untilMs = this.#options.clock.monotonicMs() + TICKET_LIFETIME_MS;
     // The browser's address is known only to the dashboard's process, whose claims do not belong in the audit log.

@@ -7,7 +7,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import type { AgentComponents, NodeIdentity } from "../../../agent/index.ts";
 import type { GroupManager, GroupManagerOptions, GroupManagers } from "../../../manager/index.ts";
-import { SwarmError, errnoOf, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errnoOf, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { Group } from "../../../proto/base/task-group.ts";
 import { NodeCaService } from "../../../proto/gen/ca.ts";
 import { DispatcherService } from "../../../proto/gen/dispatcher.ts";
@@ -84,7 +84,7 @@ export class ManagerServer {
   ): Promise<ManagerServer> {
     const managers = await loadManagers();
     const listener = createListener(options);
-    const joining = new SwarmError("Unavailable", "this manager is still joining; try again shortly");
+    const joining = unavailable("this manager is still joining; try again shortly");
     for (const service of [RaftService, RaftMembershipService, DispatcherService, NodeCaService])
       listener.server.reserve(service, joining);
     try {

@@ -12,7 +12,7 @@ import {
   receiveImage,
   rejoinHash,
 } from "../../../agent/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import { Group } from "../../../proto/base/task-group.ts";
 import { ImageSourcesService } from "../../../proto/gen/blobs.ts";
 import { DispatcherService } from "../../../proto/gen/dispatcher.ts";
@@ -77,7 +77,7 @@ export class NodeAgent {
       rejoinHash: hash,
       mayDial: this.#connected.promise,
       dial: (address) => {
-        if (this.#link === undefined) throw new SwarmError("Unavailable", "this node is locked");
+        if (this.#link === undefined) throw unavailable("this node is locked");
         const channel = this.#link.dial(address);
         return {
           client: createClient(DispatcherService, channel),

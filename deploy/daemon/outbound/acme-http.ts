@@ -6,7 +6,7 @@ import { type Environment, httpAgent, proxyFor, retryAfter, systemAuthorities } 
 import type { AcmeHttp } from "../../../manager/index.ts";
 import { readAtMost } from "../../../proto/base/bytes.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { exhausted, isSwarmError } from "../../../proto/base/errors.ts";
 import { TUNNEL_MS, requestFailure } from "./request-failure.ts";
 
 const BODY_BYTES_MAX = 262_144;
@@ -36,7 +36,6 @@ export function acmeRequester(clock: Clock, environment: () => Promise<Environme
 
 async function readBody(answer: AsyncIterable<Buffer>): Promise<string> {
   const bytes = await readAtMost(answer, BODY_BYTES_MAX);
-  if (bytes === undefined)
-    throw new SwarmError("ResourceExhausted", `its response is larger than ${BODY_BYTES_MAX / 1_024} KiB`);
+  if (bytes === undefined) throw exhausted(`its response is larger than ${BODY_BYTES_MAX / 1_024} KiB`);
   return bytes.toString();
 }

@@ -2,7 +2,7 @@
 // the URL or a proxy password.
 
 import { UNKNOWN_AUTHORITY } from "../../../agent/index.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, unavailable } from "../../../proto/base/errors.ts";
 
 /** Timeout for an unresponsive proxy. That connection does not belong to a request yet. */
 export const TUNNEL_MS = 20_000;
@@ -27,5 +27,5 @@ export function requestFailure(
   const reason = UNKNOWN_AUTHORITY.has(code)
     ? `certificate signed by unknown authority: specify the CA with ${about.caFlag}`
     : (REASONS[code] ?? `request failed: ${code}`);
-  return new SwarmError("Unavailable", `${reason}${about.hasProxy ? " (through the proxy)" : ""}`);
+  return unavailable(`${reason}${about.hasProxy ? " (through the proxy)" : ""}`);
 }

@@ -4,7 +4,7 @@
 import type { Socket } from "node:net";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, exhausted } from "../../../proto/base/errors.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { REQUESTS_PER_USER_MAX } from "../http/server/peer.ts";
 import type { RemoteApi, UserCaller } from "./api.ts";
@@ -86,5 +86,5 @@ export class UserAdmission {
 }
 
 function tooMany(what: string): SwarmError {
-  return new SwarmError("ResourceExhausted", `${what}; try again later`);
+  return exhausted(`${what}; try again later`);
 }

@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import type { GroupManager } from "../../../manager/index.ts";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { type SwarmError, errorText, exhausted, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 
@@ -114,5 +114,5 @@ function accessOf({ id, spec }: NormalizedUser): string {
 }
 
 function tooMany(what: string): SwarmError {
-  return new SwarmError("ResourceExhausted", `${what}; close some and try again`);
+  return exhausted(`${what}; close some and try again`);
 }

@@ -2,7 +2,7 @@
 
 import type { AgentComponents, Endpoint, LocalNetwork } from "../../../agent/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { ControlService, Filter } from "../../../proto/gen/control.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
 import { Meta, Network } from "../../../proto/gen/objects.ts";
@@ -70,7 +70,7 @@ export async function findNetwork(
   const isLocal = scope === "local" || local.some((each) => each.id === ref || (nameIs(each) && !isId(ref)));
   const cluster = isLocal ? [] : await clusterNetworks(deps, context).catch(noneWithoutLeader);
   const [found, ...more] = matchRef(ref, [...local, ...cluster], { nameIs });
-  if (found === undefined) throw new SwarmError("NotFound", `network ${ref} not found`);
+  if (found === undefined) throw notFound(`network ${ref} not found`);
   if (more.length === 0 || nameIs(found)) return found;
   throw invalid(`network ${ref} is ambiguous (${more.length + 1} matches found based on ID prefix)`);
 }

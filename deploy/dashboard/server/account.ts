@@ -3,7 +3,7 @@
 
 import { type ChildAbort, childSignal } from "../../../proto/base/abort.ts";
 import { type Clock, systemClock } from "../../../proto/base/clock.ts";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { exhausted, invalid } from "../../../proto/base/errors.ts";
 import type { Params, ViewState } from "../api/protocol.ts";
 import type { Access } from "./access.ts";
 import { STREAMS, VIEWS } from "./calls.ts";
@@ -150,7 +150,7 @@ export class Account {
 function share(active: Active, { key, spec }: { key: string; spec: ViewSpec }, signal: AbortSignal): SharedView {
   const { views } = active;
   if (!views.has(key) && views.size >= VIEWS_MAX)
-    throw new SwarmError("ResourceExhausted", `your pages show ${VIEWS_MAX} different views: close some, then reload`);
+    throw exhausted(`your pages show ${VIEWS_MAX} different views: close some, then reload`);
   const shared = views.get(key) ?? { view: new SharedView(spec, active), stop: new AbortController(), readers: 0 };
   views.set(key, shared);
   shared.readers += 1;

@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 import { abortable } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { daemonError } from "../../client/errors.ts";
 import { openDialedClient } from "../../client/transport/remote/dialed.ts";
 import { closeOnAbort } from "../../client/transport/remote/link.ts";
@@ -49,7 +49,7 @@ export class TicketHolder {
     if (dialing === undefined) socket?.destroy();
     else if (answer.type === "rejected")
       dialing.reject(daemonError(answer.code, answer.message, { reason: answer.reason }));
-    else if (socket === undefined) dialing.reject(new SwarmError("Unavailable", "the manager closed the connection"));
+    else if (socket === undefined) dialing.reject(unavailable("the manager closed the connection"));
     else dialing.resolve(socket);
   }
 

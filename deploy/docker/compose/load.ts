@@ -2,7 +2,7 @@
 // the rules of current Compose, and reports only that error. It does not build specs.
 
 import { basename, dirname, resolve } from "node:path";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { exhausted, isSwarmError } from "../../../proto/base/errors.ts";
 import { checkStackSize } from "../../../proto/model/service/stack-size.ts";
 import { Notes } from "./notes.ts";
 import { errorAt, withLocation } from "./location.ts";
@@ -82,7 +82,7 @@ function budget(max: number): ReadContext["spend"] {
     left -= values;
     if (left >= 0) return;
     const message = `the files have more than ${max} values after expanding aliases, ranges, variables and includes`;
-    throw new SwarmError("ResourceExhausted", withLocation(at, message));
+    throw exhausted(withLocation(at, message));
   };
 }
 

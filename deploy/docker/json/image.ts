@@ -1,6 +1,6 @@
 // Images in the JSON shapes of Docker's Engine API, and the check of a requested platform. Pure.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import type { Image, ImageStep } from "../../../proto/gen/local.ts";
 import { normalizeArchitecture } from "../../../proto/model/image/architecture.ts";
 import { type Json, isoTime } from "./value.ts";
@@ -113,10 +113,7 @@ export function checkImagePlatform(
   const [os, architecture = image.architecture] =
     parts.length === 1 && parts[0] !== "linux" ? ["linux", ...parts] : parts;
   if (image.os !== os || normalizeArchitecture(architecture) !== normalizeArchitecture(image.architecture))
-    throw new SwarmError(
-      "NotFound",
-      `the local image ${ref} is for ${image.os}/${image.architecture}, not for ${platform}`,
-    );
+    throw notFound(`the local image ${ref} is for ${image.os}/${image.architecture}, not for ${platform}`);
 }
 
 function configurationOf(image: Image): Configuration {

@@ -4,7 +4,7 @@
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { parseEnv } from "node:util";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import { type Component, debianComponent } from "../sbom.ts";
 
 export interface LicenseNotice {
@@ -53,8 +53,7 @@ function licenseOf(from: DebianPackage, content: Content): LicenseNotice {
   const paths = [`${unpacked?.root ?? ""}/usr/share/doc/${name}/copyright`, `/usr/share/common-licenses/${license}`];
   const missing = paths.find((path) => !existsSync(path));
   if (missing !== undefined)
-    throw new SwarmError(
-      "NotFound",
+    throw notFound(
       `license file ${missing} is missing and must ship with the binaries: install the Debian package ${name} with its documentation`,
     );
   const { ID = "debian", VERSION_ID = "unstable" } = parseEnv(readFileSync("/etc/os-release", "utf8"));

@@ -16,7 +16,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { notFound } from "../../../proto/base/errors.ts";
 import { type LicenseNotice, debianComponents, formatLicenses, sourceLocation } from "../demo-image/debian-licenses.ts";
 import { runTool } from "../package/downloads.ts";
 import { LICENSES_FILE_NAME } from "../package/licenses.ts";
@@ -65,7 +65,7 @@ function writeBundle(out: string, packages: readonly UnpackedPackage[]): void {
   const used = new Set<UnpackedPackage>();
   const install = (pattern: string, name: string): string => {
     const [found] = packages.flatMap((from) => globSync(pattern, { cwd: from.root }).map((path) => ({ from, path })));
-    if (found === undefined) throw new SwarmError("NotFound", `cannot bundle HAProxy: no package has ${pattern}`);
+    if (found === undefined) throw notFound(`cannot bundle HAProxy: no package has ${pattern}`);
     used.add(found.from);
     copyFileSync(join(found.from.root, found.path), join(out, name));
     chmodSync(join(out, name), name.startsWith("lib/") ? 0o644 : 0o755);
@@ -115,6 +115,6 @@ function copyrightOf({ name, root }: UnpackedPackage, all: readonly UnpackedPack
 }
 
 function read(path: string): string {
-  if (!existsSync(path)) throw new SwarmError("NotFound", `license file ${path} is missing and must ship with HAProxy`);
+  if (!existsSync(path)) throw notFound(`license file ${path} is missing and must ship with HAProxy`);
   return readFileSync(path, "utf8").trim();
 }

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { notFound, preconditionError } from "../../../proto/base/errors.ts";
 
 const RUN_MS_MAX = 900_000;
 
@@ -36,7 +36,7 @@ export interface NpmDownload {
 /** Unpacks the locked version of a package. Throws if its archive does not have the locked checksum. */
 export function unpackNpmPackage({ name, lockFile, cache, modules }: NpmDownload): void {
   const locked = (JSON.parse(readFileSync(lockFile, "utf8")) as LockFile).packages[`node_modules/${name}`];
-  if (locked === undefined) throw new SwarmError("NotFound", `package ${name} is not in ${lockFile}`);
+  if (locked === undefined) throw notFound(`package ${name} is not in ${lockFile}`);
   const release = `${name}@${locked.version}`;
   const archive = join(cache, `${release.replace("/", "-")}.tgz`);
   download(archive, (dir) => runTool("npm", ["pack", "--ignore-scripts", "--loglevel=error", release], dir));
@@ -96,7 +96,7 @@ function download(path: string, fetch: (dir: string) => unknown): void {
   try {
     fetch(dir);
     const [name] = readdirSync(dir);
-    if (name === undefined) throw new SwarmError("NotFound", `nothing was downloaded for ${path}`);
+    if (name === undefined) throw notFound(`nothing was downloaded for ${path}`);
     renameSync(join(dir, name), path);
   } finally {
     rmSync(dir, { recursive: true, force: true });

@@ -1,6 +1,6 @@
 // Chooses the backup that a restore uses. It never guesses between the series of different data.
 
-import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { ListedBackup, RestoreVolumeRequest } from "../../../proto/gen/backup-control.ts";
 import { describeBackup, shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -63,8 +63,7 @@ export function newestBackup(
     series.values().find((backups) => backups.some((each) => each.id === id));
   // Whoever restored the volume has chosen between the series that existed then.
   const [first, ...others] = isRestored(ours[0]?.[0] ?? "") ? ours.slice(0, 1) : [...series];
-  if (first === undefined)
-    throw new SwarmError("NotFound", `volume ${volume} has no backups: "tsswarm volume backups" lists them all`);
+  if (first === undefined) throw notFound(`volume ${volume} has no backups: "tsswarm volume backups" lists them all`);
   if (others.length > 0 && followsState !== true) {
     const choices = [...series.values()].flatMap((each) => each.find(({ isDamaged }) => !isDamaged) ?? each[0] ?? []);
     return { kind: "ambiguous", choices: choices.slice(0, CHOICES_MAX) };
@@ -109,10 +108,7 @@ function named(all: readonly ListedBackup[], { backupRef, volume }: BackupQuery)
   const [backup, ...others] = all.filter(({ id }) => id.startsWith(backupRef));
   const ref = shortBackupId(backupRef);
   if (backup === undefined)
-    throw new SwarmError(
-      "NotFound",
-      `volume ${volume} has no backup ${ref}: "tsswarm volume backups ${volume}" lists them`,
-    );
+    throw notFound(`volume ${volume} has no backup ${ref}: "tsswarm volume backups ${volume}" lists them`);
   if (others.some(({ id }) => id !== backup.id)) throw invalid(`backup ${ref} is ambiguous: give more of its ID`);
   const warnings = backup.isDamaged ? [`backup ${ref} is damaged, so the restore may fail`] : [];
   return { kind: "chosen", backup, warnings };

@@ -1,6 +1,6 @@
 // Adds, changes, lists and removes backup destinations. A repository is opened before its settings are stored.
 
-import { SwarmError, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, exhausted, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/text.ts";
 import {
   type BackupDestinationRequest,
@@ -45,7 +45,7 @@ export async function addDestination(
     if (view.backupDestinations.byName(name).length > 0)
       throw new SwarmError("AlreadyExists", `backup destination ${name} already exists`);
     if (view.backupDestinations.count() >= DESTINATIONS_MAX)
-      throw new SwarmError("ResourceExhausted", `the cluster already has ${DESTINATIONS_MAX} backup destinations`);
+      throw exhausted(`the cluster already has ${DESTINATIONS_MAX} backup destinations`);
     checkUnshared(view, { name, repository: requested });
   };
   // Fail before a repository is created.

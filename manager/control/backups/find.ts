@@ -1,6 +1,6 @@
 // Finds the backup destination that a request names, and opens its repository.
 
-import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
 import type { NormalizedBackupDestination } from "../../../proto/model/volume/objects.ts";
 import type { Repositories } from "../../../proto/model/volume/repository.ts";
@@ -14,8 +14,7 @@ const NAME_SHOWN_MAX = 80;
 export function findDestinations(view: ReadTx, name: string): readonly NormalizedBackupDestination[] {
   const found = name === "" ? view.backupDestinations.all() : view.backupDestinations.byName(name);
   if (found.length > 0) return found.toSorted((a, b) => a.name.localeCompare(b.name));
-  throw new SwarmError(
-    "NotFound",
+  throw notFound(
     name === ""
       ? 'the cluster has no backup destination: an admin can add one with "tsswarm volume destination add"'
       : noDestinationText(name.slice(0, NAME_SHOWN_MAX)),

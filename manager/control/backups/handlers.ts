@@ -1,7 +1,7 @@
 // The cluster API's handlers for backups and volume restores.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { exhausted, invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type {
   DismissBackupAlertsRequest,
   DismissBackupAlertsResponse,
@@ -80,10 +80,7 @@ function dismissAlerts(
       .filter(({ destinationName }) => destination === "" || destinationName === destination)
       .filter(({ earlier, endedAtMs }) => earlier !== undefined || endedAtMs !== 0);
     if (states.length === 0)
-      throw new SwarmError(
-        "NotFound",
-        `${backupSubject(request)} has no alert about a new series or an ended schedule`,
-      );
+      throw notFound(`${backupSubject(request)} has no alert about a new series or an ended schedule`);
     for (const state of states)
       tx.backupStates.update({
         ...state,
@@ -115,7 +112,7 @@ function startBackup(deps: BackupDeps, request: StartBackupRequest): Promise<Sta
       stored === undefined &&
       tx.backupStates.all().filter(({ manual }) => manual !== undefined).length >= UNSCHEDULED_MAX
     )
-      throw new SwarmError("ResourceExhausted", "too many volumes are being backed up by hand: try again later");
+      throw exhausted("too many volumes are being backed up by hand: try again later");
     const idle = stored ?? newState({ id: newId(deps.random), destinationName: destination.name, volume });
     const manual = { nodeId: nodeRef === "" ? "" : findNode(tx, nodeRef).id, stack };
     const state = started({ ...idle, destinationId: destination.id }, tx.atMs, manual);
@@ -148,9 +145,6 @@ function* listBackupSummaries(
   };
   const all = backupSummaries(records, now).filter((summary) => volume === undefined || summary.volume === volume);
   if (volume !== undefined && all.length === 0)
-    throw new SwarmError(
-      "NotFound",
-      `no node has a local volume ${volume}: "tsswarm volume ls --cluster" lists the volumes`,
-    );
+    throw notFound(`no node has a local volume ${volume}: "tsswarm volume ls --cluster" lists the volumes`);
   for (const summaries of paginate<BackupSummary>(all, BackupSummary)) yield { summaries };
 }

@@ -1,7 +1,7 @@
 // `volume restore --all` and `--stack`: starts a restore for each volume that has a backup. A volume that cannot be
 // restored holds back only the other volumes of its task.
 
-import { SwarmError, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { isSwarmError, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import {
   type ListedBackup,
   type RestoreVolumesRequest,
@@ -44,8 +44,7 @@ export async function restoreVolumes(
   const matching = listing.backups.filter((each) => each.volume !== "" && (stack === "" || each.stack === stack));
   const backups = Map.groupBy(matching, ({ volume }) => volume);
   if (backups.size === 0)
-    throw new SwarmError(
-      "NotFound",
+    throw notFound(
       `no volume ${stack === "" ? "" : `of stack ${JSON.stringify(stack.slice(0, 80))} `}has a backup: "tsswarm volume backups" lists them all`,
     );
   if (backups.size > VOLUMES_MAX)

@@ -1,7 +1,7 @@
 // Starts, schedules and cancels restore tests. Their pass does the rest, so they continue without the caller.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { exhausted, invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
 import { RestoreTestSpec } from "../../../proto/gen/backup-specs.ts";
 import type { RestoreTestRequest, StartRestoreTestResponse } from "../../../proto/gen/restore-tests.ts";
@@ -55,8 +55,7 @@ export async function startRestoreTest(
     const plan = planTest(tx, { ...key, ...about, spec, stack, node, isAsScheduled }, () => newId(random));
     backupAccess?.requireTest(tx, plan);
     if (testsRunningOn(tx, plan.node.id) >= RUNNING_PER_NODE_MAX)
-      throw new SwarmError(
-        "ResourceExhausted",
+      throw exhausted(
         `node ${plan.run.hostname} already runs ${RUNNING_PER_NODE_MAX} restore tests: wait, or choose another with --node`,
       );
     putTest(tx, { ...test, running: plan.run });
@@ -79,7 +78,7 @@ export function scheduleRestoreTest(
   const ofService = other === undefined ? [] : [`service ${other} has its own schedule of tests in its stack file`];
   if (spec.cron === "") {
     if (!hasAdminSchedule(test))
-      throw new SwarmError("NotFound", ofService[0] ?? `volume ${volume} has no schedule of tests for ${destination}`);
+      throw notFound(ofService[0] ?? `volume ${volume} has no schedule of tests for ${destination}`);
     putTest(tx, withSchedule(test, { schedule: undefined, scheduledBy: "" }, tx.atMs));
     return { destination, nextAtMs: 0, warnings: ofService.map((text) => `${text}, which applies again`) };
   }
@@ -102,7 +101,7 @@ export function cancelRestoreTest({ backupAccess }: BackupDeps, tx: WriteTx, vol
   backupAccess?.requireVolume(tx, volume);
   checkVolumeName(volume);
   const tests = tx.restoreTests.byVolume(volume).filter(({ running }) => running !== undefined);
-  if (tests.length === 0) throw new SwarmError("NotFound", `volume ${volume} is not being tested`);
+  if (tests.length === 0) throw notFound(`volume ${volume} is not being tested`);
   for (const test of tests) {
     backupAccess?.requireTestRun(test.running);
     cancelTest(tx, test, "it was cancelled");
@@ -112,9 +111,6 @@ export function cancelRestoreTest({ backupAccess }: BackupDeps, tx: WriteTx, vol
 function recordOf({ random }: BackupDeps, tx: ReadTx, key: TestKey): NormalizedRestoreTest {
   const stored = findTest(tx, key);
   if (stored === undefined && tx.restoreTests.count() >= RECORDS_MAX)
-    throw new SwarmError(
-      "ResourceExhausted",
-      `${RECORDS_MAX} volumes already have restore tests: remove unused volumes`,
-    );
+    throw exhausted(`${RECORDS_MAX} volumes already have restore tests: remove unused volumes`);
   return stored ?? newTest(newId(random), key);
 }

@@ -1,6 +1,6 @@
 // Starts and cancels the restore of a volume. The restore pass commits it, so it continues without the caller.
 
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { notFound, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import type { RestoreVolumeRequest, RestoreVolumeResponse } from "../../../proto/gen/backup-control.ts";
 import { type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { newId } from "../../../proto/model/ids.ts";
@@ -48,7 +48,7 @@ export async function cancelRestore(deps: BackupDeps, volume: string, signal: Ab
     deps.backupAccess?.requireVolume(tx, volume);
     checkVolumeName(volume);
     const restore = activeRestoreOf(tx, volume);
-    if (restore === undefined) throw new SwarmError("NotFound", `volume ${volume} is not being restored`);
+    if (restore === undefined) throw notFound(`volume ${volume} is not being restored`);
     const sibling = groupOf(tx, restore).find(
       (each) => each.id !== restore.id && (each.phase === Phase.INSTALLING || each.phase === Phase.COMPLETE),
     );
@@ -66,5 +66,5 @@ export async function cancelRestore(deps: BackupDeps, volume: string, signal: Ab
     if (restore?.phase === Phase.COMPLETE)
       throw preconditionError(`it is too late to cancel: volume ${volume} has been restored`);
   }
-  throw new SwarmError("Unavailable", "the leader changed: try again");
+  throw unavailable("the leader changed: try again");
 }

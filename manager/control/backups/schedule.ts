@@ -1,7 +1,7 @@
 // Checks the backup schedules of services against the cluster, and sets those that an admin stores in a destination.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { exhausted, notFound } from "../../../proto/base/errors.ts";
 import type { SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
 import { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
@@ -41,8 +41,7 @@ export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupSche
     (service) => `service ${service} has its own schedule, which only its stack file changes`,
   );
   if (cron === "") {
-    if (before.length === 0)
-      throw new SwarmError("NotFound", ofServices[0] ?? `${backupSubject(request)} has no schedule for ${name}`);
+    if (before.length === 0) throw notFound(ofServices[0] ?? `${backupSubject(request)} has no schedule for ${name}`);
     tx.backupDestinations.update({ ...destination, schedules: others });
     return { destination: name, nextAtMs: 0, warnings: [...scheduleWarnings({ before, after: [] }), ...ofServices] };
   }
@@ -53,8 +52,7 @@ export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupSche
     keep: effectiveRetention(request.keep),
   };
   checkBackupSchedule({ path: "schedule", value: schedule });
-  if (others.length >= SCHEDULES_MAX)
-    throw new SwarmError("ResourceExhausted", `destination ${name} already has ${SCHEDULES_MAX} schedules`);
+  if (others.length >= SCHEDULES_MAX) throw exhausted(`destination ${name} already has ${SCHEDULES_MAX} schedules`);
   tx.backupDestinations.update({ ...destination, schedules: [...others, schedule] });
   const source = volume === "" ? undefined : sourceOf(tx, { volume, services, manual: undefined });
   const warnings = [

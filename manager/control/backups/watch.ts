@@ -2,7 +2,7 @@
 
 import { childSignal } from "../../../proto/base/abort.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { BackupProgress } from "../../../proto/gen/backup-control.ts";
 import { type BackupState, type VolumeRestore, VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import { whyNotInstalling } from "../../volumes/backups/restore-download.ts";
@@ -59,7 +59,7 @@ function progressOf(deps: BackupDeps, id: string): BackupProgress {
   const restore = view.volumeRestores.get(id);
   const test = (state ?? restore) === undefined ? findTestRun(view, id) : undefined;
   if ((state ?? restore ?? test) === undefined)
-    throw new SwarmError("NotFound", 'its result is no longer stored: check with "tsswarm volume backups"');
+    throw notFound('its result is no longer stored: check with "tsswarm volume backups"');
   const job = restore === undefined ? view.volumeJobs.byOwner(id)[0] : jobOf(view, restore, "restore");
   const { doneBytes = 0, error = "", totalBytes = 0 } = job?.status ?? {};
   const isDownloaded = restore?.phase === Phase.DOWNLOADING && job !== undefined && hasSucceeded(job);

@@ -2,7 +2,7 @@
 
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
 import type {
   ProbeHeard,
@@ -108,9 +108,8 @@ export class DoctorLink {
     for (;;) {
       const next = await abortable(this.#frames.next(), soon);
       const frame = next.done === true ? undefined : next.value.frame;
-      if (frame?.$case === "error") throw new SwarmError("Unavailable", frame.value.message);
-      if (next.done === true || frame?.$case === "exit")
-        throw new SwarmError("Unavailable", "the node closed the probe stream early");
+      if (frame?.$case === "error") throw unavailable(frame.value.message);
+      if (next.done === true || frame?.$case === "exit") throw unavailable("the node closed the probe stream early");
       if (frame !== undefined) return frame;
     }
   }

@@ -1,7 +1,7 @@
 // `image push --to-nodes`: makes nodes fetch an image from their peers before a task needs it. The data goes directly
 // from node to node.
 
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { errorText, unavailable } from "../../../proto/base/errors.ts";
 import { MergedStream } from "../../../proto/base/merge.ts";
 import { SendImageMessage, type SendImageRequest } from "../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
@@ -79,7 +79,7 @@ export async function* sendImageToNode(
     const open = { taskId: "", kind: { $case: "image", value: image } } as const;
     for await (const { frame } of streams.connect(of, { open, input: emptyInput() }, signal)) {
       if (frame?.$case === "imageReceived") yield SendImageMessage.create({ ...of, ...frame.value });
-      if (frame?.$case === "error") throw new SwarmError("Unavailable", frame.value.message);
+      if (frame?.$case === "error") throw unavailable(frame.value.message);
     }
     yield end();
   } catch (error) {

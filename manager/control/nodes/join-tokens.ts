@@ -1,7 +1,7 @@
 // Creates, lists and revokes stored join tokens. manager/ca/admission.ts uses them.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { exhausted, notFound } from "../../../proto/base/errors.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { printDuration } from "../../../proto/base/units.ts";
@@ -68,10 +68,7 @@ export function revokeJoinToken({ store }: JoinTokenDeps, ref: string): Promise<
     const byText = joinTokens.byHash(sha256Hex(ref));
     // The usual error would repeat the secret.
     if (ref.includes("SWMTKN-") && byText.length === 0)
-      throw new SwarmError(
-        "NotFound",
-        "join token not found: to replace a permanent token, run `tsswarm swarm join-token --rotate`",
-      );
+      throw notFound("join token not found: to replace a permanent token, run `tsswarm swarm join-token --rotate`");
     const token = resolve(ref, {
       noun: "join token",
       byId: (id) => joinTokens.get(id),
@@ -99,8 +96,7 @@ function freeOnePlace({ atMs, joinTokens }: WriteTx): void {
   const inactive = joinTokens.all().filter((each) => joinTokenState(each, atMs) !== "active");
   const [oldest] = inactive.toSorted((a, b) => a.meta.updatedAtMs - b.meta.updatedAtMs);
   if (oldest === undefined)
-    throw new SwarmError(
-      "ResourceExhausted",
+    throw exhausted(
       `the cluster already has ${TOKENS_MAX} active join tokens; revoke one with \`tsswarm swarm token revoke\``,
     );
   joinTokens.remove(oldest.id);

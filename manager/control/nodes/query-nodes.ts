@@ -2,7 +2,7 @@
 
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { errorText, unavailable } from "../../../proto/base/errors.ts";
 import { MergedStream } from "../../../proto/base/merge.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
 import { nodeName } from "../../../proto/model/node.ts";
@@ -52,7 +52,7 @@ export async function queryNode(
   try {
     await withDeadline({ clock, ms, what: `the response from node ${target.nodeName}`, parent }, async (signal) => {
       for await (const { frame } of streams.connect(target, request, signal)) {
-        if (frame?.$case === "error") throw new SwarmError("Unavailable", frame.value.message);
+        if (frame?.$case === "error") throw unavailable(frame.value.message);
         if (!take(frame)) break;
       }
     });

@@ -1,6 +1,6 @@
 // The handler that turns a route's maintenance on or off.
 
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { invalid, notFound } from "../../../proto/base/errors.ts";
 import type { SetRouteMaintenanceRequest, SetRouteMaintenanceResponse } from "../../../proto/gen/routes.ts";
 import { routesOf, siteNames } from "../../../proto/model/routes/routes.ts";
 import { findSite, parseRouteName } from "../../../proto/model/routes/text.ts";
@@ -16,7 +16,7 @@ export function setRouteMaintenance(
 ): Promise<SetRouteMaintenanceResponse> {
   return store.update((tx) => {
     const claim = findSite(ref, claimsOn(tx, parseRouteName(ref).host), ({ route }) => siteNames(route));
-    if (claim === undefined) throw new SwarmError("NotFound", `no such route: ${ref}`);
+    if (claim === undefined) throw notFound(`no such route: ${ref}`);
     const { route, service } = claim;
     if (service === undefined) throw invalid(`${ownerOf(claim)} has no service, so it has no maintenance mode`);
     if (enabled) checkRouterVersions(tx, route);

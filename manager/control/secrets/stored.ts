@@ -1,7 +1,7 @@
 // Creates, versions and removes secrets and configs in a transaction, without touching services. One content can fill
 // most of a transaction, so callers that write several must check `tx.fits` first.
 
-import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { plural } from "../../../proto/base/text.ts";
 import { FileVersion, StoredFile } from "../../../proto/gen/objects.ts";
 import type { FileSpec } from "../../../proto/gen/specs.ts";
@@ -98,8 +98,7 @@ export function dropFile(tx: WriteTx, noun: FileKindName, { id, spec }: Normaliz
 function writeCurrent(tx: WriteTx, { id: fileId, current, spec }: NormalizedFile, data: Uint8Array): void {
   const total = tx.fileVersions.all().reduce((sum, version) => sum + version.data.length, data.length);
   if (total > TOTAL_MIB_MAX * 1_048_576)
-    throw new SwarmError(
-      "ResourceExhausted",
+    throw exhausted(
       `the cluster stores at most ${TOTAL_MIB_MAX} MiB of secrets and configs: remove some to make room for ${spec.name}`,
     );
   const id = versionId({ id: fileId, version: current });

@@ -1,6 +1,6 @@
 // Decides whether a deploy creates, updates or keeps one service of the stack file.
 
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { FILE_KIND_NAMES } from "../../../proto/model/secrets/files.ts";
@@ -118,10 +118,7 @@ function checkSuccessor(
 /** The stack's own objects are already in the view, so anything missing is external. */
 function checkExternal(view: ReadTx, { task }: NormalizedServiceSpec): void {
   const missing = (title: string): SwarmError =>
-    new SwarmError(
-      "NotFound",
-      `${title} is declared as external, but could not be found: create it before the stack is deployed`,
-    );
+    notFound(`${title} is declared as external, but could not be found: create it before the stack is deployed`);
   for (const { target } of task.networks) {
     try {
       findNetwork(view, target);

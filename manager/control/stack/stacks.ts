@@ -2,7 +2,7 @@
 // work.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { errorText, notFound, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { because } from "../../../proto/base/reason.ts";
 import {
   type DeployStackRequest,
@@ -94,7 +94,7 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
       const other = deploymentOf(tx, { stack, requestId: "" });
       if (other !== undefined && !hasEnded(other))
         tx.deployments.update(withFailure(other, coded(because("stack-removed"), `${author} is removing the stack`)));
-      else if (members.length === 0) throw new SwarmError("NotFound", `nothing found in stack: ${stack}`);
+      else if (members.length === 0) throw notFound(`nothing found in stack: ${stack}`);
       const steps = members.map((member, at) => ({ step: newStep(id, at, { ...member, action: Action.REMOVE }) }));
       return { deployment: nextDeployment(tx, { ...info, isRemoval: true }), steps };
     });
@@ -140,7 +140,7 @@ function checkIdle(view: ReadTx, stack: string): void {
 
 /** Managers retry a call that Raft did not accept, but this request stream is consumed, so the client must retry. */
 function leaveToCaller(error: unknown): never {
-  throw isNotApplied(error) ? new SwarmError("Unavailable", errorText(error)) : error;
+  throw isNotApplied(error) ? unavailable(errorText(error)) : error;
 }
 
 function defaultTimeoutMs({ real, steps, view }: Draft): number {

@@ -1,6 +1,6 @@
 // Streams a deployment's progress: its current state, then each change until it ends.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, notFound } from "../../../proto/base/errors.ts";
 import { type DeploymentProgress, DeploymentStep, type StackRequest } from "../../../proto/gen/stacks.ts";
 import {
   DeploymentState,
@@ -26,7 +26,7 @@ const WARNINGS_MAX = 100;
 
 export function findDeployment(view: ReadTx, request: StackRequest): NormalizedDeployment {
   const deployment = deploymentOf(view, request);
-  if (deployment === undefined) throw new SwarmError("NotFound", `no recent deploy found for stack ${request.stack}`);
+  if (deployment === undefined) throw notFound(`no recent deploy found for stack ${request.stack}`);
   return deployment;
 }
 

@@ -2,7 +2,7 @@
 // disconnected and must list again.
 
 import { abortable } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { exhausted } from "../../../proto/base/errors.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { StoreCommit } from "../../store/store.ts";
 import type { Store } from "../../store/store.ts";
@@ -33,8 +33,7 @@ export function committedChanges(store: Store, signal: AbortSignal): AsyncGenera
           count -= commit.events.length;
           yield commit;
         }
-        if (count > 0)
-          throw new SwarmError("ResourceExhausted", "the watcher fell too far behind; list and watch again");
+        if (count > 0) throw exhausted("the watcher fell too far behind; list and watch again");
         await abortable(notice.wait(signal), signal);
       }
     } finally {

@@ -2,7 +2,7 @@
 // limit, so that their number hardly affects the leader: a single change is sent at once, and many are sent later.
 
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { exhausted } from "../../../proto/base/errors.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { StoreCommit, StoreEvent } from "../../store/events.ts";
 import { KIND_NAMES } from "../../store/kinds.ts";
@@ -56,8 +56,7 @@ export function coalescedChanges(
     try {
       for (;;) {
         await notice.wait(signal);
-        if (count > WAITING_MAX)
-          throw new SwarmError("ResourceExhausted", "the watcher fell too far behind; list and watch again");
+        if (count > WAITING_MAX) throw exhausted("the watcher fell too far behind; list and watch again");
         const events = [...waiting.values()].flatMap((ofKind) => [...ofKind.values()]);
         for (const ofKind of waiting.values()) ofKind.clear();
         count = 0;

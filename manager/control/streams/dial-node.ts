@@ -1,7 +1,7 @@
 // Connects a client to a node's Docker API through the node's agent. The client gets full access to that node.
 
 import { abortable } from "../../../proto/base/abort.ts";
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
@@ -26,7 +26,7 @@ export async function* dialNode(
   const view = deps.store.view();
   const node = findNode(view, kind.value.node);
   const name = nodeName(node);
-  if (isDown(node)) throw new SwarmError("Unavailable", `node ${name} is down; see \`tsswarm node ls\``);
+  if (isDown(node)) throw unavailable(`node ${name} is down; see \`tsswarm node ls\``);
   const version = node.description.engineVersion;
   if (version !== "" && levelOfVersion(version) < DIAL_LEVEL)
     throw preconditionError(

@@ -1,6 +1,6 @@
 // Exec and attach: validates the client's first frame, finds the task and connects the stream to the task's node.
 
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { ExecOpen, StreamFrame, StreamOpen, TerminalSize } from "../../../proto/gen/streams.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
@@ -51,8 +51,8 @@ export async function* exec(
   if (task.status.state !== TaskState.RUNNING && !awaitsPorts(task))
     throw preconditionError(`task ${name} is not running (state: ${taskStateName(task.status.state)})`);
   const node = deps.store.view().nodes.get(task.nodeId);
-  if (node === undefined) throw new SwarmError("Unavailable", `the node of task ${name} was removed from the cluster`);
-  if (isDown(node)) throw new SwarmError("Unavailable", `node ${nodeName(node)}, which runs task ${name}, is down`);
+  if (node === undefined) throw unavailable(`the node of task ${name} was removed from the cluster`);
+  if (isDown(node)) throw unavailable(`node ${nodeName(node)}, which runs task ${name}, is down`);
   yield* deps.streams.connect(
     { nodeId: node.id, nodeName: nodeName(node) },
     { open: { ...open, taskId: task.id }, input: checkedInput(frames) },

@@ -1,7 +1,7 @@
 // Creates users and rotates their credentials. A certificate is signed after its key's hash is committed, and is valid
 // only while that hash is stored.
 
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted, preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import {
   type CreateUserRequest,
@@ -61,8 +61,7 @@ export async function createUser(deps: CredentialDeps, request: CreateUserReques
         "AlreadyExists",
         `user ${spec.name} already exists; \`tsswarm user rotate ${spec.name}\` prints a new context file for it`,
       );
-    if (tx.users.count() >= USERS_MAX)
-      throw new SwarmError("ResourceExhausted", `the cluster already has ${USERS_MAX} users; remove one first`);
+    if (tx.users.count() >= USERS_MAX) throw exhausted(`the cluster already has ${USERS_MAX} users; remove one first`);
     tx.users.create(normalizeUser({ ...User.create({ id }), spec, credentials: [newCredential(tx, key)] }));
     if (tx.userCas.count() === 0) tx.userCas.create(withMeta({ ...root, id: newId(deps.random), meta: undefined }));
     checkEndpointTotal(tx);

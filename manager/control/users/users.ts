@@ -1,6 +1,6 @@
 // Reads, updates and removes users. credentials.ts creates them.
 
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { invalid, notFound } from "../../../proto/base/errors.ts";
 import type { RemoveResponse } from "../../../proto/gen/control.ts";
 import type { ListUsersResponse, UpdateUserRequest } from "../../../proto/gen/users.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
@@ -36,7 +36,7 @@ export function* listUsers(view: ReadTx): Generator<ListUsersResponse, void, und
 
 export function currentUser({ user }: CallContext): NormalizedUser {
   if (user !== undefined) return user;
-  throw new SwarmError("NotFound", "this connection has no user: it has full access, like root on a manager");
+  throw notFound("this connection has no user: it has full access, like root on a manager");
 }
 
 export async function updateUser(store: Store, request: UpdateUserRequest): Promise<NormalizedUser> {

@@ -1,6 +1,6 @@
 // Validates a user's specification and returns the form in which it is stored. Pure.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { exhausted } from "../../../proto/base/errors.ts";
 import { UINT32_MAX } from "../../../proto/base/integer.ts";
 import { UserLimits, UserRole, UserSpec } from "../../../proto/gen/users.ts";
 import { isId } from "../../../proto/model/ids.ts";
@@ -56,8 +56,7 @@ export function validUserSpec(given: UserSpec | undefined): NormalizedUser["spec
 /** Call after writing a user. Throws ResourceExhausted, which undoes the write. */
 export function checkEndpointTotal({ users }: ReadTx): void {
   if (endpointHosts(users.all().map(({ spec }) => spec)).size <= ENDPOINT_HOSTS_MAX) return;
-  throw new SwarmError(
-    "ResourceExhausted",
+  throw exhausted(
     `the endpoints of all users may name at most ${ENDPOINT_HOSTS_MAX} hosts: reuse a host, or remove an endpoint first`,
   );
 }

@@ -2,7 +2,7 @@
 
 import { childSignal } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
@@ -68,7 +68,7 @@ function requestCancellation(
   }
   const homes = tx.volumes.byName(volume).filter((copy) => pendingGrowthOf(tx, copy) !== undefined);
   if (kind !== "growth" || homes.length === 0)
-    throw new SwarmError("NotFound", `volume ${volume} has no such operation: "tsswarm volume operations" lists them`);
+    throw notFound(`volume ${volume} has no such operation: "tsswarm volume operations" lists them`);
   for (const home of homes) abortGrowth(deps, tx, home);
   return homes;
 }

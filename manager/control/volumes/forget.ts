@@ -1,6 +1,6 @@
 // `volume forget`: discards a volume's home, so that its task starts on a new, empty volume. Only records change.
 
-import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ForgetVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
@@ -74,10 +74,7 @@ function findHome(tx: ReadTx, name: string, nodeRef: string): NormalizedVolumeCo
   const [home, ...others] = homes.filter((each) => nodeId === undefined || each.nodeId === nodeId);
   if (home === undefined) {
     const where = nodeRef === "" ? "" : ` on node ${nodeRef}`;
-    throw new SwarmError(
-      "NotFound",
-      `volume ${name} has no home${where}: "tsswarm volume ls --cluster" lists the homes`,
-    );
+    throw notFound(`volume ${name} has no home${where}: "tsswarm volume ls --cluster" lists the homes`);
   }
   if (others.length === 0) return home;
   const hostnames = homes.map(({ hostname }) => hostname).sort();

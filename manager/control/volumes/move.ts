@@ -1,6 +1,6 @@
 // `volume move`: checks and records a move, which the leader's passes then carry out, or cancels one.
 
-import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { exhausted, invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import {
   type CancelVolumeMoveRequest,
@@ -62,7 +62,7 @@ export function startMove(tx: WriteTx, request: Request, id: string): Normalized
   const move = requestedMove(tx, request, id);
   if (!isMoveActive(move)) return move;
   if (openMoveCount(tx) >= OPEN_MOVES_MAX)
-    throw new SwarmError("ResourceExhausted", `${OPEN_MOVES_MAX} moves are in progress: wait until some have finished`);
+    throw exhausted(`${OPEN_MOVES_MAX} moves are in progress: wait until some have finished`);
   tx.volumeMoves.create(move);
   return move;
 }
@@ -101,7 +101,7 @@ export function cancelVolumeMove(tx: WriteTx, request: CancelVolumeMoveRequest):
   checkVolumeName(name);
   const moves = movesOf(tx, request);
   const [move = moves[0], ...others] = moves.filter((each) => isReversible(tx, each));
-  if (move === undefined) throw new SwarmError("NotFound", `volume ${name} is not being moved`);
+  if (move === undefined) throw notFound(`volume ${name} is not being moved`);
   if (others.length > 0) throw invalid(`volume ${name} is being moved from several nodes: choose one with --from`);
   if (!isReversible(tx, move))
     throw preconditionError(
@@ -158,7 +158,7 @@ function sourceOf(tx: ReadTx, { fromRef, name }: Request): NormalizedNode {
   const [copy] = copies;
   if (copy === undefined) {
     const who = from === undefined ? "no node has a" : `node ${nodeName(from)} has no`;
-    throw new SwarmError("NotFound", `${who} volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
+    throw notFound(`${who} volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
   }
   if (copies.length > 1 && !copies.every(({ shared }) => shared))
     throw invalid(`volume ${name} has copies on ${nodesOf(tx, copies)}: choose one with --from`);

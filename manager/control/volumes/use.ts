@@ -1,6 +1,6 @@
 // `volume use`: makes one copy of a volume its home. Only records change, and the passes then move the tasks.
 
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { UseVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import { levelOfVersion } from "../../../proto/model/levels.ts";
@@ -83,7 +83,7 @@ function usableCopy(
     throw preconditionError(`volume ${name} is missing from ${where}: ${adviceFor(tx, { ...copy, missing: true })}`);
   if (tx.volumes.get(copy.id) !== undefined) return copy;
   if (reportsVolumes(node))
-    throw new SwarmError("NotFound", `${where} has no volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
+    throw notFound(`${where} has no volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
   if (force) return { ...copy, hasData: true };
   throw preconditionError(
     `${where} is older than 0.3.0 and does not report its volumes: if it has volume ${name}, add --force`,

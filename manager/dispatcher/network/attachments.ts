@@ -2,7 +2,7 @@
 // and the call returns once the allocator has committed them.
 
 import { abortable } from "../../../proto/base/abort.ts";
-import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted, invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import { parseAddress, printAddress } from "../../../proto/base/ip.ts";
 import type { AttachContainerRequest, NetworkEntry } from "../../../proto/gen/networks.ts";
 import { Attachment } from "../../../proto/gen/objects.ts";
@@ -68,14 +68,11 @@ export async function detachContainer(store: Store, which: Pick<AttachRequest, "
 
 function write(tx: WriteTx, { asked, id, names, networkId, nodeId }: AttachRequest): NormalizedAttachment {
   const network = tx.networks.get(networkId);
-  if (network === undefined) throw new SwarmError("NotFound", `network ${networkId.slice(0, 80)} not found`);
+  if (network === undefined) throw notFound(`network ${networkId.slice(0, 80)} not found`);
   attachable(tx, network, nodeId);
   const old = ownAttachment(tx, { id, nodeId });
   if (old === undefined && tx.attachments.byNode(nodeId).length >= ATTACHMENTS_MAX)
-    throw new SwarmError(
-      "ResourceExhausted",
-      `a node can attach at most ${ATTACHMENTS_MAX} containers to cluster networks`,
-    );
+    throw exhausted(`a node can attach at most ${ATTACHMENTS_MAX} containers to cluster networks`);
   const has = old?.networkId === networkId ? old.addresses : [];
   const requestedAddresses = asked.flatMap((address) => parseAddress(address) ?? []).map(printAddress);
   const addresses = requestedAddresses.every((request) => has.some((each) => each.startsWith(`${request}/`)))

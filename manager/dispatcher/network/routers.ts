@@ -1,6 +1,6 @@
 // The dispatcher's interface to routers for the rest of the leader: their reports, and what they serve.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import type { RouteStatus_Failure, RouterReport, RouterStatus } from "../../../proto/gen/routes.ts";
 import type { RouterStates } from "../../routing/list.ts";
 import type { ReportListener, RouterReports } from "../../routing/reports.ts";
@@ -49,7 +49,7 @@ export class Routers implements RouterReports, RouterStates {
 
   #watch(): RouterWatch {
     const watch = this.#running();
-    if (watch === undefined) throw new SwarmError("Unavailable", "the manager is starting or stopping");
+    if (watch === undefined) throw unavailable("the manager is starting or stopping");
     return watch;
   }
 }

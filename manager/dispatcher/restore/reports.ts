@@ -5,7 +5,7 @@
 // they have no tasks. They get a short heartbeat period, and their report is complete once a full interval passes
 // without a status.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { exhausted } from "../../../proto/base/errors.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { SessionRequest, TaskReport, UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
 import { Task } from "../../../proto/gen/objects.ts";
@@ -125,6 +125,6 @@ export class RestoreReports {
 function add(report: Report, task: Task): void {
   report.bytes += Task.encode(task).finish().byteLength;
   if (report.tasks.size >= TASKS_MAX || report.bytes > BYTES_MAX)
-    throw new SwarmError("ResourceExhausted", `a node can report at most ${TASKS_MAX} tasks and ${BYTES_MAX} bytes`);
+    throw exhausted(`a node can report at most ${TASKS_MAX} tasks and ${BYTES_MAX} bytes`);
   report.tasks.set(task.id, checkReportedTask(task));
 }

@@ -5,7 +5,7 @@ import type { Message } from "raft-ts";
 import { childSignal } from "../../../proto/base/abort.ts";
 import { Backoff } from "../../../proto/base/backoff.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, hasReason, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, hasReason, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import type { Random } from "../../../proto/base/random.ts";
@@ -110,10 +110,7 @@ export class PeerStream {
     let disarm = (): void => undefined;
     const expectAck = (): void => {
       disarm();
-      const silent = new SwarmError(
-        "Unavailable",
-        `${this.peer.addr} has not responded for ${ACK_TIMEOUT_MS / 1_000} s`,
-      );
+      const silent = unavailable(`${this.peer.addr} has not responded for ${ACK_TIMEOUT_MS / 1_000} s`);
       disarm = clock.after(ACK_TIMEOUT_MS, () => exchange.abort(silent));
     };
     try {
@@ -132,7 +129,7 @@ export class PeerStream {
         this.#causes.clear();
         onOpen();
       }
-      throw new SwarmError("Unavailable", `${this.peer.addr} ended the stream`);
+      throw unavailable(`${this.peer.addr} ended the stream`);
     } catch (error) {
       throw exchange.signal.aborted ? exchange.signal.reason : error;
     } finally {

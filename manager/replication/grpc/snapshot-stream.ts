@@ -3,7 +3,7 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, unavailable } from "../../../proto/base/errors.ts";
 import { RaftService, type RaftSnapshotChunk } from "../../../proto/gen/raft.ts";
 import { createClient } from "../../../proto/rpc/client.ts";
 import type { RpcChannel } from "../../../proto/rpc/channel.ts";
@@ -25,14 +25,14 @@ export async function sendSnapshot(
     disarm();
     // The generator may be asked for one more chunk after the call has ended.
     if (child.signal.aborted) return;
-    const stuck = new SwarmError("Unavailable", `timed out sending a snapshot to ${channel.peer}`);
+    const stuck = unavailable(`timed out sending a snapshot to ${channel.peer}`);
     disarm = clock.after(PROGRESS_MS_MAX, () => child.abort(stuck));
   };
   try {
     progress();
     const results = createClient(RaftService, channel).snapshot(chunksOf(snapshot, progress), { signal: child.signal });
     for await (const _ of results) return;
-    throw new SwarmError("Unavailable", `${channel.peer} did not confirm that it stored the snapshot`);
+    throw unavailable(`${channel.peer} did not confirm that it stored the snapshot`);
   } finally {
     child.abort();
     disarm();

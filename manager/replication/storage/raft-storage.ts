@@ -14,7 +14,7 @@ import {
 } from "raft-ts";
 import { assert, defined } from "../../../proto/base/assert.ts";
 import { type Disk, diskErrorCode } from "../../../proto/base/disk.ts";
-import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { type Membership, NO_MEMBERSHIP } from "../membership.ts";
@@ -290,7 +290,7 @@ export class RaftStorage implements LogReader {
     const top = Math.max(position.index, batch.entries.at(-1)?.index ?? 0);
     const payload = encodeInstalled({ position, batch });
     const result = await this.#log.append({ type: RecordType.SNAPSHOT_INSTALLED, payload, top });
-    if (result.kind === "full") throw new SwarmError("ResourceExhausted", result.reason);
+    if (result.kind === "full") throw exhausted(result.reason);
     this.#snapshotDir.install(file);
     this.#newest = meta;
     this.#loaded = undefined;
@@ -299,7 +299,7 @@ export class RaftStorage implements LogReader {
     this.#hard = batch.hard ?? hard;
     for (const part of rest) {
       const appended = await this.append(part);
-      if (appended.kind === "full") throw new SwarmError("ResourceExhausted", appended.reason);
+      if (appended.kind === "full") throw exhausted(appended.reason);
     }
     await this.#snapshotDir.tidy();
     return { bytes };
@@ -436,5 +436,5 @@ function snapshotRef({ index, term, membership }: SnapshotMeta): SnapshotRef {
 }
 
 function snapshotNotFound(index: Index): SwarmError {
-  return new SwarmError("NotFound", `the snapshot of entry ${index} is not stored on this manager`);
+  return notFound(`the snapshot of entry ${index} is not stored on this manager`);
 }

@@ -8,7 +8,7 @@
 import { crc32 } from "node:zlib";
 import type { Index, Term } from "raft-ts";
 import type { Disk, DiskFile } from "../../../proto/base/disk.ts";
-import { SwarmError, errorText } from "../../../proto/base/errors.ts";
+import { type SwarmError, errorText, exhausted } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { RaftMembershipState } from "../../../proto/gen/raft.ts";
 import { type Membership, membershipFromWire, membershipToWire } from "../membership.ts";
@@ -244,8 +244,7 @@ function chunkCrc(chunk: Buffer, before: number): number {
 }
 
 function tooLarge(index: Index): SwarmError {
-  return new SwarmError(
-    "ResourceExhausted",
+  return exhausted(
     `the snapshot of entry ${index} exceeds ${SNAPSHOT_BYTES_MAX} bytes; remove objects that are not needed`,
   );
 }

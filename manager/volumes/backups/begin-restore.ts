@@ -1,6 +1,6 @@
 // Begins the restore of a volume. The restore pass does the rest, so it continues without the caller.
 
-import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { exhausted, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import { VolumeRestore } from "../../../proto/gen/backups.ts";
 import { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
@@ -51,10 +51,9 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   const { authorize, backup, groupId = "", newId, overwrite = false, stop = false, volume } = request;
   const { destination: destinationName, id: snapshotId } = backup;
   checkNoOperation(tx, volume, overwrite ? ["activation"] : []);
-  if (tx.volumeRestores.count() >= RESTORES_MAX)
-    throw new SwarmError("ResourceExhausted", "too many volumes were restored in the last hour");
+  if (tx.volumeRestores.count() >= RESTORES_MAX) throw exhausted("too many volumes were restored in the last hour");
   const [destination] = tx.backupDestinations.byName(destinationName);
-  if (destination === undefined) throw new SwarmError("NotFound", noDestinationText(destinationName));
+  if (destination === undefined) throw notFound(noDestinationText(destinationName));
   const mounts = ownersOf(tx, volume).map((owner) => owner.mount);
   const sized = mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
   const { needs, node, services, warnings } = restoreTargetOf(tx, {

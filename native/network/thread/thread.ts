@@ -3,7 +3,7 @@
 
 import { Socket } from "node:net";
 import { defined } from "../../../proto/base/assert.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted } from "../../../proto/base/errors.ts";
 import { networkLibraryPath } from "../../binaries.ts";
 import { errnoError, libraryFunction } from "../../ffi.ts";
 import { LENGTH_BYTES, type Step, type StepResult, decodeReply, encodeRequest } from "./steps.ts";
@@ -45,7 +45,7 @@ export class NetworkThread {
   /** Returns the results up to the first step that fails. Requests run in the order of the calls. */
   async run(steps: readonly Step[]): Promise<readonly StepResult[]> {
     if (this.#waiting.length >= WAITING_MAX)
-      throw new SwarmError("ResourceExhausted", `too many pending network operations (limit ${WAITING_MAX})`);
+      throw exhausted(`too many pending network operations (limit ${WAITING_MAX})`);
     const request = encodeRequest(steps);
     const reply = Promise.withResolvers<Buffer>();
     this.#waiting.push(reply);

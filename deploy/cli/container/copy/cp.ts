@@ -3,7 +3,7 @@
 import { existsSync, lstatSync, mkdirSync, realpathSync } from "node:fs";
 import { dirname, posix, resolve } from "node:path";
 import type { Command } from "commander";
-import { SwarmError, isSwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { invalid, isSwarmError, notFound } from "../../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import { type Context, warn, writeAll } from "../../context.ts";
 import { linuxPath } from "../../host-files.ts";
@@ -57,8 +57,7 @@ export function addCp(command: Command, context: Context): void {
 async function copyOut(context: Context, copy: Copy): Promise<void> {
   const { container, inside, outside } = copy;
   const from = await containerSide(context, copy, copy.followLink ?? denotesDirectory(inside));
-  if (from.kind === "absent")
-    throw new SwarmError("NotFound", `Could not find the file ${inside} in container ${container}`);
+  if (from.kind === "absent") throw notFound(`Could not find the file ${inside} in container ${container}`);
   const containers = await context.containers();
   const read = (path: string): Promise<AsyncIterable<Buffer>> => containers.readArchive(container, path);
   if (outside === "-") {
@@ -89,7 +88,7 @@ async function copyIn(context: Context, copy: Copy): Promise<void> {
     return put(to.path, context.stdin);
   }
   const from = hostSide(outside, copy.followLink ?? denotesDirectory(outside));
-  if (from.kind === "absent") throw new SwarmError("NotFound", `${from.path}: no such file or directory`);
+  if (from.kind === "absent") throw notFound(`${from.path}: no such file or directory`);
   const path = targetOf({ from, to });
   if (to.kind === "folder" && path === to.path) return put(path, pack({ path: from.path, name: "" }));
   return put(posix.dirname(path), pack({ path: from.path, name: posix.basename(path) }));

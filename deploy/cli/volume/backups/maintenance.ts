@@ -1,7 +1,7 @@
 // `volume destination check`, `prune`, `rm-backup` and `unlock`.
 
 import type { Command } from "commander";
-import { SwarmError, errorText, invalid, isSwarmError } from "../../../../proto/base/errors.ts";
+import { errorText, invalid, isSwarmError, notFound } from "../../../../proto/base/errors.ts";
 import { count } from "../../../../proto/base/text.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import type { MaintenanceProgress, MaintenanceRequest } from "../../../../proto/gen/backup-maintenance.ts";
@@ -97,7 +97,7 @@ async function allNames(context: Context): Promise<readonly string[]> {
   const pages = (await context.control()).listBackupDestinations({}, { signal: context.signal });
   const names = (await collectPages(pages)).destinations.flatMap(({ destination }) => destination?.name ?? []);
   if (names.length > 0) return names;
-  throw new SwarmError("NotFound", 'there is no backup destination: add one with "tsswarm volume destination add"');
+  throw notFound('there is no backup destination: add one with "tsswarm volume destination add"');
 }
 
 function checkReport(name: string, { damage, readPercent }: MaintenanceProgress): string {

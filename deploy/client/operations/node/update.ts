@@ -1,6 +1,6 @@
 // Changes a node's settings.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { notFound } from "../../../../proto/base/errors.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { isBehindNat } from "../../../../proto/model/network/nat.ts";
 import { type OnProgress, type OperationClient, reportLabeled, reportWarnings } from "../../operation.ts";
@@ -22,7 +22,7 @@ export async function updateNode(client: OperationClient, request: NodeUpdate, o
   const { warnings } = await changeNode(client, { ref, warns: true }, ({ spec }) => {
     const labels = { ...spec.labels };
     for (const key of labelRm) {
-      if (!(key in labels)) throw new SwarmError("NotFound", `key ${key} doesn't exist in node's labels`);
+      if (!(key in labels)) throw notFound(`key ${key} doesn't exist in node's labels`);
       Reflect.deleteProperty(labels, key);
     }
     return {

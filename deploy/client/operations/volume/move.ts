@@ -1,6 +1,6 @@
 // Moves a volume, and follows moves until they have finished. The leader limits every phase, so the wait needs no limit.
 
-import { SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { notFound, preconditionError } from "../../../../proto/base/errors.ts";
 import { plural } from "../../../../proto/base/text.ts";
 import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
@@ -43,8 +43,7 @@ export async function moveVolume(
   if (started === undefined || detach || (isInPlace(started) && !isMoveActive(started))) return response;
   onProgress({ kind: "accepted" });
   const [move] = await untilMoved(client, ({ id }) => id === started.id, onProgress);
-  if (move === undefined)
-    throw new SwarmError("NotFound", 'the move is no longer recorded: see "tsswarm volume ls --cluster"');
+  if (move === undefined) throw notFound('the move is no longer recorded: see "tsswarm volume ls --cluster"');
   if (hasMoveFailed(move)) throw preconditionError(moveFailureText(move));
   return { ...response, move };
 }

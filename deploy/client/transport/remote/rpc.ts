@@ -5,7 +5,7 @@ import type { IncomingHttpHeaders } from "node:http2";
 import type { Duplex } from "node:stream";
 import { abortable, childSignal, withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, unavailable } from "../../../../proto/base/errors.ts";
 import { type ClientCall, GrpcClient } from "../../../../proto/buildkit/client.ts";
 import { singleMessage } from "../../../../proto/buildkit/messages.ts";
 import { UNARY_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
@@ -19,7 +19,7 @@ export type Connect = () => Promise<GrpcClient>;
 
 /** Keeps one session, and opens another on the first call after it has closed. Calls are never repeated. */
 export function reconnecting(peer: string, upgrade: () => Promise<Duplex>): Connect {
-  const lost = (why: string): SwarmError => new SwarmError("Unavailable", `the connection to ${peer} was lost: ${why}`);
+  const lost = (why: string): SwarmError => unavailable(`the connection to ${peer} was lost: ${why}`);
   const failureOf = (trailers: IncomingHttpHeaders): SwarmError | undefined => {
     if (trailers["grpc-status"] === undefined) return lost("the call did not finish");
     const error = statusFromHeaders(trailers, peer);

@@ -4,7 +4,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
 import { Duplex } from "node:stream";
 import { abortable } from "../../../../proto/base/abort.ts";
-import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { errorText, unavailable } from "../../../../proto/base/errors.ts";
 import { isOlderCommandUnknown } from "../../../../proto/model/older-reasons.ts";
 import type { SshEndpoint } from "../../contexts/endpoint.ts";
 import type { Env } from "../../contexts/selection.ts";
@@ -103,7 +103,7 @@ function streamOf(child: ChildProcessWithoutNullStreams, url: string): Duplex {
     const reason = errors.trim().replaceAll("\r", "") || `ssh exited with ${child.signalCode ?? `status ${code}`}`;
     stream.destroy(
       wasConnected
-        ? new SwarmError("Unavailable", `the connection to ${url} was lost: ${reason}`)
+        ? unavailable(`the connection to ${url} was lost: ${reason}`)
         : unreachable(url, explain(code, reason)),
     );
   };

@@ -2,7 +2,7 @@
 // manager has few readers for them.
 
 import type { EngineEvent } from "../../../../agent/index.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { exhausted } from "../../../../proto/base/errors.ts";
 import type { EventWarning } from "../../../../proto/model/monitoring/events.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
 import { withoutCause } from "../../../../proto/model/users/hidden.ts";
@@ -18,8 +18,7 @@ export class LimitedEvents {
     items: AsyncIterable<EngineEvent | EventWarning>,
   ): AsyncGenerator<EngineEvent | EventWarning> {
     if ([...this.#open].filter(({ userId }) => userId === user.id).length >= STREAMS_PER_USER_MAX)
-      throw new SwarmError(
-        "ResourceExhausted",
+      throw exhausted(
         `user ${user.spec.name} has ${STREAMS_PER_USER_MAX} event streams on this manager; close one and try again`,
       );
     const stream = { userId: user.id };

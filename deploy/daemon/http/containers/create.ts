@@ -1,7 +1,7 @@
 // POST /containers/create: resolves the request against this node's images and networks, and passes it to the engine.
 
 import { type AgentComponents, MASKED_PATHS, READ_ONLY_PATHS } from "../../../../agent/index.ts";
-import { SwarmError, hasReason, invalid, isSwarmError, rewrap } from "../../../../proto/base/errors.ts";
+import { SwarmError, hasReason, invalid, isSwarmError, notFound, rewrap } from "../../../../proto/base/errors.ts";
 import {
   type ContainerConfig,
   type MachineOptions,
@@ -63,8 +63,7 @@ async function checkPlatform(
   const { os, architecture } = await images.inspect(requested.image);
   const wanted = requested.platform.toLowerCase().split("/", 2).map(normalizeArchitecture);
   if (wanted.every((part) => part === os || part === architecture)) return;
-  throw new SwarmError(
-    "NotFound",
+  throw notFound(
     `image with reference ${requested.image} was found but its platform (${os}/${architecture}) does not match the specified platform (${requested.platform})`,
   );
 }

@@ -1,6 +1,6 @@
 // The routes for local and cluster networks.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { notFound } from "../../../../proto/base/errors.ts";
 import type { PortConfig } from "../../../../proto/gen/specs.ts";
 import { isPredefined } from "../../../../proto/model/network/filters.ts";
 import { auxiliaryWarnings } from "../../../../proto/model/network/ipam.ts";
@@ -90,7 +90,7 @@ function portText({ publishedPort, targetPort }: PortConfig): string {
 
 function lookupOf({ query, ref }: ApiRequest): { readonly ref: string; readonly scope: string } {
   const scope = query.string("scope");
-  if (!["", "local", "swarm"].includes(scope)) throw new SwarmError("NotFound", `network ${ref} not found`);
+  if (!["", "local", "swarm"].includes(scope)) throw notFound(`network ${ref} not found`);
   return { ref, scope };
 }
 

@@ -1,7 +1,7 @@
 // Turns a connection into a new one to any node's Docker API, through the leader and that node's agent session.
 
 import { abortable } from "../../../../proto/base/abort.ts";
-import { SwarmError, hasReason } from "../../../../proto/base/errors.ts";
+import { SwarmError, hasReason, unavailable } from "../../../../proto/base/errors.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
 import type { Backend, Route } from "../route.ts";
 import { HttpError } from "../server/errors.ts";
@@ -48,8 +48,8 @@ async function* outputOf(frames: AsyncIterable<StreamFrame>): AsyncGenerator<Uin
   for await (const { frame } of frames) {
     if (frame?.$case === "started") yield new Uint8Array();
     else if (frame?.$case === "stdout") yield frame.value;
-    else if (frame?.$case === "error") throw new SwarmError("Unavailable", frame.value.message);
+    else if (frame?.$case === "error") throw unavailable(frame.value.message);
     else if (frame?.$case === "exit") return;
   }
-  throw new SwarmError("Unavailable", "the connection to the node was lost");
+  throw unavailable("the connection to the node was lost");
 }

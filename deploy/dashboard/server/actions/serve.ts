@@ -3,7 +3,7 @@
 
 import { withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { exhausted } from "../../../../proto/base/errors.ts";
 import type { ActionItem, ActionStreams } from "../../api/actions.ts";
 import type { Caller } from "./operations.ts";
 import { commandOf, shellLine } from "./command.ts";
@@ -40,8 +40,7 @@ export async function* serveAction(
 }
 
 async function limited<T>(caller: Caller, work: (caller: Caller) => Promise<T>): Promise<T> {
-  if (planning >= PLANS_MAX)
-    throw new SwarmError("ResourceExhausted", `the dashboard is already planning ${PLANS_MAX} actions: retry shortly`);
+  if (planning >= PLANS_MAX) throw exhausted(`the dashboard is already planning ${PLANS_MAX} actions: retry shortly`);
   planning += 1;
   try {
     const deadline = { clock: systemClock, ms: PLAN_MS, what: "the plan", parent: caller.signal };

@@ -3,7 +3,7 @@
 
 import { Backoff } from "../../../../proto/base/backoff.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { isSwarmError, unavailable } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
 import type { DaemonClient } from "../../../client/client.ts";
 import { isFromDaemon } from "../../../client/errors.ts";
@@ -80,7 +80,7 @@ export class Feed {
 
   /** Returns the newest client, which stays open until the signal aborts. */
   client(signal: AbortSignal): DaemonClient {
-    if (this.#connection === undefined) throw new SwarmError("Unavailable", "the dashboard is not connected");
+    if (this.#connection === undefined) throw unavailable("the dashboard is not connected");
     return this.#connection.hold(signal);
   }
 
@@ -169,6 +169,6 @@ export class Feed {
     const old = this.#epoch;
     this.#state = undefined;
     this.#epoch = new AbortController();
-    old.abort(new SwarmError("Unavailable", "the cluster or the user's permissions have changed"));
+    old.abort(unavailable("the cluster or the user's permissions have changed"));
   }
 }

@@ -2,7 +2,7 @@
 
 import { abortable, withDeadline } from "../../../../proto/base/abort.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, unavailable } from "../../../../proto/base/errors.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import { ControlService } from "../../../../proto/gen/control.ts";
 import type { Method } from "../../../../proto/rpc/methods.ts";
@@ -23,7 +23,7 @@ export interface ViewSpec {
 }
 
 export function noState(): SwarmError {
-  return new SwarmError("Unavailable", "this is shown once the dashboard can reach the cluster");
+  return unavailable("this is shown once the dashboard can reach the cluster");
 }
 
 /** Stands in while the cluster is down, so that a view does not wait for calls that cannot succeed. */

@@ -2,7 +2,7 @@
 
 import { abortable, withDeadline } from "../../../../proto/base/abort.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { isSwarmError, unavailable } from "../../../../proto/base/errors.ts";
 import type { DaemonClient } from "../../../client/client.ts";
 import type { ViewContext } from "../handlers.ts";
 import { scoped } from "./connection.ts";
@@ -50,7 +50,7 @@ export function watchCluster(options: WatchOptions, parent: AbortSignal): Promis
         });
         if (current === undefined) continue;
         onIdentity(current);
-        if (current.key !== identity.key) throw new SwarmError("Unavailable", "the user's permissions have changed");
+        if (current.key !== identity.key) throw unavailable("the user's permissions have changed");
       }
     };
     const replicate = (kinds: readonly string[]): Promise<never> =>
@@ -81,5 +81,5 @@ async function follow({ control, kinds, onMessage, onSnapshot }: FollowOptions, 
     isComplete ||= changes.length === 0;
     if (isComplete) onSnapshot(replica);
   }
-  throw new SwarmError("Unavailable", "the daemon ended the watch");
+  throw unavailable("the daemon ended the watch");
 }

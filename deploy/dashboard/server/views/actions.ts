@@ -1,6 +1,6 @@
 // Serves the views behind the buttons and forms of actions.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { notFound } from "../../../../proto/base/errors.ts";
 import { printBytes, printCpus } from "../../../../proto/base/units.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { shortImageName } from "../../../../proto/model/image/service-image.ts";
@@ -60,7 +60,7 @@ export const ACTION_STREAMS: StreamHandlers<ActionStreams> = { action: serveActi
 
 function serviceIn({ services }: Snapshot, ref = ""): NormalizedService {
   const service = services.get(ref) ?? services.values().find((each) => !each.pendingDelete && each.spec.name === ref);
-  if (service === undefined) throw new SwarmError("NotFound", `service ${ref} not found`);
+  if (service === undefined) throw notFound(`service ${ref} not found`);
   return service;
 }
 

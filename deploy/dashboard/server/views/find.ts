@@ -1,6 +1,6 @@
 // Finds the services and nodes of a snapshot.
 
-import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { invalid, notFound } from "../../../../proto/base/errors.ts";
 import type { NormalizedNode, NormalizedService } from "../../../../proto/model/objects.ts";
 import { matchRef } from "../../../../proto/model/ref.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
@@ -14,7 +14,7 @@ export function findService({ services }: Snapshot, ref = ""): NormalizedService
 
 export function requireService(snapshot: Snapshot, ref = ""): NormalizedService {
   const service = findService(snapshot, ref);
-  if (service === undefined) throw new SwarmError("NotFound", `service ${ref} not found`);
+  if (service === undefined) throw notFound(`service ${ref} not found`);
   return service;
 }
 
@@ -25,6 +25,6 @@ export function activeServices({ services }: Snapshot): NormalizedService[] {
 
 export function requireNode({ nodes }: Snapshot, ref = ""): NormalizedNode {
   const node = nodes.get(ref) ?? nodes.values().find((each) => nodeName(each) === ref);
-  if (node === undefined) throw new SwarmError("NotFound", `node ${ref} not found`);
+  if (node === undefined) throw notFound(`node ${ref} not found`);
   return node;
 }

@@ -2,7 +2,7 @@
 // included or extended, and in either dialect.
 
 import { relative, sep } from "node:path";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { exhausted } from "../../../../proto/base/errors.ts";
 import { type SourceLocation, errorAt, withErrorContext } from "../location.ts";
 import { type Files, type ReadContext, valuesMaxOf } from "../read-context.ts";
 import type { Field } from "../schema/field.ts";
@@ -57,8 +57,7 @@ export class Sources {
     const file = this.nameOf(path);
     const valuesMax = valuesMaxOf(this.#files);
     this.#valuesLeft -= countValues(text, this.#valuesLeft);
-    if (this.#valuesLeft < 0)
-      throw new SwarmError("ResourceExhausted", `${file}: the files have more than ${valuesMax} values`);
+    if (this.#valuesLeft < 0) throw exhausted(`${file}: the files have more than ${valuesMax} values`);
     const documents = documentsOf({ file, text }, valuesMax).filter(({ isEmpty }) => !isEmpty);
     this.#documents.set(path, documents);
     return documents;

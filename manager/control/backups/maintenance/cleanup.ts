@@ -1,6 +1,6 @@
 // Applies retention, and frees the space of the backups that are gone.
 
-import { SwarmError, errorText, preconditionError } from "../../../../proto/base/errors.ts";
+import { type SwarmError, errorText, notFound, preconditionError } from "../../../../proto/base/errors.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { schedulesIn } from "../../../../proto/model/volume/backup-schedule.ts";
 import type { NormalizedBackupState } from "../../../../proto/model/volume/objects.ts";
@@ -83,7 +83,7 @@ async function expiredIds(work: Maintenance, stateId: string): Promise<readonly 
   const repository = repositoryOf(destinationOf(work));
   const { backups } = await repositories.list(repository, volume, signal);
   if (snapshotId !== "" && !backups.some(({ id }) => id === snapshotId))
-    throw new SwarmError("NotFound", `the leader does not find backup ${shortBackupId(snapshotId)} in the repository`);
+    throw notFound(`the leader does not find backup ${shortBackupId(snapshotId)} in the repository`);
   return store.update((tx) => {
     const state = tx.backupStates.get(stateId);
     if (state === undefined) return [];

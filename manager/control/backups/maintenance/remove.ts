@@ -1,6 +1,6 @@
 // Removes the backups and the locks that an admin names.
 
-import { SwarmError, invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { invalid, notFound, preconditionError } from "../../../../proto/base/errors.ts";
 import type { RemoveBackups } from "../../../../proto/gen/backup-maintenance.ts";
 import { backupSubject, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import type { StoredBackup } from "../../../../proto/model/volume/repository.ts";
@@ -44,7 +44,7 @@ function resolve(backups: readonly StoredBackup[], refs: readonly string[]): Rea
   const idOf = (ref: string): string => {
     const [backup, other] = byShortId.get(shortBackupId(ref))?.filter(({ id }) => id.startsWith(ref)) ?? [];
     if (backup === undefined)
-      throw new SwarmError("NotFound", `the destination has no backup ${ref}: "tsswarm volume backups" lists them`);
+      throw notFound(`the destination has no backup ${ref}: "tsswarm volume backups" lists them`);
     if (other !== undefined) throw invalid(`backup ${ref} is ambiguous: give more of its ID`);
     return backup.id;
   };

@@ -2,7 +2,7 @@
 
 import { childSignal } from "../../../../proto/base/abort.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
-import { SwarmError, errorText } from "../../../../proto/base/errors.ts";
+import { SwarmError, errorText, notFound } from "../../../../proto/base/errors.ts";
 import { retry } from "../../../../proto/base/retry.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import type { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
@@ -35,7 +35,7 @@ type Step<T> = (repository: BackupRepository, signal: AbortSignal) => Promise<T>
 
 export function destinationOf(work: Maintenance, view: ReadTx = work.store.view()): NormalizedBackupDestination {
   const destination = view.backupDestinations.get(work.destinationId);
-  if (destination === undefined) throw new SwarmError("NotFound", "the backup destination was removed");
+  if (destination === undefined) throw notFound("the backup destination was removed");
   return destination;
 }
 

@@ -1,6 +1,6 @@
 // Finds what a failover replaces, and checks that nothing can still write to it.
 
-import { SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { notFound, preconditionError } from "../../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
@@ -23,7 +23,7 @@ import { stopAdvice } from "../stop-advice.ts";
 export function findSource(tx: ReadTx, name: string, nodeId: string | undefined): NormalizedVolumeCopy {
   const copies = tx.volumes.byName(name);
   if (copies.length === 0)
-    throw new SwarmError("NotFound", `no node has a volume ${name}: "tsswarm volume ls --cluster" lists the volumes`);
+    throw notFound(`no node has a volume ${name}: "tsswarm volume ls --cluster" lists the volumes`);
   const lineages = Map.groupBy(copies, lineageOf).values();
   const sources = [...lineages]
     .flatMap((own) => own.find(isHome) ?? own.find(isPrimary) ?? own.find(isReplica) ?? [])

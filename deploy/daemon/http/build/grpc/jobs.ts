@@ -1,6 +1,6 @@
 // Tracks the builds of one connection. The calls for a build arrive in any order, so the first one creates the job.
 
-import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { exhausted } from "../../../../../proto/base/errors.ts";
 import type { Clock } from "../../../../../proto/base/clock.ts";
 import type { PlanRequest, ReturnRequest, SolveRequest } from "../../../../../proto/gen/buildkit.ts";
 import { invalidBuildRequest } from "../request.ts";
@@ -45,8 +45,7 @@ export class Jobs {
       throw invalidBuildRequest(`invalid build ID: it must be 1 to ${REF_LENGTH_MAX} characters`);
     if (this.#jobs.size >= JOBS_MAX) {
       const old = this.#jobs.values().find(({ state }) => state === "ended");
-      if (old === undefined)
-        throw new SwarmError("ResourceExhausted", `too many builds on one connection: the limit is ${JOBS_MAX}`);
+      if (old === undefined) throw exhausted(`too many builds on one connection: the limit is ${JOBS_MAX}`);
       this.#jobs.delete(old.ref);
     }
     const job: Job = {

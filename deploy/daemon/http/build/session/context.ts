@@ -2,7 +2,7 @@
 // selected entries and sends files on request.
 
 import type { ContextSource, DirectoryTransfer, RemoteEntry } from "../../../../../agent/index.ts";
-import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { unavailable } from "../../../../../proto/base/errors.ts";
 import type { ClientCall } from "../../../../../proto/buildkit/client.ts";
 import { unixMode } from "../../../../../proto/buildkit/file-mode.ts";
 import { SESSION } from "../../../../../proto/buildkit/methods.ts";
@@ -95,7 +95,7 @@ async function finish(call: Call): Promise<void> {
 
 async function next(call: Call, type: PacketType): Promise<Packet> {
   const read = await call[Symbol.asyncIterator]().next();
-  if (read.done === true) throw new SwarmError("Unavailable", "the client aborted the file transfer");
+  if (read.done === true) throw unavailable("the client aborted the file transfer");
   if (read.value.type === type) return read.value;
   const why = read.value.type === PacketType.ERROR ? Buffer.from(read.value.data).toString() : "unexpected packet";
   throw invalidBuildRequest(`error from sender: ${why}`);

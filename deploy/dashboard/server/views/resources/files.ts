@@ -1,6 +1,6 @@
 // Secrets and configs with their users. Only metadata is copied, never the content.
 
-import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { notFound } from "../../../../../proto/base/errors.ts";
 import type { NormalizedService } from "../../../../../proto/model/objects.ts";
 import { FILE_KINDS, FILE_KIND_NAMES, targetPath } from "../../../../../proto/model/secrets/files.ts";
 import { specStillNeeded } from "../../../../../proto/model/service/working-spec.ts";
@@ -55,7 +55,7 @@ export async function fileVersions(
   id: string,
 ): Promise<readonly FileVersionRow[]> {
   const kind = FILE_KIND_NAMES.find((each) => snapshot[`${each}s`].has(id));
-  if (kind === undefined) throw new SwarmError("NotFound", `secret or config ${id} not found`);
+  if (kind === undefined) throw notFound(`secret or config ${id} not found`);
   const { versions } = await control.getFile({ kind: FILE_KINDS[kind], ref: id }, { signal });
   return versions.map(({ createdAtMs, number }) => ({ number, createdAtMs })).reverse();
 }

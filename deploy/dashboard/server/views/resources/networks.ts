@@ -1,6 +1,6 @@
 // Networks with their users, and the published ports.
 
-import { SwarmError, isSwarmError } from "../../../../../proto/base/errors.ts";
+import { isSwarmError, notFound } from "../../../../../proto/base/errors.ts";
 import { isDirect } from "../../../../../proto/model/network/driver.ts";
 import { hasEncryptedOption } from "../../../../../proto/model/network/encryption.ts";
 import { effectivePorts, isIngressPort, protocolName } from "../../../../../proto/model/network/port.ts";
@@ -43,7 +43,7 @@ export function portRows(snapshot: Snapshot): readonly PortRow[] {
 export async function networkDetail(context: ViewContext, name: string): Promise<NetworkDetail> {
   const { isPast, snapshot } = context;
   const network = [...snapshot.networks.values()].find(({ spec }) => spec.name === name) ?? snapshot.networks.get(name);
-  if (network === undefined) throw new SwarmError("NotFound", `network ${name} not found`);
+  if (network === undefined) throw notFound(`network ${name} not found`);
   const { id, ipam, meta, mtu, spec, vni } = network;
   const tasks = [...snapshot.tasks.values()].flatMap((task) => {
     const addresses = addressesOn(task, id);

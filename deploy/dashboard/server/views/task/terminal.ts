@@ -1,6 +1,6 @@
 // Connects a page's terminal to a command in a task. When the stream closes, the command gets SIGHUP.
 
-import { SwarmError, invalid } from "../../../../../proto/base/errors.ts";
+import { invalid, unavailable } from "../../../../../proto/base/errors.ts";
 import { MergedStream } from "../../../../../proto/base/merge.ts";
 import { Notifier } from "../../../../../proto/base/notifier.ts";
 import { Queue } from "../../../../../proto/base/queue.ts";
@@ -82,7 +82,7 @@ export async function* relayTerminal(
         while (undrawnBytes >= OUTPUT_WINDOW_BYTES) await drawn.wait(signal);
       }
     }
-    throw new SwarmError("Unavailable", "the connection to the task was lost before the command exited");
+    throw unavailable("the connection to the task was lost before the command exited");
   }
 
   const items = new MergedStream<TerminalItem>();

@@ -2,7 +2,7 @@
 // first, so the range is read backward in growing windows until there are enough.
 
 import type { Clock } from "../../../../../proto/base/clock.ts";
-import { SwarmError, invalid } from "../../../../../proto/base/errors.ts";
+import { invalid, unavailable } from "../../../../../proto/base/errors.ts";
 import { Notifier } from "../../../../../proto/base/notifier.ts";
 import type { SystemClient } from "../../../../client/api/system.ts";
 import type { EventMessage } from "../../../../docker/json/responses.ts";
@@ -85,7 +85,7 @@ export async function* eventBatches(source: EventSource, query: Partial<EventQue
   };
 
   const live: EventMessage[] = [];
-  const ended = new SwarmError("Unavailable", "the manager closed the event stream");
+  const ended = unavailable("the manager closed the event stream");
   void readBackward().catch(fail);
   if (before === "") void collect({ sinceMs: endMs - OVERLAP_MS }, live).then(() => fail(ended), fail);
   let sent = new Set<string>();
