@@ -67,9 +67,9 @@ export class Journal {
 
   /** Like `put`, without waiting. A failure is logged, and the next status retries the write. */
   note(task: NormalizedTask): void {
-    this.put(task).catch((error: unknown) => {
-      this.#logger.error("failed to write the journal", { task: task.id, error: errorText(error) });
-    });
+    this.put(task).catch((error: unknown) =>
+      this.#logger.error("failed to write the journal", { task: task.id, error: errorText(error) }),
+    );
   }
 
   forget(taskId: string): Promise<void> {

@@ -113,9 +113,9 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
   else await serveApis({ ...context, api, components, node, supervisor }, stopping.signal);
   await node.close();
   await components.clusterNetworks.save();
-  await components.router.stop({ remove: false }, AbortSignal.timeout(ROUTER_STOP_MS)).catch((error: unknown) => {
-    logger.warn("failed to stop the router's updates", { error: errorText(error) });
-  });
+  await components.router
+    .stop({ remove: false }, AbortSignal.timeout(ROUTER_STOP_MS))
+    .catch((error: unknown) => logger.warn("failed to stop the router's updates", { error: errorText(error) }));
   await components.redis.close();
   await imageGc;
   await components.images.close();

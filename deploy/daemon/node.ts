@@ -104,9 +104,9 @@ export class SwarmNode {
       this.#options.logger.error("this node cannot rejoin its cluster", { error: error.message });
     }
     if (hasUnfinishedLeave(this.#options))
-      void this.leave({ force: true }, signal).catch((error: unknown) => {
-        this.#options.logger.error("failed to finish leaving; run `tsswarm swarm leave`", { error: errorText(error) });
-      });
+      void this.leave({ force: true }, signal).catch((error: unknown) =>
+        this.#options.logger.error("failed to finish leaving; run `tsswarm swarm leave`", { error: errorText(error) }),
+      );
   }
 
   async #resume(signal: AbortSignal): Promise<void> {

@@ -16,9 +16,8 @@ export function startThawWatchdog(controls: readonly ThawControl[], timeoutMs: n
   const args = ["thaw", String(timeoutMs), ...controls.flatMap(({ file, text }) => [file, text])];
   const child = spawn(defaultVolumePath(), args, { env: {}, stdio: ["pipe", "pipe", "ignore"], detached: true });
   return new Promise((resolve, reject) => {
-    const fail = (cause: unknown): void => {
+    const fail = (cause: unknown): void =>
       reject(new SwarmError("Unavailable", `cannot start ${defaultVolumePath()} to guard a pause`, { cause }));
-    };
     child.on("error", fail).on("exit", fail);
     child.stdin.on("error", fail);
     child.stdout.once("data", () => resolve({ end: ({ isThawed }) => void child.stdin.end(isThawed ? "\n" : "") }));

@@ -65,9 +65,9 @@ export function startConfined(program: ConfinedProgram, signal: AbortSignal): Co
     detached: true,
   });
   const ended = Promise.withResolvers<number>();
-  child.on("error", (cause) => {
-    ended.reject(new SwarmError("Unavailable", `starting ${path}: ${cause.message}`, { cause }));
-  });
+  child.on("error", (cause) =>
+    ended.reject(new SwarmError("Unavailable", `starting ${path}: ${cause.message}`, { cause })),
+  );
   const { stderr, stdin, stdout } = child;
   if (child.pid === undefined || stdin === null || stdout === null || stderr === null) {
     ended.resolve(KILLED);

@@ -33,13 +33,9 @@ export const systemClock: Clock = {
   after: (ms, action) => {
     if (ms <= 0) {
       const turn = setImmediate(action);
-      return () => {
-        clearImmediate(turn);
-      };
+      return () => clearImmediate(turn);
     }
     const timer = setTimeout(action, ms);
-    return () => {
-      clearTimeout(timer);
-    };
+    return () => clearTimeout(timer);
   },
 };

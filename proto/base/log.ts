@@ -30,18 +30,10 @@ export function createLogger(options: {
     );
   };
   return {
-    debug: (message, fields) => {
-      emit("debug", message, fields);
-    },
-    info: (message, fields) => {
-      emit("info", message, fields);
-    },
-    warn: (message, fields) => {
-      emit("warn", message, fields);
-    },
-    error: (message, fields) => {
-      emit("error", message, fields);
-    },
+    debug: (message, fields) => emit("debug", message, fields),
+    info: (message, fields) => emit("info", message, fields),
+    warn: (message, fields) => emit("warn", message, fields),
+    error: (message, fields) => emit("error", message, fields),
     child: (component) => createLogger({ ...options, component: `${options.component}.${component}` }),
   };
 }

@@ -179,9 +179,7 @@ export class RpcServer {
     for (const controller of this.#live) controller.abort(this.#stopping);
     for (const listener of this.#listeners) listener.stop();
     const over = new AbortController();
-    const graceful = new Promise<void>((resolve) => {
-      this.#server.tryShutdown(() => resolve());
-    });
+    const graceful = new Promise<void>((resolve) => this.#server.tryShutdown(() => resolve()));
     const grace = systemClock.sleep(graceMs, over.signal).catch(() => undefined);
     await Promise.race([graceful, grace]);
     over.abort();

@@ -163,9 +163,9 @@ export class Forwarding {
 
   /** A full disk must not stop forwarding. */
   async #trySave(): Promise<void> {
-    await this.save().catch((error: unknown) => {
-      this.#deps.logger.debug("failed to save a log's progress", { ...this.#names(), error: errorText(error) });
-    });
+    await this.save().catch((error: unknown) =>
+      this.#deps.logger.debug("failed to save a log's progress", { ...this.#names(), error: errorText(error) }),
+    );
   }
 
   #names(): Readonly<Record<string, string>> {

@@ -117,9 +117,9 @@ export class ImageIndex {
   }
 
   async #keepSpares(): Promise<void> {
-    await Promise.all([this.#metadata.path, this.#file].map(keepSpare)).catch((error: unknown) => {
-      this.#logger.warn("failed to reserve space for removing images from a full disk", { error: errorText(error) });
-    });
+    await Promise.all([this.#metadata.path, this.#file].map(keepSpare)).catch((error: unknown) =>
+      this.#logger.warn("failed to reserve space for removing images from a full disk", { error: errorText(error) }),
+    );
   }
 
   get #file(): string {

@@ -317,9 +317,9 @@ export class DefaultBridge {
   #checkLater(): void {
     this.#stopCheck = this.#options.clock.after(CHECK_MS, () => {
       this.#checking = this.#check()
-        .catch((error: unknown) => {
-          this.#options.logger.warn("failed to check the default bridge", { error: errorText(error) });
-        })
+        .catch((error: unknown) =>
+          this.#options.logger.warn("failed to check the default bridge", { error: errorText(error) }),
+        )
         .finally(() => {
           if (this.#subnet !== undefined) this.#checkLater();
         });

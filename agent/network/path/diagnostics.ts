@@ -89,9 +89,9 @@ export class NetworkDiagnostics {
     this.#stopMeasuring ??= this.#options.clock.after(MEASURE_MS, () => {
       this.#stopMeasuring = undefined;
       this.watch.start();
-      this.dataPath().catch((error: unknown) => {
-        this.#options.logger.warn("failed to measure the paths to other nodes", { error: errorText(error) });
-      });
+      this.dataPath().catch((error: unknown) =>
+        this.#options.logger.warn("failed to measure the paths to other nodes", { error: errorText(error) }),
+      );
     });
   }
 

@@ -156,9 +156,9 @@ export class TableFile {
   async #markOutdated(): Promise<void> {
     const { logger, runDir } = this.#options;
     this.#isIntact = false;
-    await writeFile(join(runDir, OUTDATED_MARKER), "").catch((error: unknown) => {
-      logger.error("failed to mark the saved network table as outdated", { error: errorText(error) });
-    });
+    await writeFile(join(runDir, OUTDATED_MARKER), "").catch((error: unknown) =>
+      logger.error("failed to mark the saved network table as outdated", { error: errorText(error) }),
+    );
   }
 }
 

@@ -48,9 +48,9 @@ export class ListedVolumes {
       const stored = Object.fromEntries(this.#names.keys().map((each) => [each, this.of(each)]));
       return writeAtomic(this.#file, JSON.stringify(stored), { sync: true });
     };
-    await this.#lock.run(this.#file, write).catch((error: unknown) => {
-      this.#warn("failed to store the names of plugin volumes", error);
-    });
+    await this.#lock
+      .run(this.#file, write)
+      .catch((error: unknown) => this.#warn("failed to store the names of plugin volumes", error));
   }
 
   #warn(message: string, error: unknown): void {

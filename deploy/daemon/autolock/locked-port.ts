@@ -18,9 +18,11 @@ export function lockedPort(listenAddr: string, logger: Logger): LockedPort {
   });
   return {
     open: async () => {
-      await listener.listen(splitHostPort(listenAddr, { flag: "--listen-addr" })).catch((error: unknown) => {
-        logger.warn("cannot tell other nodes that this manager is locked", { error: errorText(error) });
-      });
+      await listener
+        .listen(splitHostPort(listenAddr, { flag: "--listen-addr" }))
+        .catch((error: unknown) =>
+          logger.warn("cannot tell other nodes that this manager is locked", { error: errorText(error) }),
+        );
     },
     close: () => {
       listener.stop();

@@ -108,9 +108,9 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
       do await clock.sleep(RETRY_MS, signal);
       while (!(await listen()));
     });
-  const retried = retries.join().catch((error: unknown) => {
-    logger.error("stopped retrying the image port", { error: errorText(error) });
-  });
+  const retried = retries
+    .join()
+    .catch((error: unknown) => logger.error("stopped retrying the image port", { error: errorText(error) }));
   return async () => {
     retries.stop();
     await retried;

@@ -54,9 +54,9 @@ export async function leaveCluster(
 ): Promise<readonly string[]> {
   const { components, logger } = context;
   // A node with a full disk must still be able to leave.
-  await writeAtomic(markOf(context), "", { sync: true }).catch((error: unknown) => {
-    logger.warn("failed to record the leave; repeat it if the daemon restarts", { error: errorText(error) });
-  });
+  await writeAtomic(markOf(context), "", { sync: true }).catch((error: unknown) =>
+    logger.warn("failed to record the leave; repeat it if the daemon restarts", { error: errorText(error) }),
+  );
   if (manager !== undefined) await leaveRaftGroup(context, manager, signal);
   const warnings = (await agent?.leave(signal)) ?? [];
   await close();

@@ -38,9 +38,9 @@ export function withNetworkIds(view: ReadTx, spec: NormalizedServiceSpec): Norma
     const network = networkNamed(view, attachment.target, path);
     const { id } = network;
     checkAttachment(network, spec, path);
-    attachment.addresses.forEach((address, at) => {
-      checkAddress(network, { path: `${path}.addresses[${at}]`, value: address });
-    });
+    attachment.addresses.forEach((address, at) =>
+      checkAddress(network, { path: `${path}.addresses[${at}]`, value: address }),
+    );
     const first = byId.get(id);
     if (first !== undefined && attachment.addresses.length > 0)
       throw fieldError(`${path}.target`, `network ${network.spec.name} is specified more than once`);

@@ -6,9 +6,7 @@ const ARGS_MAX = 1_024;
 export const ARG_LENGTH_MAX = 65_536;
 
 export function checkArguments(field: Field<readonly string[]>): void {
-  checkList(field, ARGS_MAX, (argument) => {
-    checkText(argument, ARG_LENGTH_MAX);
-  });
+  checkList(field, ARGS_MAX, (argument) => checkText(argument, ARG_LENGTH_MAX));
 }
 
 /** For a list that begins with the executable. */

@@ -24,9 +24,9 @@ export function checkAttachments(
         { path: `${path}.target`, value: attachment.target },
         `it must be at most ${REF_LENGTH_MAX} characters`,
       );
-    checkList({ path: `${path}.aliases`, value: attachment.aliases }, ALIASES_MAX, (alias) => {
-      checkText(alias, ALIAS_LENGTH_MAX);
-    });
+    checkList({ path: `${path}.aliases`, value: attachment.aliases }, ALIASES_MAX, (alias) =>
+      checkText(alias, ALIAS_LENGTH_MAX),
+    );
     checkMap({ path: `${path}.driver_options`, value: attachment.driverOptions }, OPTIONS);
     checkAddresses({ path: `${path}.addresses`, value: attachment.addresses }, spec);
   });

@@ -70,12 +70,8 @@ export function checkContainer({ path, value: spec }: Field<ContainerSpec>): voi
   checkList(at("dnsServers", "dns_servers"), 16, (server) => {
     if (isIP(server.value) === 0) throw invalidField(server, "a DNS server must be an IP address");
   });
-  checkList(at("dnsSearch", "dns_search"), 32, (domain) => {
-    checkLine(domain, 256);
-  });
-  checkList(at("dnsOptions", "dns_options"), 32, (option) => {
-    checkLine(option, 256);
-  });
+  checkList(at("dnsSearch", "dns_search"), 32, (domain) => checkLine(domain, 256));
+  checkList(at("dnsOptions", "dns_options"), 32, (option) => checkLine(option, 256));
   checkList(at("capabilityAdd", "capability_add"), 64, checkCapability);
   checkList(at("capabilityDrop", "capability_drop"), 64, checkCapability);
   checkList(at("ulimits", "ulimits"), ULIMIT_NAMES.length, checkUlimit);

@@ -36,9 +36,7 @@ export function checkFormat(field: Field<string>, form: { readonly pattern: RegE
 export function checkList<T>(field: Field<readonly T[]>, max: number, check: (item: Field<T>) => void): void {
   if (field.value.length > max)
     throw fieldError(field.path, `${field.path} has ${field.value.length} items; the maximum is ${max}`);
-  field.value.forEach((value, index) => {
-    check({ path: `${field.path}[${index}]`, value });
-  });
+  field.value.forEach((value, index) => check({ path: `${field.path}[${index}]`, value }));
 }
 
 /** Requires at most `max` entries, with keys of 1 to 256 characters and values of at most `valueMax`. */

@@ -25,9 +25,9 @@ const GENERIC_COUNT_MAX = 1_000_000;
 
 export function checkPlacement({ path, value: placement }: Field<Placement>): void {
   checkConstraints({ path: `${path}.constraints`, value: placement.constraints });
-  checkList({ path: `${path}.preferences`, value: placement.preferences }, LIST_MAX, (preference) => {
-    checkText({ path: `${preference.path}.spread`, value: preference.value.spread }, TEXT_MAX);
-  });
+  checkList({ path: `${path}.preferences`, value: placement.preferences }, LIST_MAX, (preference) =>
+    checkText({ path: `${preference.path}.spread`, value: preference.value.spread }, TEXT_MAX),
+  );
   checkList({ path: `${path}.platforms`, value: placement.platforms }, LIST_MAX, checkPlatform);
   checkList({ path: `${path}.image_platforms`, value: placement.imagePlatforms }, IMAGE_PLATFORMS_MAX, checkPlatform);
   checkEnum({ path: `${path}.strategy`, value: placement.strategy }, Placement_Strategy);
@@ -53,9 +53,7 @@ export function checkGenericResources(field: Field<readonly GenericResource[]>):
       );
     checkNumber({ path: `${path}.count`, value: count }, { min: 0, max: GENERIC_COUNT_MAX });
     if (count > 0 && names.length > 0) throw fieldError(path, `${path} has both a count and names: specify only one`);
-    checkList({ path: `${path}.names`, value: names }, LIST_MAX, (name) => {
-      checkText(name, TEXT_MAX);
-    });
+    checkList({ path: `${path}.names`, value: names }, LIST_MAX, (name) => checkText(name, TEXT_MAX));
     checkUnique({ path: `${path}.names`, value: names }, String, (name) => `${field.path} has ${kind}=${name} twice`);
   });
   checkUnique(

@@ -279,9 +279,9 @@ export class NodeLiveness {
 
   /** Failures are only logged, because the next leader start repairs them. */
   #write(writes: readonly Write[], trouble: string): void {
-    this.#options.writer.write(writes).catch((error: unknown) => {
-      this.#options.logger.warn(trouble, { error: errorText(error) });
-    });
+    this.#options.writer
+      .write(writes)
+      .catch((error: unknown) => this.#options.logger.warn(trouble, { error: errorText(error) }));
   }
 }
 

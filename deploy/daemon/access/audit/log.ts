@@ -76,9 +76,11 @@ export class AuditLog {
     const address = caller.kind === "local" ? "" : caller.addr;
     const fields = { action, user: nameOf(caller), address, target: clip(target), detail: clip(detail) };
     if (caller.kind === "user") logger.info("audit", fields);
-    await file.append({ atMs: clock.now(), ...fields }).catch((error: unknown) => {
-      logger.warn("failed to write to the audit log", { ...fields, error: errorText(error) });
-    });
+    await file
+      .append({ atMs: clock.now(), ...fields })
+      .catch((error: unknown) =>
+        logger.warn("failed to write to the audit log", { ...fields, error: errorText(error) }),
+      );
   }
 }
 
