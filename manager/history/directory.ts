@@ -29,7 +29,9 @@ export interface LoadedFile {
 /** Removes files that hold nothing from this log. Files that fail with a disk error are left for the next start. */
 export async function loadFiles(dir: HistoryDirectory, lastIndex: number): Promise<readonly LoadedFile[]> {
   const found: LoadedFile[] = [];
-  const warn = (error: unknown): undefined => dir.logger.warn("failed to read history", { error: failureText(error) });
+  const warn = (error: unknown): undefined => {
+    dir.logger.warn("failed to read history", { error: failureText(error) });
+  };
   const load = async (file: SegmentFile): Promise<void> => {
     const span = await file.load();
     if (span !== undefined && span.lastIndex <= lastIndex) found.push({ file, span });

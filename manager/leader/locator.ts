@@ -105,15 +105,12 @@ export class LeaderLocator {
     };
     this.#waiting.add(check);
     check();
-    return {
-      signal: child.signal,
-      abort: (reason) => child.abort(reason),
-      release: () => {
-        this.#waiting.delete(check);
-        cancel?.();
-        child.release();
-      },
+    const release = (): void => {
+      this.#waiting.delete(check);
+      cancel?.();
+      child.release();
     };
+    return { ...child, release, [Symbol.dispose]: release };
   }
 
   /** Resolves at the next leadership change or after `ms`. Rejects with the signal's reason. */

@@ -137,14 +137,12 @@ class LeaderProxy<S extends Service> {
     this.#options.checkPassed?.({ name, request }, member);
     const link = await this.#connect(member, context.signal);
     const graceMs = this.#isRepeatable(name) ? LATE_ANSWER_MS : LATE_OUTCOME_MS;
-    const leads = this.#options.leadership.whileLeads(member, { parent: context.signal, graceMs });
+    using leads = this.#options.leadership.whileLeads(member, { parent: context.signal, graceMs });
     try {
       const timeoutMs = this.#options.slow?.test(name) === true ? LONG_TIMEOUT_MS : UNARY_TIMEOUT_MS;
       return await this.#client(name, link)(request, { signal: leads.signal, forwardedFor: context.caller, timeoutMs });
     } catch (error) {
       throw leads.signal.aborted || isLostConnection(error) ? this.#lost(name, { context, error }) : error;
-    } finally {
-      leads.release();
     }
   }
 
@@ -177,14 +175,12 @@ class LeaderProxy<S extends Service> {
     }
     const link = await this.#connect(found.member, context.signal);
     const { leadership } = this.#options;
-    const leads = leadership.whileLeads(found.member, { parent: context.signal, graceMs: LATE_ANSWER_MS });
+    using leads = leadership.whileLeads(found.member, { parent: context.signal, graceMs: LATE_ANSWER_MS });
     try {
       const options = { signal: leads.signal, forwardedFor: context.caller };
       yield* this.#client(name, link)(this.#checked(name, input, found.member), options) as AsyncIterable<unknown>;
     } catch (error) {
       throw !context.signal.aborted && (leads.signal.aborted || isLostConnection(error)) ? streamLost(error) : error;
-    } finally {
-      leads.release();
     }
   }
 
@@ -198,7 +194,7 @@ class LeaderProxy<S extends Service> {
   /** Waits for a ready connection. A failure up to this point cannot have changed anything. */
   async #connect(member: Member, parent: AbortSignal): Promise<ManagerLink> {
     const link = this.#options.peers.to(member.addr);
-    const leads = this.#options.leadership.whileLeads(member, { parent, graceMs: 0 });
+    using leads = this.#options.leadership.whileLeads(member, { parent, graceMs: 0 });
     try {
       await link.ready({ timeoutMs: CONNECT_MS, signal: leads.signal });
       return link;
@@ -206,8 +202,6 @@ class LeaderProxy<S extends Service> {
       if (parent.aborted) throw error;
       const message = `the leader at ${member.addr} cannot be reached: ${errorText(error)}`;
       throw notAppliedError(message, { cause: error, reason: because("leader-lost") });
-    } finally {
-      leads.release();
     }
   }
 
