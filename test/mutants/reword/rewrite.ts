@@ -9,8 +9,9 @@ const MATCHING = /\.(includes|startsWith|endsWith|indexOf|match|matchAll|search|
 const PROSE = /(^.| )[A-Za-z]+[:;,]? [a-z]+[:;,]? [a-z]+/;
 const SHORT_PROSE = /[A-Za-z]{2}[:;,]? /;
 const MESSAGE_PLACE = /(Error|invalid|warn)\([^()]*$|\b(message|error|reason|warning)(:| =) $/;
-/** C prototypes, scripts and protocols. */
-const CODE = /^.[\w *]+\w\(.*\).$|\n|\\r\\n|\\0|^.(show servers|stats socket) |>&2|\/dev\/null|"\$[@\w]/;
+/** The names of subcommands, C prototypes, scripts and protocols. */
+const CODE =
+  /^"tsswarm \w+ \w+"$|^.[\w *]+\w\(.*\).$|\n|\\r\\n|\\0|^.(show servers|stats socket) |>&2|\/dev\/null|"\$[@\w]/;
 /** Flags' help, and text that is stored in the kernel, derives a key, or names a field in a program's output. */
 const DATA_PLACE = /(help: |comment: |MARK = |\b(guard|field|hkdfSync)\([^()]*)$/;
 const LITERALS: readonly SyntaxKind[] = [

@@ -164,14 +164,16 @@ for (const { fields, level, otherwise, what } of FEATURES) {
   const isInSpec = fields.some((field) => /^(ServiceSpec|TaskSpec|\w+\.spec)\./.test(field));
   if (NOT_REQUESTED.includes(what) || (otherwise !== "refuse" && !isInSpec)) continue;
   test(`${what} is ${otherwise === "refuse" ? "rejected" : "optional"} with an older daemon`, async () => {
-    if (what in OWN_CALLS) {
-      assert.ok(Object.values(METHODS).some(({ path }) => path.endsWith(`/${OWN_CALLS[what]}`)));
-      assert.ok(hasCall(level - 1, "CreateService") && !hasCall(level - 1, OWN_CALLS[what]));
+    // A comparison also finds the row under `mutants:reword`.
+    const row = Object.keys({ ...OWN_CALLS, ...REQUESTS }).find((key) => key === what) ?? "";
+    if (row in OWN_CALLS) {
+      assert.ok(Object.values(METHODS).some(({ path }) => path.endsWith(`/${OWN_CALLS[row]}`)));
+      assert.ok(hasCall(level - 1, "CreateService") && !hasCall(level - 1, OWN_CALLS[row]));
       return;
     }
-    assert.ok(what in REQUESTS, "add the requests that ask for this feature");
+    assert.ok(row in REQUESTS, "add the requests that ask for this feature");
     const error = `${what} needs tsswarm ${firstReleaseOfLevel(level)} or later, and the local daemon runs ${firstReleaseOfLevel(level - 1)}: upgrade it first`;
-    for (const call of REQUESTS[what]) {
+    for (const call of REQUESTS[row]) {
       const expected = otherwise === "refuse" ? { isSent: false, error } : { isSent: true };
       assert.deepEqual(await send(call, level - 1), expected, call[0]);
       assert.deepEqual(await send(call, level), { isSent: true }, call[0]);
