@@ -3,7 +3,7 @@
 import type { Random } from "../../proto/base/random.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerImage, ContainerDeps } from "../container/deps.ts";
-import type { EngineNetworks } from "../network/local/types.ts";
+import type { LocalNetworks } from "../network/local/local-networks.ts";
 import type { LocalVolumes } from "../volume/local.ts";
 import type { ContainerIndex } from "./container-index.ts";
 import type { EventBus } from "./events.ts";
@@ -12,7 +12,7 @@ import type { Execs } from "./live/execs.ts";
 export interface EngineOptions extends ContainerDeps {
   /** `<state>/engine`. It is separate from the tasks' directory, where anything without a task is removed. */
   readonly dir: string;
-  readonly network: EngineNetworks;
+  readonly network: LocalNetworks;
   readonly volumes: LocalVolumes;
   /** Looks up a local image. Rejects with NotFound. */
   readonly image: (ref: string) => Promise<ContainerImage>;

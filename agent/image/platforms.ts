@@ -6,7 +6,7 @@ import type { ImageVolumes, Platform } from "../../proto/gen/specs.ts";
 import { declaredVolumes } from "../../proto/model/image/volumes.ts";
 import type { Descriptor, Origin } from "./content.ts";
 import { DOCUMENT_BYTES_MAX, parseJson, record, sha256 } from "./image-config.ts";
-import type { ImageStoreApi } from "./store/api.ts";
+import type { ImageStore } from "./store/image-store.ts";
 
 type Document = Readonly<Record<string, unknown>>;
 
@@ -97,7 +97,7 @@ function distinct(all: readonly (Platform | undefined)[]): readonly Platform[] {
  * of them.
  */
 export async function localPlatforms(
-  images: Pick<ImageStoreApi, "manifest" | "blob"> & { inspect(ref: string): Promise<Platform> },
+  images: Pick<ImageStore, "manifest" | "blob"> & { inspect(ref: string): Promise<Platform> },
   { digest, ref }: { readonly ref: string; readonly digest: string },
   signal: AbortSignal,
 ): Promise<readonly Platform[]> {

@@ -25,7 +25,7 @@ import { type ByteProgress, PullProgress } from "./transfer/pull-progress.ts";
 import { RegistryAccess } from "./transfer/registry-access.ts";
 import { RegistryOutages } from "./transfer/registry-outages.ts";
 import { SharedWork, type Work } from "./transfer/shared-work.ts";
-import type { FoundImage, ImageStoreApi } from "./store/api.ts";
+import type { FoundImage } from "./store/api.ts";
 
 /** The image as specified in a service. */
 export type RequestedImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage"> & {
@@ -46,7 +46,7 @@ export interface PeerOrigins {
 }
 
 export interface ImageProviderOptions {
-  readonly images: Pick<ImageStoreApi, "find" | "pull"> & Pick<ImageStore, "resolve">;
+  readonly images: Pick<ImageStore, "find" | "pull" | "resolve">;
   readonly registries: Pick<Registries, "resolve" | "origin">;
   readonly peers: PeerOrigins;
   /** Returns the credentials for a registry ("docker.io"), best first. Empty means anonymous access. */

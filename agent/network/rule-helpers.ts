@@ -5,7 +5,8 @@ import { ipBytes, netmaskOf, networkOf, toBytes, toIpRange } from "../../proto/b
 import { PROTOCOL_NUMBER } from "../../proto/model/network/port.ts";
 import type { MeshPort, AddressPair } from "./mesh/plan.ts";
 
-const { CT, NF_FAMILY } = statements;
+const { CT } = statements;
+const NF_FAMILY = { v4: nftables.FAMILY.IPV4, v6: nftables.FAMILY.IPV6 } as const;
 const { COMPARE, META, compare, conntrack, mask, meta, payload } = expressions;
 
 export type Message = ReturnType<typeof nftables.addTable>;
@@ -26,9 +27,8 @@ export const SOURCE = { v4: 12, v6: 8 } as const;
 export const DESTINATION = { v4: 16, v6: 24 } as const;
 type AddressOffset = typeof SOURCE | typeof DESTINATION;
 export const RTN_LOCAL: Buffer = hostU32(2);
-const STATUS_DNAT = hostU32(32);
-const STATE_KNOWN = hostU32(2 | 4);
-const STATE_RELATED = hostU32(4);
+const STATUS_DNAT = 32;
+const STATE = { ESTABLISHED: 2, RELATED: 4, NEW: 8 } as const;
 const ZERO = hostU32(0);
 /** Matches packets to one of the host's addresses. */
 export const TO_OWN_ADDRESS: readonly Expression[] = [expressions.fibDestinationType(R.A), compare(R.A, RTN_LOCAL)];
@@ -39,34 +39,27 @@ export const TO_OWN_PORT: readonly Expression[] = [
   payload({ base: "transport", offset: 2, length: 2 }, R.B),
 ];
 /** Matches DNATed connections, which arrived through a published port. */
-export const TRANSLATED: readonly Expression[] = [
-  conntrack(CT.STATUS, R.A),
-  mask(R.A, STATUS_DNAT),
-  compare(R.A, ZERO, COMPARE.NEQ),
-];
+export const TRANSLATED: readonly Expression[] = anyBit(CT.STATUS, STATUS_DNAT);
+export const IS_NEW: readonly Expression[] = anyBit(CT.STATE, STATE.NEW);
 /** Matches established and related connections. */
-export const ESTABLISHED: readonly Expression[] = [
-  conntrack(CT.STATE, R.A),
-  mask(R.A, STATE_KNOWN),
-  compare(R.A, ZERO, COMPARE.NEQ),
-];
+export const ESTABLISHED: readonly Expression[] = anyBit(CT.STATE, STATE.ESTABLISHED | STATE.RELATED);
 /** Matches packets that are not DNATed, established or related. */
 export const UNSOLICITED: readonly Expression[] = [
-  conntrack(CT.STATUS, R.A),
-  mask(R.A, STATUS_DNAT),
-  compare(R.A, ZERO),
-  conntrack(CT.STATE, R.A),
-  mask(R.A, STATE_KNOWN),
-  compare(R.A, ZERO),
+  ...noBit(CT.STATUS, STATUS_DNAT),
+  ...noBit(CT.STATE, STATE.ESTABLISHED | STATE.RELATED),
 ];
 /** Matches everything but related packets, such as ICMP errors about a tracked connection. */
-export const UNRELATED: readonly Expression[] = [
-  conntrack(CT.STATE, R.A),
-  mask(R.A, STATE_RELATED),
-  compare(R.A, ZERO),
-];
+export const UNRELATED: readonly Expression[] = noBit(CT.STATE, STATE.RELATED);
 /** Matches packets whose source address is not routed through the interface that they arrived on. */
 export const WRONG_INTERFACE: readonly Expression[] = [statements.fibReversePath(R.A), compare(R.A, ZERO)];
+
+function anyBit(conntrackKey: number, bits: number): readonly Expression[] {
+  return [conntrack(conntrackKey, R.A), mask(R.A, hostU32(bits)), compare(R.A, ZERO, COMPARE.NEQ)];
+}
+
+function noBit(conntrackKey: number, bits: number): readonly Expression[] {
+  return [conntrack(conntrackKey, R.A), mask(R.A, hostU32(bits)), compare(R.A, ZERO)];
+}
 
 export function hostU32(value: number): Buffer {
   const bytes = Buffer.alloc(4);
@@ -81,7 +74,16 @@ export function matchInterface(key: number, name: string): readonly Expression[]
 
 /** Matches one address family. */
 export function ofFamily(family: keyof AddressPair): readonly Expression[] {
-  return [meta(META.NFPROTO, R.A), compare(R.A, Buffer.from([family === "v4" ? NF_FAMILY.IPV4 : NF_FAMILY.IPV6]))];
+  return [meta(META.NFPROTO, R.A), compare(R.A, Buffer.from([NF_FAMILY[family]]))];
+}
+
+export function loadAddress(family: keyof AddressPair, offset: AddressOffset, register: number = R.A): Expression {
+  return payload({ base: "network", offset: offset[family], length: lengthOf(family) }, register);
+}
+
+/** Translates to the address in A, and to the port in `portRegister` if there is one. */
+export function nat(to: "source" | "destination", family: keyof AddressPair, portRegister?: number): Expression {
+  return statements.translate({ to, family: NF_FAMILY[family], address: R.A, port: portRegister });
 }
 
 /** Matches an address in `subnet` (CIDR). The family must already have been matched. */
@@ -101,14 +103,13 @@ export function isAddress(
   operator: number = COMPARE.EQ,
 ): readonly Expression[] {
   const bytes = ipBytes(address);
-  const from = { base: "network", offset: bytes.length === 4 ? offset.v4 : offset.v6, length: bytes.length } as const;
-  return [payload(from, R.A), compare(R.A, bytes, operator)];
+  return [loadAddress(bytes.length === 4 ? "v4" : "v6", offset), compare(R.A, bytes, operator)];
 }
 
 function compareSubnet(subnet: string, offset: AddressOffset, operator: number): readonly Expression[] {
   const range = networkOf(toIpRange(subnet));
   return [
-    payload({ base: "network", offset: range.bits === 32 ? offset.v4 : offset.v6, length: range.bits / 8 }, R.A),
+    loadAddress(range.bits === 32 ? "v4" : "v6", offset),
     mask(R.A, toBytes(netmaskOf(range))),
     compare(R.A, toBytes(range), operator),
   ];
@@ -138,6 +139,11 @@ export function dnatExemptions<Chain extends string>(chains: {
 /** Deletes a table, whether or not it exists. */
 export function dropTable(table: TableName): readonly Message[] {
   return [nftables.addTable(table), nftables.deleteTable(table)];
+}
+
+/** Leaves the table empty, whether or not it exists. */
+export function resetTable(table: TableName): readonly Message[] {
+  return [...dropTable(table), nftables.addTable(table)];
 }
 
 export function asMessage(table: TableName): (rule: TableRule) => Message {

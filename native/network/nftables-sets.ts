@@ -9,7 +9,7 @@ import { type ChainName, type TableName, addBaseChain } from "./nftables.ts";
 
 const SET_FLAG = { ANONYMOUS: 1, CONSTANT: 2, MAP: 8, TIMEOUT: 16, EVAL: 32 } as const;
 const DATA_VERDICT = 0xffffff00;
-/** A netlink attribute holds at most 64 KiB, so long lists are split across messages. */
+/** Elements per message. The widest takes 64 bytes, so they fill at most 64,000 of an attribute's 65,535 bytes. */
 const ELEMENTS_MAX = 1_000;
 
 /** The table family for chains attached to one interface. */

@@ -14,8 +14,6 @@ const FIB_FLAG = { SADDR: 1, DADDR: 2, IIF: 8, PRESENT: 32 } as const;
 /** Keys of `conntrack` and `setConntrack`. */
 export const CT = { STATE: 0, DIRECTION: 1, STATUS: 2, MARK: 3, ZONE: 17 } as const;
 export const DIRECTION = { ORIGINAL: 0, REPLY: 1 } as const;
-/** Address family numbers for nat and reject. */
-export const NF_FAMILY = { IPV4: 2, IPV6: 10 } as const;
 
 /** register := data */
 export function immediate(register: number, data: Uint8Array): Expression {
@@ -90,11 +88,11 @@ export function notrack(): Expression {
 
 export interface Translation {
   readonly to: "source" | "destination";
-  /** An NF_FAMILY value. */
+  /** FAMILY.IPV4 or FAMILY.IPV6. */
   readonly family: number;
   /** `address` and `port` are register numbers. */
   readonly address: number;
-  readonly port?: number;
+  readonly port?: number | undefined;
 }
 
 /** Rewrites the source or destination to the registers' values. Works in tables of any family. */

@@ -3,14 +3,13 @@
 
 import { FLAGS, type NetlinkMessage, type ReceivedMessage, attributeList, text } from "./netlink-bytes.ts";
 import { NFNL_SUBSYS_NFTABLES, NFTA, decode, encode, message, repliesOf } from "./nftables-attributes.ts";
-import { COMPARE, type Expression, META } from "./nftables-expressions.ts";
+import { COMPARE, type Expression, META, VERDICT } from "./nftables-expressions.ts";
 
 const BATCH_BEGIN = 16;
 const BATCH_END = 17;
 
 export const FAMILY = { UNSPEC: 0, INET: 1, IPV4: 2, BRIDGE: 7, IPV6: 10 } as const;
 export const HOOK = { PREROUTING: 0, INPUT: 1, FORWARD: 2, OUTPUT: 3, POSTROUTING: 4 } as const;
-export const POLICY = { DROP: 0, ACCEPT: 1 } as const;
 
 export interface TableName {
   readonly family: number;
@@ -124,7 +123,7 @@ export function baseChainsOf(messages: readonly ReceivedMessage[]): readonly Bas
       table: text(chain.TABLE),
       chain: text(chain.NAME),
       hook: decode(NFTA.HOOK, chain.HOOK).HOOKNUM?.readUInt32BE() ?? -1,
-      policy: chain.POLICY?.readUInt32BE() ?? POLICY.ACCEPT,
+      policy: chain.POLICY?.readUInt32BE() ?? VERDICT.ACCEPT,
     };
   });
 }

@@ -3,26 +3,29 @@
 
 import {
   type Attribute,
-  FLAGS,
   type NetlinkMessage,
   type ReceivedMessage,
   decodeAttributes,
-  encodeAttributes,
-  mac,
   macText,
   text,
   u16be,
 } from "./netlink-bytes.ts";
 import { ipBytes, ipText } from "../../proto/base/ip.ts";
+import {
+  IFLA,
+  LINKINFO,
+  LINK_HEADER_BYTES,
+  RTM,
+  changeLink,
+  linkAttributes,
+  linkKind,
+  makeLink,
+  vethKind,
+} from "./rtnetlink.ts";
 
-const RTM_NEWLINK = 16;
-const IFLA = { ADDRESS: 1, IFNAME: 3, MTU: 4, LINK: 5, LINKINFO: 18, NET_NS_PID: 19, LINK_NETNSID: 37 } as const;
-const LINKINFO = { KIND: 1, DATA: 2 } as const;
+const IFLA_LINK_NETNSID = 37;
 const VXLAN = { ID: 1, LOCAL: 4, LEARNING: 7, PROXY: 11, PORT: 15, LOCAL6: 17 } as const;
-const VETH_PEER = 1;
 const MACVLAN = { MODE: 1, MODE_BRIDGE: 4 } as const;
-const MAKE = FLAGS.ACK | FLAGS.CREATE | FLAGS.EXCL;
-const LINK_HEADER_BYTES = 16;
 
 export interface VxlanOptions {
   readonly name: string;
@@ -41,24 +44,19 @@ export interface VxlanOptions {
  * Learning is disabled. The UDP socket stays in the namespace where the device is created, even if the device moves.
  */
 export function makeVxlan(options: VxlanOptions): NetlinkMessage {
-  return make(options, "vxlan", [
+  const kind = linkKind("vxlan", [
     [VXLAN.ID, options.vni],
     localAttribute(options.local),
     [VXLAN.LEARNING, Buffer.from([0])],
     [VXLAN.PROXY, options.proxy === true ? Buffer.from([1]) : undefined],
     [VXLAN.PORT, u16be(options.port)],
   ]);
+  return makeLink({}, [...linkAttributes(options), kind]);
 }
 
 /** Changes a VXLAN device's source address. Fails with EOPNOTSUPP if the address family differs. */
 export function setVxlanLocal(options: { readonly index: number; readonly local: string }): NetlinkMessage {
-  const header = Buffer.alloc(LINK_HEADER_BYTES);
-  header.writeInt32LE(options.index, 4);
-  const info: readonly Attribute[] = [
-    [LINKINFO.KIND, Buffer.from("vxlan")],
-    [LINKINFO.DATA, [localAttribute(options.local)]],
-  ];
-  return { type: RTM_NEWLINK, flags: FLAGS.ACK, header, attributes: [[IFLA.LINKINFO, info]] };
+  return changeLink({ index: options.index }, [linkKind("vxlan", [localAttribute(options.local)])]);
 }
 
 function localAttribute(local: string): Attribute {
@@ -67,12 +65,7 @@ function localAttribute(local: string): Attribute {
 
 /** The UDP socket stays in the namespace where the device is created, even if the device moves. */
 export function makeWireguard({ mtu, name }: { readonly name: string; readonly mtu: number }): NetlinkMessage {
-  const attributes: readonly Attribute[] = [
-    [IFLA.IFNAME, name],
-    [IFLA.MTU, mtu],
-    [IFLA.LINKINFO, [[LINKINFO.KIND, Buffer.from("wireguard")]]],
-  ];
-  return { type: RTM_NEWLINK, flags: MAKE, header: Buffer.alloc(LINK_HEADER_BYTES), attributes };
+  return makeLink({}, [[IFLA.IFNAME, name], [IFLA.MTU, mtu], linkKind("wireguard")]);
 }
 
 /**
@@ -95,14 +88,7 @@ export function makeVethPair(options: {
   readonly there: VethEnd & { readonly pid: number };
 }): NetlinkMessage {
   const { mtu, here, there } = options;
-  const other: readonly Attribute[] = [
-    [IFLA.IFNAME, there.name],
-    [IFLA.MTU, mtu],
-    [IFLA.ADDRESS, mac(there.mac)],
-    [IFLA.NET_NS_PID, there.pid],
-  ];
-  const peer = Buffer.concat([Buffer.alloc(LINK_HEADER_BYTES), encodeAttributes(other)]);
-  return make({ ...here, mtu }, "veth", [[VETH_PEER, peer]]);
+  return makeLink({}, [...linkAttributes({ ...here, mtu }), vethKind({ ...there, mtu })]);
 }
 
 export interface MacvlanOptions extends VethEnd {
@@ -115,44 +101,20 @@ export interface MacvlanOptions extends VethEnd {
 
 /** Creates a macvlan interface in bridge mode, so that interfaces on one parent reach each other. It starts down. */
 export function makeMacvlan({ link, pid, ...options }: MacvlanOptions): NetlinkMessage {
-  const message = make(options, "macvlan", [[MACVLAN.MODE, MACVLAN.MODE_BRIDGE]]);
-  return { ...message, attributes: [...message.attributes, [IFLA.LINK, link], [IFLA.NET_NS_PID, pid]] };
+  const kind = linkKind("macvlan", [[MACVLAN.MODE, MACVLAN.MODE_BRIDGE]]);
+  return makeLink({}, [...linkAttributes(options), kind, [IFLA.LINK, link], [IFLA.NET_NS_PID, pid]]);
 }
 
 /** Parses the MAC of each interface index from a dumpLinks reply. */
 export function macsOf(messages: readonly ReceivedMessage[]): ReadonlyMap<number, string> {
   return new Map(
     messages
-      .filter(({ type }) => type === RTM_NEWLINK)
+      .filter(({ type }) => type === RTM.NEWLINK)
       .map(({ payload }) => {
         const address = decodeAttributes(payload.subarray(LINK_HEADER_BYTES)).get(IFLA.ADDRESS);
         return [payload.readInt32LE(4), macText(address ?? Buffer.alloc(6))];
       }),
   );
-}
-
-function make(
-  link: { readonly name: string; readonly mtu: number; readonly mac: string },
-  kind: string,
-  data: readonly Attribute[],
-): NetlinkMessage {
-  return {
-    type: RTM_NEWLINK,
-    flags: MAKE,
-    header: Buffer.alloc(LINK_HEADER_BYTES),
-    attributes: [
-      [IFLA.IFNAME, link.name],
-      [IFLA.MTU, link.mtu],
-      [IFLA.ADDRESS, mac(link.mac)],
-      [
-        IFLA.LINKINFO,
-        [
-          [LINKINFO.KIND, Buffer.from(kind)],
-          [LINKINFO.DATA, data],
-        ],
-      ],
-    ],
-  };
 }
 
 export interface KnownVxlan {
@@ -168,7 +130,7 @@ export interface KnownVxlan {
 /** Parses the VXLAN devices from a dumpLinks reply. */
 export function vxlansOf(messages: readonly ReceivedMessage[]): readonly KnownVxlan[] {
   return messages.flatMap(({ type, payload }) => {
-    if (type !== RTM_NEWLINK) return [];
+    if (type !== RTM.NEWLINK) return [];
     const attributes = decodeAttributes(payload.subarray(LINK_HEADER_BYTES));
     const info = decodeAttributes(attributes.get(IFLA.LINKINFO) ?? Buffer.alloc(0));
     if (text(info.get(LINKINFO.KIND)) !== "vxlan") return [];
@@ -189,12 +151,10 @@ export function vxlansOf(messages: readonly ReceivedMessage[]): readonly KnownVx
  * socket. Returns undefined if that is the link's own namespace.
  */
 export function linkNamespaceOf(messages: readonly ReceivedMessage[], index: number): number | undefined {
-  const link = messages.find(({ type, payload }) => type === RTM_NEWLINK && payload.readInt32LE(4) === index);
-  return link && decodeAttributes(link.payload.subarray(LINK_HEADER_BYTES)).get(IFLA.LINK_NETNSID)?.readInt32LE(0);
+  const link = messages.find(({ type, payload }) => type === RTM.NEWLINK && payload.readInt32LE(4) === index);
+  return link && decodeAttributes(link.payload.subarray(LINK_HEADER_BYTES)).get(IFLA_LINK_NETNSID)?.readInt32LE(0);
 }
 
 export function setMtu(options: { readonly index: number; readonly mtu: number }): NetlinkMessage {
-  const header = Buffer.alloc(LINK_HEADER_BYTES);
-  header.writeInt32LE(options.index, 4);
-  return { type: RTM_NEWLINK, flags: FLAGS.ACK, header, attributes: [[IFLA.MTU, options.mtu]] };
+  return changeLink({ index: options.index }, [[IFLA.MTU, options.mtu]]);
 }

@@ -2,20 +2,14 @@
 // the namespace, even without processes. Pure. netlink.ts sends them.
 
 import { FLAGS, type NetlinkMessage, type ReceivedMessage, decodeAttributes } from "./netlink-bytes.ts";
+import { dumpLinks, linkHeader } from "./rtnetlink.ts";
 
-const RTM = { DELLINK: 17, GETLINK: 18, NEWNSID: 88, GETNSID: 90 } as const;
+const RTM = { DELLINK: 17, NEWNSID: 88, GETNSID: 90 } as const;
 const NETNSA = { NSID: 1, PID: 2 } as const;
 const IFLA_TARGET_NETNSID = 46;
 /** In a request, the kernel chooses the ID. In a reply, no ID is assigned. */
 const ANY = -1;
-const LINK_HEADER_BYTES = 16;
 const FAMILY = Buffer.alloc(4);
-
-function number(value: number): Buffer {
-  const bytes = Buffer.alloc(4);
-  bytes.writeInt32LE(value);
-  return bytes;
-}
 
 /**
  * Assigns an ID to a process's namespace, valid in the namespace where the message is sent. Fails with EEXIST if it has
@@ -23,7 +17,7 @@ function number(value: number): Buffer {
  */
 export function assignNamespaceId(pid: number): NetlinkMessage {
   const attributes = [
-    [NETNSA.NSID, number(ANY)],
+    [NETNSA.NSID, ANY],
     [NETNSA.PID, pid],
   ] as const;
   return { type: RTM.NEWNSID, flags: FLAGS.ACK, header: FAMILY, attributes };
@@ -47,21 +41,10 @@ export function namespacesOf(messages: readonly ReceivedMessage[]): readonly num
 
 /** Lists the links of a namespace by ID. Fails with EINVAL if the namespace no longer exists. */
 export function dumpLinksIn(namespace: number): NetlinkMessage {
-  return {
-    type: RTM.GETLINK,
-    flags: FLAGS.DUMP,
-    header: Buffer.alloc(LINK_HEADER_BYTES),
-    attributes: [[IFLA_TARGET_NETNSID, number(namespace)]],
-  };
+  return { ...dumpLinks(), attributes: [[IFLA_TARGET_NETNSID, namespace]] };
 }
 
 export function deleteLinkIn(namespace: number, index: number): NetlinkMessage {
-  const header = Buffer.alloc(LINK_HEADER_BYTES);
-  header.writeInt32LE(index, 4);
-  return {
-    type: RTM.DELLINK,
-    flags: FLAGS.ACK,
-    header,
-    attributes: [[IFLA_TARGET_NETNSID, number(namespace)]],
-  };
+  const header = linkHeader({ index });
+  return { type: RTM.DELLINK, flags: FLAGS.ACK, header, attributes: [[IFLA_TARGET_NETNSID, namespace]] };
 }

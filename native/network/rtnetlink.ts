@@ -12,10 +12,20 @@ import {
 } from "./netlink-bytes.ts";
 import { ipBytes, ipText } from "../../proto/base/ip.ts";
 
-const RTM = { NEWLINK: 16, DELLINK: 17, GETLINK: 18, NEWADDR: 20, DELADDR: 21, GETADDR: 22 } as const;
-const IFLA = { ADDRESS: 1, IFNAME: 3, MTU: 4, MASTER: 10, LINKINFO: 18, NET_NS_PID: 19, GROUP: 27 } as const;
-const LINKINFO = { KIND: 1, DATA: 2, PORT_KIND: 4, PORT_DATA: 5 } as const;
+export const RTM = { NEWLINK: 16, DELLINK: 17, GETLINK: 18, NEWADDR: 20, DELADDR: 21, GETADDR: 22 } as const;
+export const IFLA = {
+  ADDRESS: 1,
+  IFNAME: 3,
+  MTU: 4,
+  LINK: 5,
+  MASTER: 10,
+  LINKINFO: 18,
+  NET_NS_PID: 19,
+  GROUP: 27,
+} as const;
+export const LINKINFO = { KIND: 1, DATA: 2, PORT_KIND: 4, PORT_DATA: 5 } as const;
 const BRIDGE_PORT = { HAIRPIN: 4, ISOLATED: 33 } as const;
+export const LINK_HEADER_BYTES = 16;
 const VETH_PEER = 1;
 const BRIDGE_STP_STATE = 5;
 const UP = 1;
@@ -27,13 +37,19 @@ const SCOPE_UNIVERSE = 0;
 const IFA = { ADDRESS: 1, LOCAL: 2 } as const;
 const MAKE = FLAGS.ACK | FLAGS.CREATE | FLAGS.EXCL;
 
+interface NewLink {
+  readonly name: string;
+  readonly mtu: number;
+  readonly mac: string;
+}
+
 interface LinkHeader {
   readonly index?: number;
   readonly up?: boolean;
 }
 
-function linkHeader({ index = 0, up = false }: LinkHeader): Buffer {
-  const bytes = Buffer.alloc(16);
+export function linkHeader({ index = 0, up = false }: LinkHeader): Buffer {
+  const bytes = Buffer.alloc(LINK_HEADER_BYTES);
   bytes.writeInt32LE(index, 4);
   if (up) {
     bytes.writeUInt32LE(UP, 8);
@@ -42,7 +58,23 @@ function linkHeader({ index = 0, up = false }: LinkHeader): Buffer {
   return bytes;
 }
 
-function kind(name: string, data: readonly Attribute[]): Attribute {
+export function makeLink(header: LinkHeader, attributes: readonly Attribute[]): NetlinkMessage {
+  return { type: RTM.NEWLINK, flags: MAKE, header: linkHeader(header), attributes };
+}
+
+export function changeLink(header: LinkHeader, attributes: readonly Attribute[]): NetlinkMessage {
+  return { type: RTM.NEWLINK, flags: FLAGS.ACK, header: linkHeader(header), attributes };
+}
+
+export function linkAttributes(link: NewLink): readonly Attribute[] {
+  return [
+    [IFLA.IFNAME, link.name],
+    [IFLA.MTU, link.mtu],
+    [IFLA.ADDRESS, mac(link.mac)],
+  ];
+}
+
+export function linkKind(name: string, data?: readonly Attribute[]): Attribute {
   return [
     IFLA.LINKINFO,
     [
@@ -52,22 +84,13 @@ function kind(name: string, data: readonly Attribute[]): Attribute {
   ];
 }
 
-export function makeBridge(options: {
-  readonly name: string;
-  readonly mtu: number;
-  readonly mac: string;
-}): NetlinkMessage {
-  return {
-    type: RTM.NEWLINK,
-    flags: MAKE,
-    header: linkHeader({ up: true }),
-    attributes: [
-      [IFLA.IFNAME, options.name],
-      [IFLA.MTU, options.mtu],
-      [IFLA.ADDRESS, mac(options.mac)],
-      kind("bridge", [[BRIDGE_STP_STATE, 0]]),
-    ],
-  };
+export function vethKind(peer: NewLink & { readonly pid: number }): Attribute {
+  const attributes = encodeAttributes([...linkAttributes(peer), [IFLA.NET_NS_PID, peer.pid]]);
+  return linkKind("veth", [[VETH_PEER, Buffer.concat([linkHeader({}), attributes])]]);
+}
+
+export function makeBridge(link: NewLink): NetlinkMessage {
+  return makeLink({ up: true }, [...linkAttributes(link), linkKind("bridge", [[BRIDGE_STP_STATE, 0]])]);
 }
 
 export interface VethOptions {
@@ -80,63 +103,38 @@ export interface VethOptions {
 }
 
 export function makeVeth(options: VethOptions): NetlinkMessage {
-  const { peer } = options;
-  const other = Buffer.concat([
-    linkHeader({}),
-    encodeAttributes([
-      [IFLA.IFNAME, peer.name],
-      [IFLA.MTU, options.mtu],
-      [IFLA.ADDRESS, mac(peer.mac)],
-      [IFLA.NET_NS_PID, peer.pid],
-    ]),
+  return makeLink({ up: true }, [
+    [IFLA.IFNAME, options.name],
+    [IFLA.MTU, options.mtu],
+    [IFLA.MASTER, options.master],
+    vethKind({ ...options.peer, mtu: options.mtu }),
   ]);
-  return {
-    type: RTM.NEWLINK,
-    flags: MAKE,
-    header: linkHeader({ up: true }),
-    attributes: [
-      [IFLA.IFNAME, options.name],
-      [IFLA.MTU, options.mtu],
-      [IFLA.MASTER, options.master],
-      kind("veth", [[VETH_PEER, other]]),
-    ],
-  };
 }
 
 export function setUp(index: number): NetlinkMessage {
-  return { type: RTM.NEWLINK, flags: FLAGS.ACK, header: linkHeader({ index, up: true }), attributes: [] };
+  return changeLink({ index, up: true }, []);
 }
 
 export function setUpByName(name: string): NetlinkMessage {
-  return { type: RTM.NEWLINK, flags: FLAGS.ACK, header: linkHeader({ up: true }), attributes: [[IFLA.IFNAME, name]] };
+  return changeLink({ up: true }, [[IFLA.IFNAME, name]]);
 }
 
 /** The link must be down. */
 export function renameLink({ index, name }: { readonly index: number; readonly name: string }): NetlinkMessage {
-  return { type: RTM.NEWLINK, flags: FLAGS.ACK, header: linkHeader({ index }), attributes: [[IFLA.IFNAME, name]] };
+  return changeLink({ index }, [[IFLA.IFNAME, name]]);
 }
 
 /** Attaches a link to a bridge and brings it up. */
 export function setMaster(options: { readonly index: number; readonly master: number }): NetlinkMessage {
-  return {
-    type: RTM.NEWLINK,
-    flags: FLAGS.ACK,
-    header: linkHeader({ index: options.index, up: true }),
-    attributes: [[IFLA.MASTER, options.master]],
-  };
+  return changeLink({ index: options.index, up: true }, [[IFLA.MASTER, options.master]]);
 }
 
 /** Puts a link in a device group, which nftables rules can match. */
 export function setGroup(options: { readonly name: string; readonly group: number }): NetlinkMessage {
-  return {
-    type: RTM.NEWLINK,
-    flags: FLAGS.ACK,
-    header: linkHeader({}),
-    attributes: [
-      [IFLA.IFNAME, options.name],
-      [IFLA.GROUP, options.group],
-    ],
-  };
+  return changeLink({}, [
+    [IFLA.IFNAME, options.name],
+    [IFLA.GROUP, options.group],
+  ]);
 }
 
 /** Lets a bridge send a frame back out of the port that it arrived on. */
@@ -154,15 +152,10 @@ function setPortFlag(name: string, flag: number): NetlinkMessage {
     [LINKINFO.PORT_KIND, Buffer.from("bridge")],
     [LINKINFO.PORT_DATA, [[flag, Buffer.from([1])]]],
   ];
-  return {
-    type: RTM.NEWLINK,
-    flags: FLAGS.ACK,
-    header: linkHeader({}),
-    attributes: [
-      [IFLA.IFNAME, name],
-      [IFLA.LINKINFO, info],
-    ],
-  };
+  return changeLink({}, [
+    [IFLA.IFNAME, name],
+    [IFLA.LINKINFO, info],
+  ]);
 }
 
 export function deleteLink(name: string): NetlinkMessage {
@@ -221,7 +214,7 @@ export function linksOf(messages: readonly ReceivedMessage[]): readonly Link[] {
   return messages
     .filter((message) => message.type === RTM.NEWLINK)
     .map(({ payload }) => {
-      const attributes = decodeAttributes(payload.subarray(16));
+      const attributes = decodeAttributes(payload.subarray(LINK_HEADER_BYTES));
       return {
         index: payload.readInt32LE(4),
         name: text(attributes.get(IFLA.IFNAME)),

@@ -13,10 +13,10 @@ import { type ClusterNames, localElsewhere } from "./local-names.ts";
 import * as say from "./messages.ts";
 import { localPlatforms } from "../platforms.ts";
 import { type LookupRequest, type RegistryLookupOptions, RegistryLookup } from "./registry-lookup.ts";
-import type { FoundImage, ImageStoreApi } from "../store/api.ts";
+import type { FoundImage } from "../store/api.ts";
 
 export interface ImageLookupOptions extends RegistryLookupOptions, ClusterNames {
-  readonly images: Pick<ImageStoreApi, "find" | "manifest" | "blob"> & Pick<ImageStore, "inspect">;
+  readonly images: Pick<ImageStore, "find" | "manifest" | "blob" | "inspect">;
   readonly hostname: string;
 }
 

@@ -1,9 +1,8 @@
 // The request and result types for image store operations other than loading and listing.
 
-import type { ImageProgress } from "../../../proto/gen/local.ts";
 import type { Labels } from "../../../proto/model/filters.ts";
 import type { ImageReference } from "../../../proto/model/image/reference.ts";
-import type { Descriptor, ManifestBytes, Origin, OutgoingImage } from "../content.ts";
+import type { Descriptor, Origin } from "../content.ts";
 
 export interface PullRequest {
   /** The name to store the image under. A reference with a digest is recorded as such and moves no tag. */
@@ -82,24 +81,4 @@ export interface StoreUsage {
   readonly sizeBytes: number;
   /** The space that `image prune --all` would free. */
   readonly reclaimableBytes: number;
-}
-
-export interface ImageStoreApi {
-  /**
-   * Yields Docker's progress lines for each layer, then "Digest: sha256:...". The image is stored when the stream ends.
-   */
-  pull(request: PullRequest, signal: AbortSignal): AsyncIterable<ImageProgress>;
-  /** Prepares an image for a push. Rejects with NotFound. */
-  outgoing(ref: string, signal: AbortSignal): Promise<OutgoingImage>;
-  /** Writes a `docker save` tar that is also an OCI layout. */
-  save(refs: readonly string[], signal: AbortSignal): AsyncIterable<Uint8Array>;
-  history(ref: string): Promise<readonly HistoryLine[]>;
-  prune(options: PruneOptions, signal: AbortSignal): Promise<Pruned>;
-  usage(): Promise<StoreUsage>;
-  /** `ref` is a name, an ID, or the digest of an index or manifest, with or without a name. */
-  find(ref: string): Promise<FoundImage | undefined>;
-  /** Serves other nodes. Rejects with NotFound. */
-  manifest(digest: string): Promise<ManifestBytes>;
-  /** Serves other nodes: streams a blob from an offset, even while it is being downloaded. Throws NotFound. */
-  blob(digest: string, range: { readonly from: number }, signal: AbortSignal): AsyncIterable<Uint8Array>;
 }

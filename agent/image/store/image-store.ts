@@ -55,7 +55,7 @@ import { RegistryCheck } from "../cleanup/registry-check.ts";
 import { saveImages } from "../archive/save.ts";
 import type { Sender } from "../transfer/sendable.ts";
 import { type ClusterNeeds, ServiceImages } from "../cleanup/service-images.ts";
-import type { FoundImage, HistoryLine, ImageStoreApi, Pruned, PruneOptions, PullRequest, StoreUsage } from "./api.ts";
+import type { FoundImage, HistoryLine, Pruned, PruneOptions, PullRequest, StoreUsage } from "./api.ts";
 import { bytesOf, type MakeRoom } from "../transfer/fetch-image.ts";
 import { usageOf } from "../cleanup/usage.ts";
 
@@ -93,7 +93,7 @@ export interface ResolvedImage {
 
 const NEVER: AbortSignal = new AbortController().signal;
 
-export class ImageStore implements ImageStoreApi {
+export class ImageStore {
   readonly building: BuildStore;
   readonly #options: ImageStoreOptions;
   readonly #hostPlatform: TargetPlatform;
@@ -175,7 +175,10 @@ export class ImageStore implements ImageStoreApi {
     return deriveImage({ storage: this.#storage, intake: this.#intake }, step, signal);
   }
 
-  /** Throws like load, or the last origin's error, or NotFound if no origin has the image for this platform. */
+  /**
+   * Yields Docker's progress lines for each layer, then "Digest: sha256:...". The image is stored when the stream ends.
+   * Throws like load, or the last origin's error, or NotFound if no origin has the image for this platform.
+   */
   pull(request: PullRequest, signal: AbortSignal): AsyncIterable<ImageProgress> {
     return pullImage(
       { storage: this.#storage, intake: this.#intake, hostPlatform: this.#hostPlatform },
@@ -224,6 +227,7 @@ export class ImageStore implements ImageStoreApi {
     return { id: found.image.id, tags };
   }
 
+  /** `ref` is a name, an ID, or the digest of an index or manifest, with or without a name. */
   find(ref: string): Promise<FoundImage | undefined> {
     return Promise.try(() => {
       const found = findImage(this.#storage.images, ref);

@@ -15,10 +15,9 @@ import type { BlobProgress, Registries } from "../content.ts";
 import type { ImageStore } from "../store/image-store.ts";
 import { type Platform, parsePlatform, platformText } from "../platform.ts";
 import { ProgressFeed } from "./progress-feed.ts";
-import type { ImageStoreApi } from "../store/api.ts";
 
 export interface TransfersOptions {
-  readonly images: Pick<ImageStoreApi, "find" | "pull" | "outgoing"> & Pick<ImageStore, "inspect" | "list" | "pushed">;
+  readonly images: Pick<ImageStore, "find" | "pull" | "outgoing" | "inspect" | "list" | "pushed">;
   readonly registries: Registries;
 }
 

@@ -76,7 +76,7 @@ export class HostFirewall {
  * `iptables -A FORWARD -j REJECT` in some cloud images).
  */
 function drops(chain: nftables.BaseChain, rules: Rules): boolean {
-  if (chain.policy === nftables.POLICY.DROP) return true;
+  if (chain.policy === expressions.VERDICT.DROP) return true;
   const last = rules.at(-1);
   if (last === undefined || !isUnconditional(last)) return false;
   return last.verdict === expressions.VERDICT.DROP || last.target === "REJECT" || last.expressions.includes("reject");

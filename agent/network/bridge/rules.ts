@@ -1,14 +1,7 @@
 // Builds the netlink messages for the default bridge's nftables tables, one per address family: a map with one element
 // per published port, masquerading for outbound traffic, and accept rules for the host's firewall. Pure.
 
-import {
-  type MapElement,
-  expressions,
-  interfaceName,
-  nftables,
-  nftablesSets,
-  statements,
-} from "../../../native/index.ts";
+import { type MapElement, expressions, interfaceName, nftables, nftablesSets } from "../../../native/index.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
 import { protocolName } from "../../../proto/model/network/port.ts";
 import { bridgeAddresses } from "./addresses.ts";
@@ -27,18 +20,19 @@ import {
   type TableRule,
   UNSOLICITED,
   WRONG_INTERFACE,
-  isAddress,
-  outside,
-  dropTable,
-  elementKey,
-  lengthOf,
-  matchInterface,
+  asMessage,
   dnatExemptions,
   dnatTargetBytes,
+  dropTable,
+  elementKey,
+  isAddress,
+  lengthOf,
+  matchInterface,
+  nat,
+  outside,
   within,
 } from "../rule-helpers.ts";
 
-type ChainName = TableName & { readonly chain: string };
 export type Family = keyof AddressPair;
 
 const TABLE = "tsswarm";
@@ -59,7 +53,6 @@ export const TASK_GROUP = 7_877;
 const { TYPE } = nftablesSets;
 const KEY_TYPE = (TYPE.PROTOCOL << 6) | TYPE.SERVICE;
 const DATA_TYPE = { v4: (TYPE.IPV4 << 6) | TYPE.SERVICE, v6: (TYPE.IPV6 << 6) | TYPE.SERVICE } as const;
-const { NF_FAMILY } = statements;
 export const MASQUERADE_COMMENT = "the way out";
 export const LOOPBACK = "127.0.0.0/8";
 
@@ -139,11 +132,7 @@ export function tableRules(options: TableOptions): readonly TableRule<Chain>[] {
   ];
   return isV4
     ? [
-        {
-          chain: "guard",
-          comment: "nobody reaches 127.0.0.0/8 from a container",
-          expressions: [...fromBridge, ...within(LOOPBACK, DESTINATION), verdict(VERDICT.DROP)],
-        },
+        guard("nobody reaches 127.0.0.0/8 from a container", [...fromBridge, ...within(LOOPBACK, DESTINATION)]),
         ...common,
         {
           chain: "postrouting",
@@ -156,11 +145,7 @@ export function tableRules(options: TableOptions): readonly TableRule<Chain>[] {
 
 /** DNATs a packet to the map's value for the key in the registers. */
 export function toMappedPort(family: Family, map: string): readonly Expression[] {
-  const registers = family === "v4" ? { family: NF_FAMILY.IPV4, port: R.B } : { family: NF_FAMILY.IPV6, port: R.E };
-  return [
-    lookup({ name: map, from: R.A, to: R.A }),
-    statements.translate({ to: "destination", address: R.A, ...registers }),
-  ];
+  return [lookup({ name: map, from: R.A, to: R.A }), nat("destination", family, family === "v4" ? R.B : R.E)];
 }
 
 export function portMap(family: Family): Parameters<typeof nftablesSets.addMap>[1] {
@@ -205,9 +190,7 @@ function familyTable(options: TableOptions): readonly Message[] {
     nftables.addTable(table),
     nftablesSets.addMap(PORTS[family], portMap(family)),
     ...Object.entries(CHAINS).map(([chain, base]) => nftables.addBaseChain({ ...table, chain }, base)),
-    ...tableRules(options).map(({ chain, comment, expressions: list }) =>
-      nftables.addRule({ ...table, chain }, { comment, expressions: list }),
-    ),
+    ...tableRules(options).map(asMessage(table)),
   ];
 }
 
@@ -251,7 +234,7 @@ export function portElements(port: PortConfig, { v4, v6 }: AddressPair): readonl
  * reject the whole table.
  */
 export function passMessages(
-  chain: ChainName,
+  chain: nftables.ChainName,
   device: { readonly name: string; readonly mark: string },
   after?: Uint8Array,
 ): readonly Message[] {

@@ -11,9 +11,9 @@ import {
   type TableName,
   type TableRule,
   asMessage,
-  dropTable,
   inDirection,
   ofProtocol,
+  resetTable,
 } from "../rule-helpers.ts";
 
 const { META, meta } = expressions;
@@ -70,8 +70,7 @@ export const RULES: readonly TableRule[] = [
 export function counterTable(): readonly Message[] {
   const key = { type: (TYPE.PROTOCOL << 6) | TYPE.SERVICE, length: 8 };
   return [
-    ...dropTable(TABLE),
-    nftables.addTable(TABLE),
+    ...resetTable(TABLE),
     ...SETS.map((set) => nftablesSets.addCountingSet({ ...TABLE, set }, key)),
     ...KINDS.map((kind) => nftablesSets.addSet({ ...TABLE, set: `${kind}_ports` }, key)),
     ...["begun", "traffic"].map((chain) => nftablesSets.addChain({ ...TABLE, chain })),

@@ -4,12 +4,22 @@
 import { expressions, nftables, statements, u16be } from "../../../native/index.ts";
 import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
-import { type Message, PRIORITY, SOURCE, type TableRule, dropTable, ofProtocol, toPort } from "../rule-helpers.ts";
+import {
+  DESTINATION,
+  type Message,
+  PRIORITY,
+  R,
+  SOURCE,
+  type TableRule,
+  asMessage,
+  dropTable,
+  isAddress,
+  nat,
+  ofProtocol,
+  toPort,
+} from "../rule-helpers.ts";
 
-export const DNS_TABLE: Parameters<typeof nftables.addTable>[0] = {
-  family: nftables.FAMILY.IPV4,
-  table: "tsswarm-names",
-};
+export const DNS_TABLE: nftables.TableName = { family: nftables.FAMILY.IPV4, table: "tsswarm-names" };
 /** The address of the embedded DNS server, as in Docker. */
 export const DNS_ADDRESS = "127.0.0.11";
 
@@ -20,12 +30,10 @@ export interface DnsPorts {
 }
 
 type Chain = "output" | "errors";
-const R = { A: 8, B: 9 } as const;
 const DNS_PORT = 53;
 const ICMP = { PROTOCOL: 1, UNREACHABLE: 3 } as const;
 /** The destination port quoted in an ICMP error, after the ICMP header, the quoted IP header and the source port. */
 const QUOTED_PORT = { base: "transport", offset: 8 + 20 + 2, length: 2 } as const;
-const DROP = 0;
 const UDP_COMMENT = /^udp names by port (\d+)$/;
 
 function dnsRules(ports: DnsPorts): readonly TableRule<Chain>[] {
@@ -34,19 +42,15 @@ function dnsRules(ports: DnsPorts): readonly TableRule<Chain>[] {
     chain: "output" as const,
     comment: `${protocol} names by port ${ports[protocol]}`,
     expressions: [
-      payload({ base: "network", offset: 16, length: 4 }, R.A),
-      compare(R.A, ipBytes(DNS_ADDRESS)),
+      ...isAddress(DNS_ADDRESS, DESTINATION),
       ...ofProtocol(PROTOCOL_NUMBER[protocol]),
       ...toPort(DNS_PORT),
       statements.immediate(R.A, ipBytes(DNS_ADDRESS)),
       statements.immediate(R.B, u16be(ports[protocol])),
-      statements.translate({ to: "destination", family: statements.NF_FAMILY.IPV4, address: R.A, port: R.B }),
+      nat("destination", "v4", R.B),
     ],
   }));
-  const ofServer = [
-    payload({ base: "network", offset: SOURCE.v4, length: 4 }, R.A),
-    compare(R.A, ipBytes(DNS_ADDRESS)),
-  ];
+  const ofServer = isAddress(DNS_ADDRESS, SOURCE);
   const isError = [
     ...ofProtocol(ICMP.PROTOCOL),
     payload({ base: "transport", offset: 0, length: 1 }, R.A),
@@ -61,7 +65,7 @@ function dnsRules(ports: DnsPorts): readonly TableRule<Chain>[] {
   const comment = "names are asked for again while no daemon runs";
   return [
     ...redirects,
-    { chain: "errors", comment, expressions: [...ofServer, ...isError, expressions.verdict(DROP)] },
+    { chain: "errors", comment, expressions: [...ofServer, ...isError, expressions.verdict(expressions.VERDICT.DROP)] },
   ];
 }
 
@@ -81,13 +85,13 @@ export function udpPortOf(comments: readonly (string | undefined)[]): number | u
  * kernel.
  */
 export function dnsRuleMessages(ports: DnsPorts, isNew: boolean): readonly Message[] {
-  const chain = (name: Chain): Parameters<typeof nftables.addRule>[0] => ({ ...DNS_TABLE, chain: name });
+  const chain = (name: Chain): nftables.ChainName => ({ ...DNS_TABLE, chain: name });
   const { OUTPUT } = nftables.HOOK;
   return [
     ...(isNew ? [] : dropTable(DNS_TABLE)),
     nftables.addTable(DNS_TABLE),
     nftables.addBaseChain(chain("output"), { type: "nat", hook: OUTPUT, priority: PRIORITY.DSTNAT }),
     nftables.addBaseChain(chain("errors"), { type: "filter", hook: OUTPUT, priority: PRIORITY.FILTER }),
-    ...dnsRules(ports).map((rule) => nftables.addRule(chain(rule.chain), rule)),
+    ...dnsRules(ports).map(asMessage(DNS_TABLE)),
   ];
 }

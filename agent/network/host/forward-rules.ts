@@ -23,6 +23,7 @@ import {
   dropTable,
   matchInterface,
   ofFamily,
+  resetTable,
 } from "../rule-helpers.ts";
 
 const { META, VERDICT, compare, meta, verdict } = expressions;
@@ -91,8 +92,7 @@ export function forwardMessages(rules: readonly TableRule<Chain>[]): readonly Me
   if (rules.length === 0) return dropTable(FORWARD_TABLE);
   const base = { type: "filter", hook: nftables.HOOK.FORWARD, priority: PRIORITY.FILTER } as const;
   return [
-    ...dropTable(FORWARD_TABLE),
-    nftables.addTable(FORWARD_TABLE),
+    ...resetTable(FORWARD_TABLE),
     nftables.addBaseChain({ ...FORWARD_TABLE, chain: "forward" }, base),
     ...["own", "foreign"].map((chain) => nftablesSets.addChain({ ...FORWARD_TABLE, chain })),
     ...rules.map(asMessage(FORWARD_TABLE)),

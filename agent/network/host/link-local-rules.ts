@@ -17,6 +17,7 @@ import {
   matchInterface,
   ofFamily,
   ofProtocol,
+  resetTable,
   toPort,
   within,
 } from "../rule-helpers.ts";
@@ -58,8 +59,7 @@ export function linkLocalMessages(rules: readonly TableRule[]): readonly Message
   if (rules.length === 0) return dropTable(LINK_LOCAL_TABLE);
   const base = { type: "filter", hook: nftables.HOOK.PREROUTING, priority: PRIORITY.MANGLE } as const;
   return [
-    ...dropTable(LINK_LOCAL_TABLE),
-    nftables.addTable(LINK_LOCAL_TABLE),
+    ...resetTable(LINK_LOCAL_TABLE),
     nftables.addBaseChain({ ...LINK_LOCAL_TABLE, chain: CHAIN }, base),
     ...rules.map(asMessage(LINK_LOCAL_TABLE)),
   ];

@@ -24,7 +24,7 @@ import { Members, defaultRoutesOf } from "./members.ts";
 import { BRIDGE, HOST, NONE, bridgeOf } from "./network.ts";
 import { LocalAttachments } from "./attachments.ts";
 import { LOCAL_TABLES } from "./rules.ts";
-import type { Connections, EngineNetworks, NamedNetwork } from "./types.ts";
+import type { Connections, NamedNetwork } from "./types.ts";
 import { Veths } from "./veths.ts";
 import { Sandboxes, isClusterScoped, publishedBy } from "./sandboxes.ts";
 
@@ -48,7 +48,12 @@ export type NetworkCatalog = Pick<Catalog, "list" | "get" | "create" | "remove">
 /** Interval between checks of the kernel and the leader's table against the desired state. */
 const CHECK_MS = 10_000;
 
-export class LocalNetworks implements EngineNetworks {
+/**
+ * A container is attached to exactly the `places` in its request.
+ * Networks are referenced by ID or by name, and a name also finds a network that was recreated. In mode
+ * "container:<id>", that container must already be attached.
+ */
+export class LocalNetworks {
   readonly #options: LocalNetworksOptions;
   readonly #members = new Members();
   readonly #firewall: Firewall;
@@ -113,11 +118,18 @@ export class LocalNetworks implements EngineNetworks {
     return this.#catalog;
   }
 
+  /**
+   * Accepts an ID, name or ID prefix, and "default" for "bridge". Throws NotFound, or PermissionDenied if the network
+   * is not attachable.
+   */
   async resolve(ref: string, signal: AbortSignal): Promise<NamedNetwork> {
     await this.#start();
     return (await this.#attachments.find(NetworkPlace.create({ network: ref }), signal)).network;
   }
 
+  /**
+   * Returns the attachments with their network IDs. Throws like `resolve`, and InvalidArgument for invalid settings.
+   */
   async check(attachments: readonly NetworkPlace[], signal: AbortSignal): Promise<readonly NetworkPlace[]> {
     await this.#start();
     return (await this.#attachments.check(attachments, signal)).map(({ network, place: attachment }) => ({
@@ -126,6 +138,7 @@ export class LocalNetworks implements EngineNetworks {
     }));
   }
 
+  /** Returns undefined if this host does not currently know the network. */
   nameOf(networkId: string): string | undefined {
     return this.#known(networkId)?.name;
   }
@@ -151,10 +164,12 @@ export class LocalNetworks implements EngineNetworks {
     return this.#holdings.attach(request, signal);
   }
 
+  /** Adopts a container that a previous daemon attached. */
   resume({ containerId }: NetworkAttachRequest, signal: AbortSignal): Promise<void> {
     return this.#holdings.resume(containerId, signal);
   }
 
+  /** Changes a running container's attachments or name. Rolls back on failure. */
   change(request: NetworkAttachRequest, signal: AbortSignal): Promise<Reservation> {
     return this.#holdings.change(request, signal);
   }
@@ -168,10 +183,12 @@ export class LocalNetworks implements EngineNetworks {
     return this.#holdings.detach(containerId, signal);
   }
 
+  /** Releases the resources of all other standalone containers. Tasks are not affected. */
   async reconcile(containerIds: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
     for (const id of [...this.#holdings.all.keys()]) if (!containerIds.has(id)) await this.detach(id, signal);
   }
 
+  /** Also works for task containers. Empty if the container is not running. */
   connectionsOf(containerId: string): Connections {
     const holding = this.#holdings.all.get(containerId);
     if (holding !== undefined) return standaloneConnections(holding);

@@ -31,20 +31,19 @@ import {
   TO_OWN_PORT,
   type TableName,
   type TableRule,
-} from "../rule-helpers.ts";
-import {
   asMessage,
-  dropTable,
-  elementKey,
-  lengthOf,
   dnatExemptions,
   dnatTargetBytes,
+  elementKey,
+  lengthOf,
+  loadAddress,
+  resetTable,
   within,
 } from "../rule-helpers.ts";
 import { type BoundPort, isEverywhere } from "./host-ports.ts";
 import { OPTION, bridgeOf, isOff } from "./network.ts";
 
-const { COMPARE, META, VERDICT, compare, meta, payload, verdict } = expressions;
+const { COMPARE, META, VERDICT, compare, meta, verdict } = expressions;
 const TABLE = "tsswarm-machine";
 export const LOCAL_TABLES: Readonly<Record<Family, TableName>> = {
   v4: { family: nftables.FAMILY.IPV4, table: TABLE },
@@ -58,7 +57,7 @@ export interface PortMapping extends MapElement {
 }
 
 export function localRules(family: Family, networks: readonly NetworkEntry[]): readonly TableRule[] {
-  const address = payload({ base: "network", offset: DESTINATION[family], length: lengthOf(family) }, R.B + 1);
+  const address = loadAddress(family, DESTINATION, R.B + 1);
   const ports = ["prerouting", "output"].flatMap((chain) => [
     {
       chain,
@@ -118,8 +117,7 @@ export function localTable(family: Family, networks: readonly NetworkEntry[]): r
     length: key.length + lengthOf(family),
   };
   return [
-    ...dropTable(table),
-    nftables.addTable(table),
+    ...resetTable(table),
     nftablesSets.addMap({ ...table, set: "ports" }, { key, data }),
     nftablesSets.addMap({ ...table, set: "bound" }, { key: withAddress, data }),
     ...Object.entries(CHAINS).map(([chain, base]) => nftables.addBaseChain({ ...table, chain }, base)),

@@ -23,24 +23,26 @@ import {
   asMessage,
   dnatExemptions,
   dnatTargetBytes,
-  dropTable,
   elementKey,
   hostU32,
   inDirection,
+  isAddress,
   lengthOf,
+  loadAddress,
+  nat,
   ofFamily,
   ofProtocol,
+  resetTable,
   ruleText,
   toPort,
   within,
 } from "../rule-helpers.ts";
 
-export type SetName = Parameters<typeof nftablesSets.addSet>[0];
+export type SetName = nftablesSets.SetName;
 type BaseChain = Parameters<typeof nftables.addBaseChain>[1];
 
 const { HOOK } = nftables;
 const { TYPE } = nftablesSets;
-const { NF_FAMILY } = statements;
 const { COMPARE, META, VERDICT, compare, mask, meta, payload, verdict } = expressions;
 
 export const HOST_TABLE: TableName = { family: nftables.FAMILY.INET, table: "tsm" };
@@ -89,7 +91,7 @@ export function vxlanRules(options: DataPathOptions): readonly TableRule[] {
       ...ofProtocol(PROTOCOL_NUMBER.udp),
       ...toPort(dataPathPort),
       // The sender comes first, so that packets from nodes need only one lookup.
-      payload({ base: "network", offset: SOURCE[family], length: lengthOf(family) }, R.A),
+      loadAddress(family, SOURCE),
       statements.inSet({ name: PEERS[family].set, from: R.A, not: true }),
       ...ofCluster,
       verdict(VERDICT.DROP),
@@ -101,9 +103,9 @@ export function vxlanRules(options: DataPathOptions): readonly TableRule[] {
     comment: `no container speaks to the data path of nodes, ${family}`,
     expressions: [
       ...ofFamily(family),
-      payload({ base: "network", offset: DESTINATION[family], length: lengthOf(family) }, R.A),
+      loadAddress(family, DESTINATION),
       statements.inSet({ name: PEERS[family].set, from: R.A }),
-      payload({ base: "network", offset: SOURCE[family], length: lengthOf(family) }, R.A),
+      loadAddress(family, SOURCE),
       statements.inSet({ name: PEERS[family].set, from: R.A, not: true }),
       verdict(VERDICT.DROP),
     ],
@@ -121,10 +123,7 @@ export function hostRules(options: HostOptions): readonly TableRule[] {
   const published = [...TO_OWN_PORT, statements.verdictOfMap({ name: PORTS.set, from: R.A })];
   const perFamily = familiesOf(plan).flatMap((family): readonly TableRule[] => {
     const own = ipBytes(MESH.host[family]);
-    const toOwn = [
-      statements.immediate(R.A, own),
-      statements.translate({ to: "source", family: family === "v4" ? NF_FAMILY.IPV4 : NF_FAMILY.IPV6, address: R.A }),
-    ];
+    const toOwn = [statements.immediate(R.A, own), nat("source", family)];
     const subnet = plan.subnets[family] ?? "";
     return [
       {
@@ -175,7 +174,7 @@ export function hostRules(options: HostOptions): readonly TableRule[] {
         ...ofFamily("v4"),
         ...within("127.0.0.0/8", SOURCE),
         statements.immediate(R.A, ipBytes(MESH.host.v4)),
-        statements.translate({ to: "source", family: NF_FAMILY.IPV4, address: R.A }),
+        nat("source", "v4"),
       ],
     },
     ...perFamily,
@@ -209,8 +208,7 @@ export function vxlanMessages(options: DataPathOptions, plan: MeshPlan): readonl
 /** Recreates the table with the sets and chains that `vxlanRules` need. */
 function filterTable(plan: MeshPlan): readonly Message[] {
   return [
-    ...dropTable(HOST_TABLE),
-    nftables.addTable(HOST_TABLE),
+    ...resetTable(HOST_TABLE),
     nftablesSets.addSet(PEERS.v4, { type: TYPE.IPV4, length: 4 }),
     nftablesSets.addSet(PEERS.v6, { type: TYPE.IPV6, length: 16 }),
     nftablesSets.addSet(VNIS, { type: TYPE.INTEGER, length: 4 }),
@@ -271,7 +269,7 @@ export function portMessages(change: {
     const known = before.get(key);
     if (known !== undefined && sameBackends(known, port)) continue;
     const chain = { ...HOST_TABLE, chain: key };
-    messages.push(...(known === undefined ? [nftablesSets.addChain(chain)] : [nftablesSets.flushChain(chain)]));
+    messages.push(known === undefined ? nftablesSets.addChain(chain) : nftablesSets.flushChain(chain));
     for (const { map, rule } of portRules(port)) {
       id += 1;
       messages.push(
@@ -312,12 +310,7 @@ export function portRules(port: MeshPort): readonly PortRule[] {
         ...ofFamily(family),
         statements.numberIncrement(backends.length, R.A),
         statements.lookupAnonymous({ id: mapId, from: R.A, to: R.A }),
-        statements.translate({
-          to: "destination",
-          family: isV4 ? NF_FAMILY.IPV4 : NF_FAMILY.IPV6,
-          address: R.A,
-          port: isV4 ? R.B : R.E,
-        }),
+        nat("destination", family, isV4 ? R.B : R.E),
       ],
     });
     return [{ map, rule }];
@@ -333,12 +326,7 @@ function keptRules(port: MeshPort): readonly PortRule[] {
     const rule: TableRule = {
       chain: portKey(port),
       comment: `a program has it on ${address}`,
-      expressions: [
-        ...ofFamily(family),
-        payload({ base: "network", offset: DESTINATION[family], length: lengthOf(family) }, R.A),
-        compare(R.A, ipBytes(address)),
-        verdict(VERDICT.ACCEPT),
-      ],
+      expressions: [...ofFamily(family), ...isAddress(address, DESTINATION), verdict(VERDICT.ACCEPT)],
     };
     return { rule: () => rule };
   });

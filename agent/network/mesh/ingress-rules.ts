@@ -8,6 +8,7 @@ import { ipBytes } from "../../../proto/base/ip.ts";
 import { type SetName, familiesOf } from "./host-rules.ts";
 import {
   DESTINATION,
+  IS_NEW,
   type Message,
   PRIORITY,
   R,
@@ -16,27 +17,25 @@ import {
   UNRELATED,
   WRONG_INTERFACE,
   asMessage,
-  dropTable,
   hostU32,
   inDirection,
-  lengthOf,
+  loadAddress,
   ofFamily,
   ofProtocol,
   outside,
+  resetTable,
   within,
 } from "../rule-helpers.ts";
 import { MESH } from "./constants.ts";
 import type { MeshPlan, AddressPair } from "./plan.ts";
 
-type TableName = Parameters<typeof nftables.addTable>[0];
-
 const { HOOK } = nftables;
 const { TYPE } = nftablesSets;
 const { CT, DIRECTION } = statements;
-const { COMPARE, META, VERDICT, compare, conntrack, mask, meta, payload, verdict } = expressions;
+const { META, VERDICT, compare, conntrack, mask, meta, payload, verdict } = expressions;
 
-export const INGRESS_TABLE: TableName = { family: nftables.FAMILY.INET, table: "mesh" };
-export const EGRESS_TABLE: TableName = { family: nftablesSets.FAMILY_NETDEV, table: "mesh" };
+export const INGRESS_TABLE: nftables.TableName = { family: nftables.FAMILY.INET, table: "mesh" };
+export const EGRESS_TABLE: nftables.TableName = { family: nftablesSets.FAMILY_NETDEV, table: "mesh" };
 /** Addresses of this node's tasks. */
 export const LOCAL: Readonly<Record<keyof AddressPair, SetName>> = {
   v4: { ...INGRESS_TABLE, set: "local4" },
@@ -56,7 +55,6 @@ export interface LocalTask {
 const SOURCE_NODE = { base: "link", offset: 8, length: 4 } as const;
 const SOURCE_ZONE = { base: "link", offset: 10, length: 2 } as const;
 const DESTINATION_NODE = { base: "link", offset: 2, length: 4 } as const;
-const STATE_NEW = hostU32(8);
 const TCP = 6;
 
 const CHAINS: Readonly<Record<string, Parameters<typeof nftables.addBaseChain>[1]>> = {
@@ -82,7 +80,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
   const cameBy = (index: number): TableRule["expressions"] => [meta(META.IIF, R.A), compare(R.A, hostU32(index))];
   const toLocal = (family: keyof AddressPair): TableRule["expressions"] => [
     ...ofFamily(family),
-    payload({ base: "network", offset: DESTINATION[family], length: lengthOf(family) }, R.A),
+    loadAddress(family, DESTINATION),
     statements.inSet({ name: LOCAL[family].set, from: R.A }),
   ];
   const isGone = (family: keyof AddressPair): TableRule["expressions"] => [
@@ -185,9 +183,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
       chain: "marks",
       comment: "which node the client came in by",
       expressions: [
-        conntrack(CT.STATE, R.A),
-        mask(R.A, STATE_NEW),
-        compare(R.A, hostU32(0), COMPARE.NEQ),
+        ...IS_NEW,
         ...cameBy(devices.vxlan),
         payload(SOURCE_NODE, R.A),
         statements.setConntrack({ key: CT.MARK }, R.A),
@@ -200,7 +196,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
       expressions: [
         ...inDirection(DIRECTION.ORIGINAL),
         ...ofFamily(family),
-        payload({ base: "network", offset: SOURCE[family], length: lengthOf(family) }, R.A),
+        loadAddress(family, SOURCE),
         statements.inSet({ name: INTERNAL_ONLY[family].set, from: R.A }),
         statements.reject("unreachable"),
       ],
@@ -212,8 +208,7 @@ export function ingressRules({ plan, devices }: IngressOptions): readonly TableR
 export function ingressMessages(options: IngressOptions, local: readonly LocalTask[]): readonly Message[] {
   const egress = { ...EGRESS_TABLE, chain: "egress" };
   return [
-    ...dropTable(INGRESS_TABLE),
-    nftables.addTable(INGRESS_TABLE),
+    ...resetTable(INGRESS_TABLE),
     ...[LOCAL, INTERNAL_ONLY].flatMap(({ v4, v6 }) => [
       nftablesSets.addSet(v4, { type: TYPE.IPV4, length: 4 }),
       nftablesSets.addSet(v6, { type: TYPE.IPV6, length: 16 }),
@@ -222,8 +217,7 @@ export function ingressMessages(options: IngressOptions, local: readonly LocalTa
     ...[FROM_NODES, FROM_HOST].map((chain) => nftablesSets.addChain({ ...INGRESS_TABLE, chain })),
     ...ingressRules(options).map(asMessage(INGRESS_TABLE)),
     ...localMessages(local),
-    ...dropTable(EGRESS_TABLE),
-    nftables.addTable(EGRESS_TABLE),
+    ...resetTable(EGRESS_TABLE),
     nftablesSets.addDeviceChain(egress, { hook: nftablesSets.DEVICE_HOOK.EGRESS, device: MESH.vxlan }),
     ...egressRules(options.plan).map(asMessage(EGRESS_TABLE)),
   ];

@@ -5,7 +5,17 @@ import { expressions, nftables, rtnetlink, rtnetlinkRouting, statements, u16be }
 import { ipBytes } from "../../../proto/base/ip.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
 import { MESH } from "../mesh/constants.ts";
-import { DESTINATION, type Message, PRIORITY, R, SOURCE, dropTable, isAddress, ofProtocol } from "../rule-helpers.ts";
+import {
+  DESTINATION,
+  type Message,
+  PRIORITY,
+  R,
+  SOURCE,
+  isAddress,
+  nat,
+  ofProtocol,
+  resetTable,
+} from "../rule-helpers.ts";
 
 const TABLE = { family: nftables.FAMILY.IPV4, table: "tsswarm-routes" } as const;
 const CHAIN = { ...TABLE, chain: "listeners" } as const;
@@ -16,8 +26,7 @@ const REPLY_PRIORITY = 100;
 export function redirectMessages(ingressAddress: string, targets: ReadonlyMap<number, string>): readonly Message[] {
   const { compare, payload } = expressions;
   return [
-    ...dropTable(TABLE),
-    nftables.addTable(TABLE),
+    ...resetTable(TABLE),
     nftables.addBaseChain(CHAIN, { type: "nat", hook: nftables.HOOK.PREROUTING, priority: PRIORITY.DSTNAT }),
     ...[...targets].map(([port, address]) =>
       nftables.addRule(CHAIN, {
@@ -29,7 +38,7 @@ export function redirectMessages(ingressAddress: string, targets: ReadonlyMap<nu
           payload({ base: "transport", offset: 2, length: 2 }, R.B),
           compare(R.B, u16be(port)),
           statements.immediate(R.A, ipBytes(address)),
-          statements.translate({ to: "destination", family: statements.NF_FAMILY.IPV4, address: R.A, port: R.B }),
+          nat("destination", "v4", R.B),
         ],
       }),
     ),

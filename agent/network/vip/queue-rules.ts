@@ -1,15 +1,15 @@
 // Builds the nftables rules in a container's namespace that queue its first packet to an unknown address until the
 // daemon has looked it up, and that report who connects to the container. Pure.
 
-import { expressions, statements } from "../../../native/index.ts";
+import { statements } from "../../../native/index.ts";
 import {
   DESTINATION,
   type Expression,
+  IS_NEW,
   R,
   SOURCE,
   type TableRule,
-  hostU32,
-  lengthOf,
+  loadAddress,
   ofFamily,
   within,
 } from "../rule-helpers.ts";
@@ -18,13 +18,6 @@ export type QueueKind = (typeof statements.QUEUE_KINDS)[number];
 
 /** The queue number, which is the same in every container's namespace. */
 export const LOOKUP_QUEUE = 4_711;
-const { COMPARE, compare, conntrack, mask, payload } = expressions;
-const STATE_NEW = hostU32(8);
-const IS_NEW: readonly Expression[] = [
-  conntrack(statements.CT.STATE, R.A),
-  mask(R.A, STATE_NEW),
-  compare(R.A, hostU32(0), COMPARE.NEQ),
-];
 
 export interface QueueRuleOptions {
   readonly queue: QueueKind;
@@ -42,7 +35,7 @@ export function queueRules({ queue, subnets, gone, near }: QueueRuleOptions): re
       ...ofFamily(family),
       ...IS_NEW,
       ...within(subnet, offset),
-      payload({ base: "network", offset: offset[family], length: lengthOf(family) }, R.A),
+      loadAddress(family, offset),
       statements.inSet({ name: gone[family], from: R.A, not: true }),
       statements.inSet({ name: near[family], from: R.A, not: true }),
     ];

@@ -1,7 +1,7 @@
 // Builds the nftables rules in a container's namespace that load-balance a service's virtual IP across its tasks, with
 // one round-robin chain per address. Traffic to a removed task, or to a service without tasks, is rejected. Pure.
 
-import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
+import { nftables, nftablesSets, statements } from "../../../native/index.ts";
 import { familyOf, ipBytes } from "../../../proto/base/ip.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
@@ -15,21 +15,20 @@ import {
   type TableRule,
   asMessage,
   dropTable,
+  hostU32,
+  loadAddress,
+  nat,
+  ofFamily,
   ofProtocol,
+  ruleText,
 } from "../rule-helpers.ts";
-import { hostU32, lengthOf, ofFamily } from "../rule-helpers.ts";
 import { type QueueKind, queueRules } from "./queue-rules.ts";
 
-type SetName = Parameters<typeof nftablesSets.addSet>[0];
+type SetName = nftablesSets.SetName;
 
 const { TYPE } = nftablesSets;
-const { NF_FAMILY } = statements;
-const { payload } = expressions;
 
-export const VIP_TABLE: Parameters<typeof nftables.addTable>[0] = {
-  family: nftables.FAMILY.INET,
-  table: "tsswarm-services",
-};
+export const VIP_TABLE: nftables.TableName = { family: nftables.FAMILY.INET, table: "tsswarm-services" };
 const FAMILIES = ["v4", "v6"] as const;
 type Family = (typeof FAMILIES)[number];
 /** Maps virtual IPs to their chains. */
@@ -67,10 +66,7 @@ export interface VipFrame {
 /** Returns the rules that do not depend on services. */
 function frameRules({ queue, subnets }: VipFrame): readonly TableRule[] {
   const rules = FAMILIES.flatMap((family) => {
-    const to = [
-      ...ofFamily(family),
-      payload({ base: "network", offset: DESTINATION[family], length: lengthOf(family) }, R.A),
-    ];
+    const to = [...ofFamily(family), loadAddress(family, DESTINATION)];
     const isGone = [...to, statements.inSet({ name: GONE[family].set, from: R.A })];
     return [
       {
@@ -108,7 +104,7 @@ export function vipMessages(
   { leads, turn, isBare = false }: { readonly leads: VipTargets; readonly turn: number; readonly isBare?: boolean },
 ): readonly Message[] {
   const { HOOK } = nftables;
-  const chain = (name: string): Parameters<typeof nftables.addBaseChain>[0] => ({ ...VIP_TABLE, chain: name });
+  const chain = (name: string): nftables.ChainName => ({ ...VIP_TABLE, chain: name });
   const keys = { v4: { type: TYPE.IPV4, length: 4 }, v6: { type: TYPE.IPV6, length: 16 } };
   return [
     ...(isBare ? [] : dropTable(VIP_TABLE)),
@@ -182,7 +178,7 @@ export function vipKeys(leads: VipTargets): readonly (readonly [SetName, Readonl
 
 /** Returns the identity (chain and comment) of each rule. */
 export function vipTexts(frame: VipFrame, leads: VipTargets): readonly string[] {
-  const texts = frameRules(frame).map(({ chain, comment }) => `${chain}: ${comment}`);
+  const texts = frameRules(frame).map(ruleText);
   const turns = [...leads].flatMap(([address, meaning]) =>
     meaning.kind === "service" && meaning.backends.length > 0
       ? [`${chainOf(address)}: ${roundRobinComment(meaning.backends)}`]
@@ -211,11 +207,7 @@ function roundRobinMessages(lead: {
       ...ofFamily(familyOf(address)),
       statements.numberIncrement(backends.length, R.A),
       statements.lookupAnonymous({ id, from: R.A, to: R.A }),
-      statements.translate({
-        to: "destination",
-        family: isV4 ? NF_FAMILY.IPV4 : NF_FAMILY.IPV6,
-        address: R.A,
-      }),
+      nat("destination", familyOf(address)),
     ],
   };
   return [...nftablesSets.addAnonymousMap(VIP_TABLE, map), asMessage(VIP_TABLE)(rule)];

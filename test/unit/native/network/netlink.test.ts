@@ -210,7 +210,7 @@ test("parses the hook and policy of base chains, and skips other chains", () => 
   const base = nftables.addBaseChain(name, { type: "filter", hook: nftables.HOOK.FORWARD, priority: -5 });
   const plain = { ...base, attributes: base.attributes.slice(0, 2) };
   const answer = decodeMessages(Buffer.concat([encodeMessage(base, 1), encodeMessage(plain, 1)]));
-  assert.deepEqual(nftables.baseChainsOf(answer), [{ ...name, hook: 2, policy: nftables.POLICY.ACCEPT }]);
+  assert.deepEqual(nftables.baseChainsOf(answer), [{ ...name, hook: 2, policy: 1 }]);
   assert.ok(encodeMessage(base, 1).includes(Buffer.from("08000200fffffffb", "hex")), "the priority is signed");
 });
 

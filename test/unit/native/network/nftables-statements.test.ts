@@ -54,13 +54,13 @@ test("backends are chosen round-robin, and the packet goes to the one in a regis
     inner(statements.lookupAnonymous({ id: 1_000, from: 8, to: 8 }), "lookup"),
     hex("0c00 0100 5f5f6d61702564 00 0800 0200 00000008 0800 0300 00000008 0800 0400 000003e8"),
   );
-  const v6 = { to: "destination", family: statements.NF_FAMILY.IPV6, address: 8, port: 12 } as const;
+  const v6 = { to: "destination", family: 10, address: 8, port: 12 } as const;
   assert.equal(
     inner(statements.translate(v6), "nat"),
     hex("0800 0100 00000001 0800 0200 0000000a 0800 0300 00000008 0800 0500 0000000c 0800 0700 00000002"),
   );
   assert.equal(
-    inner(statements.translate({ to: "source", family: statements.NF_FAMILY.IPV4, address: 8 }), "nat"),
+    inner(statements.translate({ to: "source", family: 2, address: 8 }), "nat"),
     hex("0800 0100 00000000 0800 0200 00000002 0800 0300 00000008"),
   );
 });
