@@ -5,9 +5,18 @@
 import { type Command, InvalidArgumentError, type Option } from "commander";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { plural } from "../../proto/base/text.ts";
-import { ALTERNATIVES } from "./alternatives.ts";
 import { UsageError, endsInCommand, nameOf, pathOf, visibleCommands } from "./usage.ts";
 import { invalidFlagText } from "../client/errors.ts";
+
+const STACK = "Compose files are deployed as stacks: `tsswarm stack deploy -c compose.yml NAME`";
+const BUILD = "`tsswarm build` takes the flags of `docker buildx build`, and `tsswarm builder` manages its cache";
+
+/** Hints for Docker commands that tsswarm replaces with other commands. */
+const ALTERNATIVES: ReadonlyMap<string, string> = new Map([
+  ["plugin", "Managed plugins are not supported. To run a volume plugin, see docs/guide/volume-plugins.md"],
+  ["buildx", BUILD],
+  ["compose", STACK],
+]);
 
 /** Exit code for an invalid flag, as in Docker. Other usage errors exit with 1. */
 export const FLAG_EXIT = 125;

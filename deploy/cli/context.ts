@@ -45,6 +45,10 @@ export function warn(context: Context, text: string): void {
   context.stderr.write(plain.endsWith("\n") ? plain : `${plain}\n`);
 }
 
+export function warnAll(context: Context, warnings: Iterable<string>): void {
+  for (const warning of warnings) warn(context, `WARNING: ${warning}`);
+}
+
 /** Formats an error for the user, with a prefix if the daemon reported it. */
 export function failureText(error: unknown, nowMs: number = Date.now()): string {
   const isDaemons = isFromDaemon(error);

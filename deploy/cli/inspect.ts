@@ -10,7 +10,7 @@ export interface InspectRequest<T> {
   readonly refs: readonly string[];
   readonly format: string | undefined;
   /** Set for --pretty. */
-  readonly pretty: ((object: T) => string) | undefined;
+  readonly pretty?: ((object: T) => string) | undefined;
   readonly get: (ref: string) => Promise<T>;
   readonly json: (object: T) => Json;
 }

@@ -10,6 +10,12 @@ import { parseEnvFile } from "../../proto/parse/env-file.ts";
 import { readLines } from "./text.ts";
 import { UsageError } from "./usage.ts";
 
+export interface PruneOptions {
+  readonly all?: boolean;
+  readonly filter?: readonly string[];
+  readonly force?: boolean;
+}
+
 /** A commander parser that collects the values of a repeatable flag. */
 export function collect(value: string, previous: readonly string[] | undefined): readonly string[] {
   return [...(previous ?? []), value];
@@ -38,6 +44,11 @@ export function parseIntegerFlag(
 export function collectFilter(value: string, previous: readonly string[] | undefined): readonly string[] {
   filtersOf([value]);
   return collect(value, previous);
+}
+
+export function filterOption(keys: string): Option {
+  const help = `Filter output based on conditions provided (${keys})`;
+  return new Option("-f, --filter <filter>", help).argParser(collectFilter);
 }
 
 /** Converts `--filter name=web --filter label=a=b` to request filters. */

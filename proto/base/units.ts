@@ -113,6 +113,10 @@ export function humanDuration(ms: number): string {
   return `${Math.floor(ms / 3_600_000 / 24 / 365)} years`;
 }
 
+export function ago(atMs: number, nowMs: number): string {
+  return `${humanDuration(nowMs - atMs)} ago`;
+}
+
 const NANO = 1_000_000_000;
 
 /** Parses "0.5", "2" or ".25" into nano-CPUs. Throws InvalidArgument. */

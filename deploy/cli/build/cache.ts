@@ -1,6 +1,6 @@
 // Lists and prunes this node's build cache, for `builder` and `system`.
 
-import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
+import { ago, printDecimalBytes } from "../../../proto/base/units.ts";
 import { parseUntil } from "../../../proto/model/prune-filters.ts";
 import type { BuildCacheRecord } from "../../docker/json/responses.ts";
 import { type Context, print } from "../context.ts";
@@ -31,7 +31,7 @@ export async function cacheRecords(context: Context): Promise<readonly BuildCach
 }
 
 export function cacheRow(record: BuildCacheRecord, nowMs: number): Row {
-  const since = (time: string): string => `${humanDuration(nowMs - Date.parse(time))} ago`;
+  const since = (time: string): string => ago(Date.parse(time), nowMs);
   return {
     ID: `${record.ID.slice(0, 12)}${record.InUse ? "*" : ""}`,
     CacheType: record.Type,

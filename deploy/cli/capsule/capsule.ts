@@ -2,20 +2,17 @@
 
 import type { Command } from "commander";
 import { invalid, notFound } from "../../../proto/base/errors.ts";
-import { humanDuration } from "../../../proto/base/units.ts";
+import { ago } from "../../../proto/base/units.ts";
 import type { CapsulesRequest, NodeCapsule } from "../../../proto/gen/control.ts";
 import { type Context, warn } from "../context.ts";
-import { type Columns, type Row, printList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
+import { FORMAT_HELP, filterOption, filtersOf } from "../options.ts";
 import { capsuleJson, prettyCapsule } from "./format.ts";
 import { endText } from "../../client/describe/service/summary.ts";
 import { SHORT_ID } from "../../client/describe/table.ts";
 
-interface ListFlags {
-  readonly filter?: readonly string[];
-  readonly format?: string;
-  readonly quiet?: boolean;
+interface ListFlags extends ListOptions {
   readonly trunc?: boolean;
 }
 
@@ -33,7 +30,7 @@ export function addCapsule(command: Command, context: Context): void {
     .command("ls")
     .alias("list")
     .description("List capsules of exited tasks, newest first")
-    .option("-f, --filter <filter>", "Filter output based on conditions provided (service, node, task)", collectFilter)
+    .addOption(filterOption("service, node, task"))
     .option("--format <string>", FORMAT_HELP)
     .option("--no-trunc", "Do not truncate output")
     .option("-q, --quiet", "Only display task IDs")
@@ -103,7 +100,7 @@ function rowOf(
     Name: taskName,
     Image: image,
     Node: nodeName,
-    Ended: `${humanDuration(nowMs - endedAtMs)} ago`,
+    Ended: ago(endedAtMs, nowMs),
     End: capsule === undefined ? "" : endText(capsule),
   };
 }

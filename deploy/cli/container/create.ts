@@ -3,7 +3,7 @@
 import { rm, writeFile } from "node:fs/promises";
 import type { Command } from "commander";
 import { errorText, hasErrno, hasReason, invalid } from "../../../proto/base/errors.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print, warn, warnAll } from "../context.ts";
 import { pullImage } from "../image/pull.ts";
 import { parseImageArgument } from "../image/transfer.ts";
 import { type CreateFlags, type CreateArguments, addCreateFlags, createRequest } from "./flags/request.ts";
@@ -50,7 +50,7 @@ async function create(context: Context, wanted: CreateArguments): Promise<string
     await pull(context, wanted);
     return request();
   });
-  for (const warning of Warnings ?? []) warn(context, `WARNING: ${warning}`);
+  warnAll(context, Warnings ?? []);
   return Id;
 }
 

@@ -40,7 +40,7 @@ function addFlags(command: Command): Command {
 
 function inspect(context: Context, refs: readonly string[], flags: InspectFlags): Promise<void> {
   const get = (ref: string): Promise<Described> => find(context, ref, flags);
-  return inspectObjects(context, { refs, format: flags.format, pretty: undefined, get, json: withGoName });
+  return inspectObjects(context, { refs, format: flags.format, get, json: withGoName });
 }
 
 type Described = Readonly<Record<string, Json>>;

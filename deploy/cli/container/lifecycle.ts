@@ -4,7 +4,7 @@ import { type Command, Option } from "commander";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { StateChange, StopOptions } from "../../client/api/containers.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print, warnAll } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { addFieldFlags, fieldsOf, integer } from "./flags/field.ts";
 import { LIMIT_FLAGS } from "./flags/limits.ts";
@@ -81,7 +81,7 @@ export function addUpdate(command: Command, context: Context): void {
       const body = fieldsOf(LIMIT_FLAGS, flags);
       const containers = await context.containers();
       await runConcurrently(context, refs, async (ref) => {
-        for (const warning of await containers.update(ref, body)) warn(context, `WARNING: ${warning}`);
+        warnAll(context, await containers.update(ref, body));
         return `${ref}\n`;
       });
     });

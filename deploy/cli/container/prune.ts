@@ -4,13 +4,13 @@ import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
-import { collectFilter, filtersOf } from "../options.ts";
+import { type PruneOptions, collectFilter, filtersOf } from "../options.ts";
 
 export function addPrune(command: Command, context: Context): void {
   command
     .option("--filter <filter>", "Provide filter values (label, label!, until)", collectFilter)
     .option("-f, --force", "Do not prompt for confirmation")
-    .action(async ({ filter, force }: { filter?: readonly string[]; force?: boolean }) => {
+    .action(async ({ filter, force }: PruneOptions) => {
       if (force !== true && !(await confirmed(context, "WARNING! This will remove all stopped containers."))) return;
       print(context, `Total reclaimed space: ${printDecimalBytes(await pruneContainers(context, filter), 4)}`);
     });

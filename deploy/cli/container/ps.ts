@@ -1,7 +1,7 @@
 // `tsswarm ps`: lists this node's containers, including task containers.
 
 import type { Command } from "commander";
-import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
+import { ago, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerSummary } from "../../docker/json/responses.ts";
 import { ownName } from "../../client/api/containers.ts";
 import type { Context } from "../context.ts";
@@ -14,7 +14,6 @@ import { portsText } from "./port.ts";
 
 interface PsFlags extends ListOptions {
   readonly all?: boolean;
-  readonly filter?: readonly string[];
   readonly last?: number;
   readonly latest?: boolean;
   readonly size?: boolean;
@@ -72,7 +71,7 @@ function rowOf(
     Names: ownName(container),
     Networks: Object.keys(container.NetworkSettings.Networks).join(","),
     Ports: portsText(container.Ports),
-    RunningFor: `${humanDuration(nowMs - Created * 1_000)} ago`,
+    RunningFor: ago(Created * 1_000, nowMs),
     Size: `${printDecimalBytes(SizeRw)}${SizeRootFs > 0 ? ` (virtual ${printDecimalBytes(SizeRootFs)})` : ""}`,
     State: container.State,
     Status: container.Status,

@@ -79,7 +79,6 @@ export function addContext(command: Command, context: Context): void {
       inspectObjects(context, {
         refs: names.length === 0 ? [current()] : names,
         format,
-        pretty: undefined,
         get: (name) => Promise.resolve(name).then(() => contextJson(env, name)),
         json: (json) => json,
       }),

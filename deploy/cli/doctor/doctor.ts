@@ -2,9 +2,10 @@
 // and says how to fix a failure.
 
 import { accessSync, constants, existsSync, statfsSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import type { Command } from "commander";
-import { type KernelCheck, checkKernel, findHaproxy } from "../../../native/index.ts";
+import { type KernelCheck, checkKernel, findHaproxy, usernsObstacle } from "../../../native/index.ts";
+import { systemClock as clock } from "../../../proto/base/clock.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import { printBytes } from "../../../proto/base/units.ts";
 import { DEFAULT_STATE_DIR, configuredHaproxy, configuredStateDir } from "../../config-file.ts";
@@ -13,8 +14,10 @@ import { type Context, print } from "../context.ts";
 import { checkIsolation } from "./isolation.ts";
 import { portHolders } from "./port-holders.ts";
 import { checkPorts, storedClusterPort } from "./ports.ts";
-import { checkUserNamespaces } from "./userns.ts";
 import { checkVolumeEngines } from "./volumes.ts";
+
+/** For the check of user namespaces. Any range will do, because nothing runs in it. */
+const ID_MAP = { uid: 2 ** 30, gid: 2 ** 30, size: 65_536 };
 
 const FREE_BYTES_MIN = 1_073_741_824;
 /** The same threshold as the warning in `tsswarm node ls`. */
@@ -98,4 +101,13 @@ function checkStateDir(stateDir: string): KernelCheck {
   } catch (error) {
     return { name, ok: false, detail: `cannot write to ${dir}: ${errorText(error)}` };
   }
+}
+
+/** `dir` is the state directory or its nearest existing parent. Returns no check unless the user is root. */
+async function checkUserNamespaces(dir: string, signal: AbortSignal): Promise<readonly KernelCheck[]> {
+  if (process.getuid?.() !== 0) return [];
+  const probe = { dir: join(dir, `tsswarm-check-${process.pid}`), idMap: ID_MAP, clock };
+  const obstacle = await usernsObstacle(probe, signal);
+  const detail = obstacle ?? "user namespaces with idmapped mounts, used for --userns private";
+  return [{ name: "userns", optional: true, ok: obstacle === undefined, detail }];
 }

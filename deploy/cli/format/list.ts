@@ -9,6 +9,8 @@ import { table } from "../../client/describe/table.ts";
 export type Row = Readonly<Record<string, string | boolean>>;
 
 export interface ListOptions {
+  /** The command applies it before it formats the list. */
+  readonly filter?: readonly string[];
   readonly format?: string | undefined;
   readonly quiet?: boolean | undefined;
 }

@@ -2,18 +2,16 @@
 
 import type { Command } from "commander";
 import { printUtc } from "../../../proto/base/timestamp.ts";
-import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
+import { ago, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ImageStep } from "../../../proto/gen/local.ts";
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
-import { type Columns, type Row, printList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { FORMAT_HELP, addUnsupportedFlags, addSwitch } from "../options.ts";
 import { ONE_PLATFORM } from "./platform.ts";
 
-interface HistoryOptions {
-  readonly format?: string;
+interface HistoryOptions extends ListOptions {
   readonly human?: boolean;
-  readonly quiet?: boolean;
   readonly trunc: boolean;
 }
 
@@ -51,7 +49,7 @@ function rowOf(
 ): Row {
   const by = createdBy.replaceAll("\t", " ");
   const createdAt = printUtc(createdAtMs);
-  const since = createdAtMs <= EPOCH_MS ? "" : `${humanDuration(view.now - createdAtMs)} ago`;
+  const since = createdAtMs <= EPOCH_MS ? "" : ago(createdAtMs, view.now);
   return {
     ID: imageId === "" ? "<missing>" : view.truncate ? imageId.replace(/^sha256:/, "").slice(0, 12) : imageId,
     CreatedAt: createdAt,

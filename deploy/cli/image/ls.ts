@@ -1,19 +1,16 @@
 // `tsswarm image ls`, `tsswarm images`.
 
 import type { Command } from "commander";
-import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
+import { ago, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Image } from "../../../proto/gen/local.ts";
 import { selectImages } from "../../../proto/model/image/filter.ts";
 import { type Context, warn } from "../context.ts";
-import { type Columns, type Row, printList } from "../format/list.ts";
-import { FORMAT_HELP, addUnsupportedFlags, collectFilter, filtersOf } from "../options.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
+import { FORMAT_HELP, addUnsupportedFlags, filterOption, filtersOf } from "../options.ts";
 
-interface LsOptions {
+interface LsOptions extends ListOptions {
   readonly all?: boolean;
   readonly digests?: boolean;
-  readonly filter?: readonly string[];
-  readonly format?: string;
-  readonly quiet?: boolean;
   readonly trunc: boolean;
 }
 
@@ -49,11 +46,7 @@ export function addLs(command: Command, context: Context): void {
     .argument("[REPOSITORY[:TAG]]")
     .option("-a, --all", "Show all images (no effect: images are never hidden)")
     .option("--digests", "Show digests")
-    .option(
-      "-f, --filter <filter>",
-      "Filter output based on conditions provided (before, dangling, label, reference, since, until)",
-      collectFilter,
-    )
+    .addOption(filterOption("before, dangling, label, reference, since, until"))
     .option("--format <string>", FORMAT_HELP)
     .option("--no-trunc", "Don't truncate output")
     .option("-q, --quiet", "Only show image IDs")
@@ -105,7 +98,7 @@ function commonFields(image: Image, { now, truncate }: View): Row {
   const isKnown = createdAtMs > 0;
   return {
     ID: truncate ? id.replace(/^sha256:/, "").slice(0, 12) : id,
-    CreatedSince: isKnown ? `${humanDuration(now - createdAtMs)} ago` : "N/A",
+    CreatedSince: isKnown ? ago(createdAtMs, now) : "N/A",
     CreatedAt: isKnown ? new Date(createdAtMs).toISOString().replace(/T(.*)\.\d+Z$/, " $1 +0000 UTC") : "N/A",
     Size: printDecimalBytes(sizeBytes),
     Containers: String(image.containers),

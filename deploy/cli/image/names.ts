@@ -27,7 +27,6 @@ export function addInspect(command: Command, context: Context): void {
           return image;
         },
         json: imageJson,
-        pretty: undefined,
       });
     });
   addUnsupportedFlags(command, { "--platform <string>": ONE_PLATFORM });

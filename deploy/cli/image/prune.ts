@@ -5,13 +5,7 @@ import { printDecimalBytes } from "../../../proto/base/units.ts";
 import { pruneRequest } from "../../docker/json/image-requests.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print, warn } from "../context.ts";
-import { collectFilter, filtersOf } from "../options.ts";
-
-export interface PruneOptions {
-  readonly all?: boolean;
-  readonly filter?: readonly string[];
-  readonly force?: boolean;
-}
+import { type PruneOptions, collectFilter, filtersOf } from "../options.ts";
 
 /** Removing many layers can take minutes. */
 const PRUNE_MS = 600_000;

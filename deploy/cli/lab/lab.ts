@@ -7,7 +7,7 @@ import { resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { Option, type Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
-import { humanDuration, parseDuration } from "../../../proto/base/units.ts";
+import { ago, parseDuration } from "../../../proto/base/units.ts";
 import { type Context, print } from "../context.ts";
 import { printList } from "../format/list.ts";
 import { collect, parseIntegerFlag } from "../options.ts";
@@ -103,7 +103,7 @@ export function addLab(command: Command, context: Context): void {
             Role: node.role,
             Address: node.address,
             Daemon: pid === undefined ? "stopped" : `running (${pid})`,
-            Created: `${humanDuration(context.now() - lab.createdAtMs)} ago`,
+            Created: ago(lab.createdAtMs, context.now()),
           };
         }),
       );

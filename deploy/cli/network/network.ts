@@ -2,14 +2,15 @@
 
 import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { type Context, print } from "../context.ts";
+import type { Json } from "../../docker/json/value.ts";
+import { type Context, print, warnAll } from "../context.ts";
+import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, collectFilter } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addDetachFlag } from "../service/options.ts";
 import { type ConnectOptions, connect, disconnect } from "./connect.ts";
 import { type CreateOptions, createNetwork } from "./create.ts";
 import { type DoctorFlags, diagnoseNetworks } from "./doctor.ts";
-import { type InspectOptions, inspectNetworks } from "./inspect.ts";
 import { listNetworks } from "./ls.ts";
 import { pruneNetworks } from "./prune.ts";
 
@@ -60,7 +61,15 @@ export function addNetwork(command: Command, context: Context): void {
     .argument("<network...>")
     .option("-f, --format <string>", FORMAT_HELP)
     .option("-v, --verbose", "Include services and their tasks")
-    .action((refs: readonly string[], options: InspectOptions) => inspectNetworks(context, refs, options));
+    .action(async (refs: readonly string[], { format, verbose = false }: { format?: string; verbose?: boolean }) => {
+      const networks = await context.networks();
+      const get = async (ref: string): Promise<Json> => {
+        const { json, warnings } = await networks.inspect(ref, { verbose });
+        warnAll(context, warnings);
+        return json;
+      };
+      await inspectObjects(context, { refs, format, get, json: (json) => json });
+    });
 
   command
     .command("rm")

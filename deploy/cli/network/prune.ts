@@ -3,14 +3,11 @@
 import { checkPruneFilters } from "../../../proto/model/prune-filters.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
-import { filtersOf } from "../options.ts";
+import { type PruneOptions, filtersOf } from "../options.ts";
 
 const WARNING = "WARNING! This will remove all custom networks not used by at least one service or container.";
 
-export async function pruneNetworks(
-  context: Context,
-  options: { readonly filter?: readonly string[]; readonly force?: boolean },
-): Promise<void> {
+export async function pruneNetworks(context: Context, options: PruneOptions): Promise<void> {
   const filters = filtersOf(options.filter);
   checkPruneFilters(filters, context.now());
   if (options.force !== true && !(await confirmed(context, WARNING))) return;

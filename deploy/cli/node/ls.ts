@@ -8,8 +8,8 @@ import { collectPages } from "../../../proto/rpc/pages.ts";
 import { availabilityName, managerStatusName, nodeStateName } from "../../docker/json/objects.ts";
 import { labelTexts } from "../../client/describe/labels.ts";
 import { portConflictWarning } from "../../client/operations/service/port-conflicts.ts";
-import { type Context, warn } from "../context.ts";
-import { type Columns, type Row, printList } from "../format/list.ts";
+import { type Context, warn, warnAll } from "../context.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 
 const COLUMNS: Columns = [
@@ -24,10 +24,7 @@ const COLUMNS: Columns = [
 /** Maximum number of node names in one warning. */
 const NAMES_MAX = 5;
 
-export async function listNodes(
-  context: Context,
-  options: { readonly filter?: readonly string[]; readonly format?: string; readonly quiet?: boolean },
-): Promise<void> {
+export async function listNodes(context: Context, options: ListOptions): Promise<void> {
   const { signal } = context;
   const filters = filtersOf(options.filter);
   const self = (await context.local()).info({ nodeIdOnly: true }, { signal });
@@ -50,8 +47,7 @@ export async function listNodes(
     .map(normalizeNode)
     .filter(({ status }) => status.locked === true)
     .map(({ description }) => `a manager is locked: ${unlockAdvice(description.hostname)}`);
-  for (const warning of [...warnings, ...locked, ...fullDisks(nodes.map(normalizeNode))])
-    warn(context, `WARNING: ${warning}`);
+  warnAll(context, [...warnings, ...locked, ...fullDisks(nodes.map(normalizeNode))]);
   for (const port of programPorts) warn(context, portConflictWarning(port));
 }
 

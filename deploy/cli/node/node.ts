@@ -7,9 +7,9 @@ import { normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { nodeRef } from "../../client/operations/node/ref.ts";
 import { nodeJson } from "../../docker/json/objects.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print, warnAll } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, addSwitch, collect, collectFilter, filtersOf } from "../options.ts";
+import { FORMAT_HELP, addSwitch, collect, filterOption, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { type TaskListOptions, printTasks } from "../service/tasks.ts";
 import { addStats } from "../stats/flags.ts";
@@ -26,11 +26,7 @@ export function addNode(command: Command, context: Context, words?: readonly str
     .command("ls")
     .alias("list")
     .description("List nodes in the cluster")
-    .option(
-      "-f, --filter <filter>",
-      "Filter output based on conditions provided (id, label, node.label, membership, name, role)",
-      collectFilter,
-    )
+    .addOption(filterOption("id, label, node.label, membership, name, role"))
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display IDs")
     .action((options: Parameters<typeof listNodes>[1]) => listNodes(context, options));
@@ -75,17 +71,13 @@ export function addNode(command: Command, context: Context, words?: readonly str
     .command("ps")
     .description("List tasks running on one or more nodes, defaults to current node")
     .argument("[node...]")
-    .option(
-      "-f, --filter <filter>",
-      "Filter output based on conditions provided (id, name, desired-state)",
-      collectFilter,
-    )
+    .addOption(filterOption("id, name, desired-state"))
     .option("--format <string>", FORMAT_HELP)
     .option("--no-trunc", "Do not truncate output")
     .option("--no-resolve", "Do not map IDs to Names")
     .option("-q, --quiet", "Only display task IDs")
-    .action((refs: readonly string[], options: Parameters<typeof listNodeTasks>[1]) =>
-      listNodeTasks(context, { ...options, refs: refs.length === 0 ? ["self"] : refs }),
+    .action((refs: readonly string[], options: TaskListOptions) =>
+      listNodeTasks(context, refs.length === 0 ? ["self"] : refs, options),
     );
 
   addSwitch(command.command("update").description("Update a node").argument("<node>"), {
@@ -131,7 +123,7 @@ export function addNode(command: Command, context: Context, words?: readonly str
       await forEachRef(context, refs, async (ref) => {
         const request = { ref: await nodeRef(context, ref), force: options.force === true };
         const { warnings } = await control.removeNode(request, { signal });
-        for (const warning of warnings) warn(context, `WARNING: ${warning}`);
+        warnAll(context, warnings);
         print(context, ref);
       });
     });
@@ -149,14 +141,11 @@ async function tunnelEntries(context: Context): Promise<ReadonlyMap<string, Tunn
   }
 }
 
-async function listNodeTasks(
-  context: Context,
-  options: TaskListOptions & { readonly refs: readonly string[] },
-): Promise<void> {
+async function listNodeTasks(context: Context, refs: readonly string[], options: TaskListOptions): Promise<void> {
   const { signal } = context;
   const control = await context.control();
   const ids: string[] = [];
-  await forEachRef(context, options.refs, async (ref) => {
+  await forEachRef(context, refs, async (ref) => {
     const node = await control.getNode({ ref: await nodeRef(context, ref) }, { signal });
     ids.push(node.id);
   });

@@ -1,7 +1,7 @@
 // Registry credentials that managers store for the nodes, for `login --cluster` and `logout --cluster`.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { humanDuration } from "../../../proto/base/units.ts";
+import { ago } from "../../../proto/base/units.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { expiryWarning } from "../../../proto/model/image/credential-expiry.ts";
 import { normalizeRegistryCredential } from "../../../proto/model/objects.ts";
@@ -38,7 +38,7 @@ export async function listClusterCredentials(context: Context): Promise<void> {
   const rows = credentials.map(normalizeRegistryCredential).map(({ meta, spec }) => ({
     Registry: spec.registry,
     Username: spec.username,
-    Updated: `${humanDuration(context.now() - meta.updatedAtMs)} ago`,
+    Updated: ago(meta.updatedAtMs, context.now()),
   }));
   printList(context, { rows, columns: COLUMNS, id: "Registry" }, {});
 }

@@ -8,7 +8,7 @@ import { SEARCH_FILTERS, searchedHost } from "../../docker/json/image-requests.t
 import type { Context } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, printList } from "../format/list.ts";
-import { FORMAT_HELP, collectFilter, filtersOf, validatedBy, parseIntegerFlag } from "../options.ts";
+import { FORMAT_HELP, filterOption, filtersOf, parseIntegerFlag, validatedBy } from "../options.ts";
 import { storedCredentials } from "./stored-credentials.ts";
 
 interface SearchOptions {
@@ -33,7 +33,7 @@ export function addSearch(command: Command, context: Context): void {
   command
     .description("Search Docker Hub for images")
     .argument("<TERM>", "Part of an image name. Prefix it with REGISTRY/ to search that registry")
-    .option("-f, --filter <filter>", "Filter output based on conditions provided (is-official, stars)", collectFilter)
+    .addOption(filterOption("is-official, stars"))
     .option("--format <string>", FORMAT_HELP)
     .option("--limit <int>", "Max number of search results", validatedBy(limit))
     .option("--no-trunc", "Don't truncate output")

@@ -38,10 +38,7 @@ const FILTERS: FilterTable<Site> = {
   service: (value) => (site) => [site.route.serviceName, site.route.serviceId].includes(value),
 };
 
-export async function listRoutes(
-  context: Context,
-  options: ListOptions & { readonly filter?: readonly string[] },
-): Promise<void> {
+export async function listRoutes(context: Context, options: ListOptions): Promise<void> {
   const matches = compileFilters(filtersOf(options.filter), FILTERS);
   const { routers, sites: all } = await fetchRouting(context, []);
   const sites = all.filter(matches);

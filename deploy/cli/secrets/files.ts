@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
-import { humanDuration } from "../../../proto/base/units.ts";
+import { ago } from "../../../proto/base/units.ts";
 import type { FileDetails, VersionUse } from "../../../proto/gen/files.ts";
 import { normalizeFile } from "../../../proto/model/objects.ts";
 import { FILE_BYTES_MAX, FILE_KINDS, type FileKindName } from "../../../proto/model/secrets/files.ts";
@@ -15,7 +15,7 @@ import type { DefineCommand } from "../command-types.ts";
 import { type Context, print } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, addUnsupportedFlags, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
+import { FORMAT_HELP, addUnsupportedFlags, collect, filterOption, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { readContent } from "./content.ts";
 import { type SetOptions, setContent } from "./set.ts";
@@ -84,10 +84,10 @@ function addReads(command: Command, context: Context, noun: FileKindName): void 
     .command("ls")
     .alias("list")
     .description(`List ${noun}s`)
-    .option("-f, --filter <filter>", "Filter output based on conditions provided (id, label, name)", collectFilter)
+    .addOption(filterOption("id, label, name"))
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display IDs")
-    .action(async (options: ListOptions & { filter?: readonly string[] }) => {
+    .action(async (options: ListOptions) => {
       const request = { kind, filters: filtersOf(options.filter), withData: false };
       const { files } = await collectPages((await context.control()).listFiles(request, { signal }));
       const rows = files.map((details) => fileRow(noun, details, context.now()));
@@ -120,12 +120,12 @@ function columnsOf(noun: FileKindName): Columns {
 function fileRow(noun: FileKindName, { file }: FileDetails, nowMs: number): Row {
   const { id, meta, spec } = normalizeFile(file);
   return {
-    CreatedAt: `${humanDuration(nowMs - meta.createdAtMs)} ago`,
+    CreatedAt: ago(meta.createdAtMs, nowMs),
     ...(noun === "secret" ? { Driver: "" } : {}),
     ID: id,
     Labels: labelTexts(spec.labels).join(","),
     Name: spec.name,
-    UpdatedAt: `${humanDuration(nowMs - meta.updatedAtMs)} ago`,
+    UpdatedAt: ago(meta.updatedAtMs, nowMs),
   };
 }
 

@@ -21,10 +21,7 @@ const COLUMNS: Columns = [
   ["PORTS", "Ports"],
 ];
 
-export async function listServices(
-  context: Context,
-  options: { readonly filter?: readonly string[]; readonly format?: string; readonly quiet?: boolean },
-): Promise<void> {
+export async function listServices(context: Context, options: ListOptions): Promise<void> {
   const control = await context.control();
   const { services } = await collectPages(
     control.listServices({ filters: filtersOf(options.filter) }, { signal: context.signal }),

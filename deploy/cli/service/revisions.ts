@@ -1,13 +1,34 @@
 // The subcommands of `tsswarm service` that work with revisions: history, diff and rollback.
 
 import type { Command } from "commander";
+import { notFound, preconditionError } from "../../../proto/base/errors.ts";
+import { UINT32_MAX } from "../../../proto/base/integer.ts";
+import { ago } from "../../../proto/base/units.ts";
+import { shortImageName } from "../../../proto/model/image/service-image.ts";
+import {
+  type NormalizedRevision,
+  type NormalizedServiceSpec,
+  normalizeRevision,
+} from "../../../proto/model/objects.ts";
+import { completionsOf, replicasOf } from "../../../proto/model/service/mode.ts";
+import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
 import { rollbackService } from "../../client/operations/service/rollback.ts";
-import type { Context } from "../context.ts";
-import type { ListOptions } from "../format/list.ts";
+import { networkNameResolver } from "../../client/queries/network-names.ts";
+import { type Context, print } from "../context.ts";
+import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP, parseIntegerFlag } from "../options.ts";
-import { serviceDiff, serviceHistory } from "./history.ts";
 import { addDetachFlag, addQuietFlag } from "./options.ts";
 import { showProgress } from "./progress.ts";
+
+const COLUMNS: Columns = [
+  ["REVISION", "Revision"],
+  ["CREATED", "CreatedSince"],
+  ["AUTHOR", "Author"],
+  ["ACTION", "Action"],
+  ["IMAGE", "Image"],
+  ["REPLICAS", "Replicas"],
+];
 
 export function addRevisions(command: Command, context: Context): void {
   command
@@ -36,7 +57,49 @@ export function addRevisions(command: Command, context: Context): void {
     .option("--to <uint>", "Revision to roll back to (default: the previous one)")
     .argument("<service>")
     .action((ref: string, { detach, quiet, to }: { to?: string; detach?: boolean; quiet?: boolean }) => {
-      const revision = to === undefined ? 0 : parseIntegerFlag(to, { flag: "--to", min: 1, max: 4_294_967_295 });
+      const revision = to === undefined ? 0 : parseIntegerFlag(to, { flag: "--to", min: 1, max: UINT32_MAX });
       return showProgress(context, { ref, quiet }, (on) => rollbackService(context, { ref, revision, detach }, on));
     });
+}
+
+async function serviceHistory(context: Context, ref: string, options: ListOptions): Promise<void> {
+  const revisions = await revisionsOf(context, ref);
+  const rows = revisions.map((revision) => ({
+    Revision: String(revision.number),
+    CreatedSince: ago(revision.meta.createdAtMs, context.now()),
+    CreatedAt: new Date(revision.meta.createdAtMs).toISOString(),
+    Author: revision.author,
+    Action: revision.action,
+    Image: shortImageName(revision.spec.task.container),
+    Replicas: String(replicasOf(revision.spec) ?? completionsOf(revision.spec) ?? ""),
+  }));
+  printList(context, { rows, columns: COLUMNS, id: "Revision" }, options);
+}
+
+/** Compares two revisions. One number is compared with the latest revision, and none means the last two. */
+async function serviceDiff(context: Context, ref: string, numbers: readonly string[]): Promise<void> {
+  const revisions = await revisionsOf(context, ref);
+  const [newest, before] = revisions;
+  const [from = before?.number, to = newest?.number] = numbers.map((text) =>
+    parseIntegerFlag(text, { flag: "the revision", min: 1, max: UINT32_MAX }),
+  );
+  if (from === undefined || to === undefined)
+    throw preconditionError(`service ${ref} has only one revision, so there is nothing to compare`);
+  const named = await networkNameResolver(context);
+  const specOf = (number: number): NormalizedServiceSpec => {
+    const found = revisions.find((revision) => revision.number === number);
+    if (found !== undefined) return named(found.spec);
+    const available = revisions.map((revision) => revision.number).join(", ");
+    throw notFound(`service ${ref} has no revision ${number}: available revisions are ${available}`);
+  };
+  const lines = specDifferences(specOf(from), specOf(to));
+  if (lines.length === 0) print(context, `revisions ${from} and ${to} are the same`);
+  for (const line of lines) print(context, line);
+}
+
+/** Newest first. */
+async function revisionsOf(context: Context, ref: string): Promise<readonly NormalizedRevision[]> {
+  const control = await context.control();
+  const { revisions } = await collectPages(control.listRevisions({ ref }, { signal: context.signal }));
+  return revisions.map(normalizeRevision);
 }

@@ -1,6 +1,7 @@
 // `tsswarm service scale`: sets the number of replicas of one or more services.
 
 import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { UINT32_MAX } from "../../../proto/base/integer.ts";
 import type { ConvergeRequest } from "../../client/operations/service/progress/tracker.ts";
 import { type ScaleRequest, scaleService } from "../../client/operations/service/scale.ts";
 import { convergeService } from "../../client/operations/service/converge.ts";
@@ -15,7 +16,7 @@ function parseScale(text: string): ScaleRequest {
   if (at <= 0) throw invalid(`invalid scale specifier '${text}': it must be SERVICE=REPLICAS`);
   const ref = text.slice(0, at);
   const flag = `the replicas of ${ref}`;
-  return { ref, replicas: parseIntegerFlag(text.slice(at + 1), { flag, min: 0, max: 4_294_967_295 }) };
+  return { ref, replicas: parseIntegerFlag(text.slice(at + 1), { flag, min: 0, max: UINT32_MAX }) };
 }
 
 /** If one service cannot be scaled, the others are still scaled. */

@@ -14,7 +14,7 @@ import { prettyService } from "../../client/describe/service/pretty.ts";
 import { removeService } from "../../client/operations/service/control.ts";
 import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
+import { FORMAT_HELP, filterOption, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";
 import { runCreate } from "./create.ts";
@@ -74,11 +74,7 @@ export function addService(command: Command, context: Context, words?: readonly 
     .command("ls")
     .alias("list")
     .description("List services")
-    .option(
-      "-f, --filter <filter>",
-      "Filter output based on conditions provided (id, label, mode, name)",
-      collectFilter,
-    )
+    .addOption(filterOption("id, label, mode, name"))
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display IDs")
     .action((options: Parameters<typeof listServices>[1]) => listServices(context, options));
@@ -86,11 +82,7 @@ export function addService(command: Command, context: Context, words?: readonly 
   command
     .command("ps")
     .description("List the tasks of one or more services")
-    .option(
-      "-f, --filter <filter>",
-      "Filter output based on conditions provided (id, name, node, desired-state)",
-      collectFilter,
-    )
+    .addOption(filterOption("id, name, node, desired-state"))
     .option("--format <string>", FORMAT_HELP)
     .option("--no-trunc", "Do not truncate output")
     .option("--no-resolve", "Do not map IDs to Names")

@@ -23,17 +23,14 @@ import { volumeNotes } from "../../client/operations/service/progress/volume-not
 import { portText } from "../../client/describe/service/summary.ts";
 import { portConflictWarning } from "../../client/operations/service/port-conflicts.ts";
 import { type Context, warn } from "../context.ts";
-import { type Columns, type Row, printList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { SHORT_ID } from "../../client/describe/table.ts";
 
-export interface TaskListOptions {
-  readonly filter?: readonly string[];
-  readonly format?: string;
+export interface TaskListOptions extends ListOptions {
   /** False with --no-trunc. */
   readonly trunc?: boolean;
   /** False with --no-resolve. */
   readonly resolve?: boolean;
-  readonly quiet?: boolean;
 }
 
 const COLUMNS: Columns = [

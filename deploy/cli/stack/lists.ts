@@ -25,14 +25,14 @@ export async function listStacks(context: Context, options: ListOptions): Promis
 }
 
 export async function listStackServices(context: Context, stack: string, options: TaskListOptions): Promise<void> {
-  const services = await servicesOf(context, stack, options.filter);
+  const services = await labelled(context, `${STACK_LABEL}=${stack}`, options.filter);
   if (services.length === 0) warn(context, `Nothing found in stack: ${stack}`);
   else printServices(context, services, options);
 }
 
 export async function listStackTasks(context: Context, stack: string, options: TaskListOptions): Promise<void> {
   const control = await context.control();
-  const ids = (await servicesOf(context, stack)).map(({ service }) => service?.id ?? "");
+  const ids = (await labelled(context, `${STACK_LABEL}=${stack}`)).map(({ service }) => service?.id ?? "");
   let tasks: readonly Task[] = [];
   while (ids.length > 0) {
     const filters = [...filtersOf(options.filter), { key: "service", values: ids.splice(0, FILTER_VALUES_MAX) }];
@@ -40,14 +40,6 @@ export async function listStackTasks(context: Context, stack: string, options: T
   }
   if (tasks.length === 0) throw notFound(`nothing found in stack: ${stack}`);
   await printTasks(context, tasks, options);
-}
-
-function servicesOf(
-  context: Context,
-  stack: string,
-  filter?: readonly string[],
-): Promise<readonly ServiceWithCounts[]> {
-  return labelled(context, `${STACK_LABEL}=${stack}`, filter);
 }
 
 async function labelled(

@@ -3,12 +3,10 @@
 
 import type { Command } from "commander";
 import { type Context, print, warn } from "../context.ts";
-import { FORMAT_HELP, collectFilter } from "../options.ts";
+import { FORMAT_HELP, filterOption } from "../options.ts";
 import type { TaskListOptions } from "../service/tasks.ts";
 import { addDeploy } from "./deploy-flags.ts";
 import { type FileOptions, addFileOptions, sourceOf } from "./files.ts";
-
-const FILTER_HELP = "Filter output based on conditions provided";
 
 export function addStack(command: Command, context: Context): void {
   addDeploy(command, context);
@@ -24,7 +22,7 @@ export function addStack(command: Command, context: Context): void {
   command
     .command("ps")
     .description("List the tasks in the stack")
-    .option("-f, --filter <filter>", `${FILTER_HELP} (id, name, node, desired-state)`, collectFilter)
+    .addOption(filterOption("id, name, node, desired-state"))
     .option("--format <string>", FORMAT_HELP)
     .option("--no-resolve", "Do not map IDs to Names")
     .option("--no-trunc", "Do not truncate output")
@@ -37,7 +35,7 @@ export function addStack(command: Command, context: Context): void {
   command
     .command("services")
     .description("List the services in the stack")
-    .option("-f, --filter <filter>", `${FILTER_HELP} (id, label, mode, name)`, collectFilter)
+    .addOption(filterOption("id, label, mode, name"))
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display IDs")
     .argument("<stack>")

@@ -18,17 +18,10 @@ const intervalOf = (text: string): number =>
   parseIntegerFlag(text, { flag: "--snapshot-interval", min: 1, max: Number.MAX_SAFE_INTEGER });
 
 export function addRaftFlags(command: Command): void {
+  const help = "Stored for compatibility with Docker; has no effect";
   command
-    .option(
-      "--max-snapshots <uint>",
-      "Stored for compatibility with Docker; has no effect",
-      validatedBy(maxSnapshotsOf),
-    )
-    .option(
-      "--snapshot-interval <uint>",
-      "Stored for compatibility with Docker; has no effect",
-      validatedBy(intervalOf),
-    );
+    .option("--max-snapshots <uint>", help, validatedBy(maxSnapshotsOf))
+    .option("--snapshot-interval <uint>", help, validatedBy(intervalOf));
 }
 
 export function changedRaft(before: RaftSettings | undefined, options: RaftOptions): RaftSettings | undefined {

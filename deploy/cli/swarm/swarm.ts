@@ -20,7 +20,7 @@ import { addCa } from "./ca.ts";
 import { addJoinToken, joinTokenText } from "./join-token.ts";
 import { addTokenCommands } from "./stored-tokens.ts";
 import { type TokenOptions, tokenOf } from "./token-file.ts";
-import { type PoolOptions, addPoolFlags, addPoolUpdateFlags, hasPoolFlags, poolFlagsOf, poolsOf } from "./pools.ts";
+import { addPoolFlags, addPoolUpdateFlags, hasPoolFlags, poolFlagsOf, poolsOf } from "./pools.ts";
 import { addRedisFlags } from "./redis.ts";
 import { type SwarmUpdateOptions, addSettings, changeSettings, changedCluster, updateSwarm } from "./update.ts";
 import { addWebhookCommands } from "./webhook.ts";
@@ -42,19 +42,15 @@ export function availabilityOf(text: string): NodeSpec_Availability {
   return availability;
 }
 
-interface InitOptions extends PoolOptions, SwarmUpdateOptions {
+interface AddressOptions {
   readonly listenAddr: string;
   readonly advertiseAddr: string;
   readonly dataPathAddr: string;
   readonly availability: string;
-  readonly forceNewCluster?: boolean;
 }
 
-interface JoinOptions extends TokenOptions {
-  readonly listenAddr: string;
-  readonly advertiseAddr: string;
-  readonly dataPathAddr: string;
-  readonly availability: string;
+interface InitOptions extends AddressOptions, SwarmUpdateOptions {
+  readonly forceNewCluster?: boolean;
 }
 
 export function addSwarm(command: Command, context: Context): void {
@@ -88,17 +84,9 @@ export function addSwarm(command: Command, context: Context): void {
       const { listenAddr, advertiseAddr, dataPathAddr, forceNewCluster = false } = options;
       warnOfDefaultLogFlags(context, options);
       await checkRaftFlags(context, options);
-      const made = await local.swarmInit(
-        {
-          listenAddr,
-          advertiseAddr,
-          dataPathAddr,
-          availability: availabilityOf(options.availability),
-          spec,
-          forceNewCluster,
-        },
-        { signal },
-      );
+      const availability = availabilityOf(options.availability);
+      const request = { listenAddr, advertiseAddr, dataPathAddr, availability, spec, forceNewCluster };
+      const made = await local.swarmInit(request, { signal });
       print(context, `Swarm initialized: current node (${made.nodeId}) is now a manager.\n`);
       print(context, joinTokenText("worker", { token: made.joinTokenWorker, addr: made.addr }));
       print(
@@ -144,21 +132,13 @@ export function addSwarm(command: Command, context: Context): void {
   )
     .option("--token <string>", "Token for entry into the cluster")
     .option("--token-file <file>", 'Read the token from a file ("-" for STDIN)')
-    .action(async (remote: string, options: JoinOptions, join: Command) => {
+    .action(async (remote: string, options: AddressOptions & TokenOptions, join: Command) => {
       const token = await tokenOf(context, options, join);
       const local = await context.local();
       const { listenAddr, advertiseAddr, dataPathAddr } = options;
-      const joined = await local.swarmJoin(
-        {
-          remoteAddrs: [remote],
-          token,
-          listenAddr,
-          advertiseAddr,
-          dataPathAddr,
-          availability: availabilityOf(options.availability),
-        },
-        { signal },
-      );
+      const availability = availabilityOf(options.availability);
+      const request = { remoteAddrs: [remote], token, listenAddr, advertiseAddr, dataPathAddr, availability };
+      const joined = await local.swarmJoin(request, { signal });
       print(context, `This node joined a swarm as a ${joined.role === NodeRole.MANAGER ? "manager" : "worker"}.`);
       if (joined.kernelWarning !== undefined) warn(context, `WARNING: ${joined.kernelWarning}`);
     });

@@ -9,7 +9,7 @@ import { checkRequests } from "../../client/compatibility.ts";
 import { untilServed } from "../../client/operations/route/wait.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print, warn, warnAll } from "../context.ts";
 import { addSwitch, addUnsupportedFlags, parseIntegerFlag, validatedBy } from "../options.ts";
 import { showProgress } from "../service/progress.ts";
 import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, parseVolumePolicy } from "../volume-policy.ts";
@@ -125,7 +125,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   try {
     if (redis !== undefined) {
       const { warnings } = await control.setRedis(redis, { signal });
-      for (const warning of warnings) warn(context, `WARNING: ${warning}`);
+      warnAll(context, warnings);
       applied.push(...flags.filter((flag) => flag.startsWith("--redis")));
     }
     const settings = flags.filter((flag) => !/^--(redis|webhook|acme|dashboard)/.test(flag));

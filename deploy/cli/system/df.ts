@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
-import { humanDuration, printDecimalBytes } from "../../../proto/base/units.ts";
+import { ago, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerUsage, ImageUsage, VolumeUsage } from "../../../proto/gen/local.ts";
 import type { BuildCacheRecord } from "../../docker/json/responses.ts";
 import { CACHE_COLUMNS, cacheRecords, cacheRow } from "../build/cache.ts";
@@ -183,7 +183,7 @@ function containerRow(container: ContainerUsage, now: number): Row {
     Command: `"${ellipsis(command, COMMAND_MAX)}"`,
     LocalVolumes: String(container.volumes),
     Size: printDecimalBytes(container.sizeBytes, 4),
-    RunningFor: `${humanDuration(now - container.createdAtMs)} ago`,
+    RunningFor: ago(container.createdAtMs, now),
     Status: container.isRunning ? "Up" : "Exited",
     Names: container.taskName,
   };

@@ -10,13 +10,10 @@ import { pruneContainers } from "../container/prune.ts";
 import { type Context, print } from "../context.ts";
 import { pruneImages } from "../image/prune.ts";
 import { pruneNetworks } from "../network/prune.ts";
-import { collectFilter, filtersOf } from "../options.ts";
+import { type PruneOptions, collectFilter, filtersOf } from "../options.ts";
 import { removeUnusedVolumes } from "../volume/prune.ts";
 
-interface PruneOptions {
-  readonly all?: boolean;
-  readonly filter?: readonly string[];
-  readonly force?: boolean;
+interface Options extends PruneOptions {
   readonly volumes?: boolean;
 }
 
@@ -27,10 +24,10 @@ export function addSystemPrune(command: Command, context: Context): void {
     .option("--filter <filter>", "Provide filter values (label, label!, until)", collectFilter)
     .option("-f, --force", "Do not prompt for confirmation")
     .option("--volumes", "Prune anonymous volumes")
-    .action((options: PruneOptions) => prune(context, options));
+    .action((options: Options) => prune(context, options));
 }
 
-async function prune(context: Context, options: PruneOptions): Promise<void> {
+async function prune(context: Context, options: Options): Promise<void> {
   const { all = false, filter, volumes = false } = options;
   const given = filtersOf(filter);
   // Every step must accept the filters before the first one removes anything.
@@ -58,8 +55,6 @@ async function prune(context: Context, options: PruneOptions): Promise<void> {
   const gone = cache.length > 0 ? (await pruneCache(context, { ...filters, all })).ids : new Set();
   // Cache records shared with an image were already counted with that image.
   const cacheBytes = cache.reduce((sum, { ID, Shared, Size }) => (gone.has(ID) && !Shared ? sum + Size : sum), 0);
-  print(
-    context,
-    `Total reclaimed space: ${printDecimalBytes(containerBytes + volumeBytes + imageBytes + cacheBytes, 4)}`,
-  );
+  const bytes = containerBytes + volumeBytes + imageBytes + cacheBytes;
+  print(context, `Total reclaimed space: ${printDecimalBytes(bytes, 4)}`);
 }

@@ -80,7 +80,6 @@ function addReads(command: Command, context: Context): void {
         format,
         get: (ref) => (ref === SELF ? control.getCurrentUser({}, { signal }) : control.getUser({ ref }, { signal })),
         json: (user) => userJson(normalizeUser(user), context.now()),
-        pretty: undefined,
       });
     });
 }

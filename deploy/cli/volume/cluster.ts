@@ -6,7 +6,7 @@ import type { ClusterVolume } from "../../../proto/gen/volumes.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { confirmed } from "../confirm.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print, warnAll } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { nodeRef } from "../../client/operations/node/ref.ts";
 import { filtersOf } from "../options.ts";
@@ -19,10 +19,7 @@ const COLUMNS: Columns = [
   ["STATUS", "Status"],
 ];
 
-export async function listClusterVolumes(
-  context: Context,
-  options: ListOptions & { readonly filter?: readonly string[] },
-): Promise<void> {
+export async function listClusterVolumes(context: Context, options: ListOptions): Promise<void> {
   const control = await context.control();
   const { format = "table", quiet = false } = options;
   // Measuring sizes walks every directory of every volume.
@@ -77,10 +74,6 @@ export function addHomeCommands(command: Command, context: Context): void {
       print(context, `Volume ${name} on node ${hostname} is no longer the home of ${services.join(", ")}.`);
       warnAll(context, warnings);
     });
-}
-
-export function warnAll(context: Context, warnings: readonly string[]): void {
-  for (const warning of warnings) warn(context, `WARNING: ${warning}`);
 }
 
 function ageOf({ replicaAgeMs }: ClusterVolume): string {

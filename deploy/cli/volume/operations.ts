@@ -2,10 +2,10 @@
 
 import type { Command } from "commander";
 import { notFound } from "../../../proto/base/errors.ts";
+import { ago } from "../../../proto/base/units.ts";
 import { type Context, print } from "../context.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
-import { ago } from "./backups/list.ts";
 
 const COLUMNS: Columns = [
   ["VOLUME", "Volume"],

@@ -3,13 +3,7 @@
 import type { PruneVolumesRequest } from "../../../proto/gen/local.ts";
 import { takeBoolean } from "../../../proto/model/filters.ts";
 import { type Context, print, warn } from "../context.ts";
-import { filtersOf } from "../options.ts";
-
-export interface PruneOptions {
-  readonly all?: boolean;
-  readonly filter?: readonly string[];
-  readonly force?: boolean;
-}
+import { type PruneOptions, filtersOf } from "../options.ts";
 
 /** `--all` is short for `--filter all=true`. Throws InvalidArgument. */
 export function volumePruneRequest({ all, filter = [] }: PruneOptions): Omit<PruneVolumesRequest, "withWarnings"> {

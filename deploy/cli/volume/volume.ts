@@ -9,16 +9,16 @@ import { volumeJson } from "../../docker/json/volume.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { labelTexts } from "../../client/describe/labels.ts";
-import { type Columns, type Row, printList } from "../format/list.ts";
+import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
+import { type PruneOptions, FORMAT_HELP, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addBackupCommands } from "./backups/commands.ts";
 import { addHomeCommands, listClusterVolumes } from "./cluster.ts";
 import { addFailover } from "./failover.ts";
 import { addMoveCommand } from "./move.ts";
 import { addOperationCommands } from "./operations.ts";
-import { type PruneOptions, removeUnusedVolumes, volumePruneRequest } from "./prune.ts";
+import { removeUnusedVolumes, volumePruneRequest } from "./prune.ts";
 import { addSnapshotsCommand } from "./snapshots.ts";
 
 const COLUMNS: Columns = [
@@ -64,7 +64,7 @@ export function addVolume(command: Command, context: Context): void {
     )
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display volume names")
-    .action(async (options: { cluster?: boolean; filter?: readonly string[]; format?: string; quiet?: boolean }) => {
+    .action(async (options: ListOptions & { cluster?: boolean }) => {
       if (options.cluster === true) return listClusterVolumes(context, options);
       const local = await context.local();
       const { volumes } = await collectPages(local.listVolumes({ filters: filtersOf(options.filter) }, { signal }));
@@ -87,7 +87,6 @@ export function addVolume(command: Command, context: Context): void {
           return volume;
         },
         json: volumeJson,
-        pretty: undefined,
       });
     });
 

@@ -7,7 +7,7 @@ import { parseDuration, printBytes } from "../../../../proto/base/units.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import { checkNetwork, waitUntilReady } from "../../../client/operations/node/verify.ts";
-import { type Context, print, warn } from "../../context.ts";
+import { type Context, print, warnAll } from "../../context.ts";
 import { printing } from "../../progress.ts";
 import { type HostState, readHostState } from "./host-state.ts";
 import { install, runDoctor, startDaemon, upload } from "./install.ts";
@@ -93,7 +93,7 @@ async function prepare(
     await step(context, "install", () => install(host, missing));
   }
   if (missing !== undefined || !state.isRunning) state = await step(context, "start", () => startDaemon(host));
-  for (const warning of await step(context, "doctor", () => runDoctor(host))) warn(context, `WARNING: ${warning}`);
+  warnAll(context, await step(context, "doctor", () => runDoctor(host)));
   return state;
 }
 

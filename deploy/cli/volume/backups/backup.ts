@@ -15,8 +15,7 @@ import {
   retentionOf,
 } from "../../../../proto/model/volume/backup-schedule.ts";
 import { type BackupRequest, backupVolume } from "../../../client/operations/volume/backup.ts";
-import { type Context, print } from "../../context.ts";
-import { warnAll } from "../cluster.ts";
+import { type Context, print, warnAll } from "../../context.ts";
 import { jobPrinter, subjectOf } from "./progress.ts";
 
 type KeepFlag = `keep${Capitalize<KeepRule>}`;

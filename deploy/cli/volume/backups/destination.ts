@@ -5,12 +5,11 @@ import type { BackupDestinationRequest, ListedBackupDestination } from "../../..
 import { checkScheduleOf } from "../../../../proto/model/volume/damage.ts";
 import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { type Context, print, warn } from "../../context.ts";
+import { type Context, print, warn, warnAll } from "../../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../../format/list.ts";
 import { FORMAT_HELP } from "../../options.ts";
 import { forEachRef } from "../../refs.ts";
 import { readPassphrase } from "../../system/backup-secrets.ts";
-import { warnAll } from "../cluster.ts";
 import { type LocationOptions, addLocationFlags, readRepository } from "./location.ts";
 import { addMaintenanceCommands } from "./maintenance.ts";
 

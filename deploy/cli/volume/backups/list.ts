@@ -3,7 +3,7 @@
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { shortList } from "../../../../proto/base/text.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
-import { humanDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
+import { ago, humanDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import type { BackupState } from "../../../../proto/gen/backups.ts";
 import {
@@ -14,9 +14,8 @@ import {
 } from "../../../../proto/model/volume/backup-health.ts";
 import { printSchedules } from "../../../../proto/model/volume/backup-schedule.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { type Context, warn } from "../../context.ts";
+import { type Context, warn, warnAll } from "../../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../../format/list.ts";
-import { warnAll } from "../cluster.ts";
 import { subjectOf } from "./progress.ts";
 
 export interface BackupListOptions extends ListOptions {
@@ -81,10 +80,6 @@ export async function listBackups(
   warnAll(context, warnings);
   for (const error of errors) warn(context, error);
   if (errors.length > 0) context.exit(1);
-}
-
-export function ago(atMs: number, nowMs: number): string {
-  return `${humanDuration(Math.max(0, nowMs - atMs))} ago`;
 }
 
 export function lastTime(atMs: number, nowMs: number): string {

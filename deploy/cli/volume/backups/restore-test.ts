@@ -8,8 +8,7 @@ import type { RestoreTestRequest } from "../../../../proto/gen/restore-tests.ts"
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { nodeRef } from "../../../client/operations/node/ref.ts";
 import { runRestoreTest, testSubject } from "../../../client/operations/volume/restore.ts";
-import { type Context, print } from "../../context.ts";
-import { warnAll } from "../cluster.ts";
+import { type Context, print, warnAll } from "../../context.ts";
 import { jobPrinter } from "./progress.ts";
 import type { RestoreOptions } from "./restore.ts";
 

@@ -1,7 +1,7 @@
 // `volume restore`: starts the restore of one or more volumes, and waits until they are installed.
 
 import { invalid } from "../../../../proto/base/errors.ts";
-import { printDecimalBytes } from "../../../../proto/base/units.ts";
+import { ago, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { RestoreVolumeResponse } from "../../../../proto/gen/backup-control.ts";
 import { VolumeRestore } from "../../../../proto/gen/backups.ts";
 import { describeBackup, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
@@ -15,7 +15,6 @@ import {
 } from "../../../client/operations/volume/restore.ts";
 import { type Context, print, warn } from "../../context.ts";
 import { promptLine } from "../../registry/prompt.ts";
-import { ago } from "./list.ts";
 import { jobPrinter } from "./progress.ts";
 
 export interface RestoreOptions extends Omit<RestoreRequest, "choose" | "volume"> {

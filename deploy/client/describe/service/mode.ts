@@ -1,6 +1,6 @@
 // The lines of `service inspect --pretty` for a service's mode and a job's status.
 
-import { humanDuration } from "../../../../proto/base/units.ts";
+import { ago } from "../../../../proto/base/units.ts";
 import type { CronSchedule } from "../../../../proto/gen/specs.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import {
@@ -40,7 +40,7 @@ export function modeSections({ spec, jobStatus }: NormalizedService, nowMs: numb
     "Job Status",
     [
       ["Iteration", String(iteration)],
-      ["Last Execution", startedAtMs === 0 ? "" : `${humanDuration(nowMs - startedAtMs)} ago`],
+      ["Last Execution", startedAtMs === 0 ? "" : ago(startedAtMs, nowMs)],
       ["Next Run", isoTime(nextRunAtMs)],
       ["Skipped", skipped === 0 ? "" : String(skipped)],
       ["Message", message],

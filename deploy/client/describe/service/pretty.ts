@@ -1,6 +1,6 @@
 // Lists a service's settings, for `service inspect --pretty` and the dashboard.
 
-import { humanDuration, printDuration } from "../../../../proto/base/units.ts";
+import { ago, printDuration } from "../../../../proto/base/units.ts";
 import { ROLLBACK } from "../../../../proto/fields/rollback.ts";
 import { ENDPOINT, SERVICE } from "../../../../proto/fields/service.ts";
 import { printDisconnect, printRebalance } from "../../../../proto/fields/text-forms.ts";
@@ -77,8 +77,8 @@ function updateStatusSections({ updateStatus }: NormalizedService, nowMs: number
   const { completedAtMs, message, reason, startedAtMs, state } = updateStatus;
   const status: readonly Section[] = [
     ["State", updateStateName(state)],
-    ["Started", `${humanDuration(nowMs - startedAtMs)} ago`],
-    ["Completed", completedAtMs === 0 ? "" : `${humanDuration(nowMs - completedAtMs)} ago`],
+    ["Started", ago(startedAtMs, nowMs)],
+    ["Completed", completedAtMs === 0 ? "" : ago(completedAtMs, nowMs)],
     ["Message", message],
     ["Reason", reason === message ? "" : reason],
     ["Canary", updateStatus.trafficCanary?.verdict ?? ""],
