@@ -4,7 +4,8 @@ import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { SwarmError, errorText, hasErrno } from "../proto/base/errors.ts";
+import { SwarmError, errorText } from "../proto/base/errors.ts";
+import { signalProcess } from "../proto/base/process.ts";
 import { defaultSupervisorPath } from "./binaries.ts";
 import { lockFile } from "./file-lock.ts";
 
@@ -35,13 +36,4 @@ export function signalSupervisor(directory: string, request: keyof typeof SIGNAL
   const pid = supervisorPid(directory);
   if (pid !== undefined && pid > 0) signalProcess(pid, SIGNALS[request]);
   return pid !== undefined;
-}
-
-/** Does nothing if the process has just exited. */
-export function signalProcess(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name);
-  } catch (error) {
-    if (!hasErrno(error, "ESRCH")) throw error;
-  }
 }

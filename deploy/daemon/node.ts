@@ -38,7 +38,6 @@ import { NodeLock, lockedError } from "./autolock/node-lock.ts";
 import { type LockedNode, startIfLocked } from "./autolock/start-locked.ts";
 import { type NodeAddresses, writeAddresses } from "./addresses/config.ts";
 import { diskUsage } from "./host/disk-usage.ts";
-import { notManager } from "./not-manager.ts";
 import { healthOf } from "./health.ts";
 import { shutDownNode } from "./host/host-shutdown.ts";
 import { withImageEvents } from "./images/image-events.ts";
@@ -441,10 +440,9 @@ export class SwarmNode {
     if (this.#shutdown !== undefined) throw preconditionError(SHUTTING_DOWN);
     if (this.#startError !== "") throw preconditionError(this.#startError);
     if (this.#agent !== undefined) {
-      throw new SwarmError(
-        "FailedPrecondition",
+      throw preconditionError(
         'This node is already part of a swarm. Use "tsswarm swarm leave" to leave this swarm and join another one.',
-        { reason: because("already-in-cluster") },
+        because("already-in-cluster"),
       );
     }
     // The next daemon would resume that leave in the new cluster.
@@ -468,4 +466,14 @@ export class SwarmNode {
       this.#busy = false;
     }
   }
+}
+
+/** The error for cluster requests on a node that is not a manager. The texts are Docker's. */
+function notManager(inCluster: boolean): SwarmError {
+  return preconditionError(
+    inCluster
+      ? "This node is not a swarm manager. Worker nodes can't be used to view or modify cluster state. Please run this command on a manager node or promote the current node to a manager."
+      : 'This node is not a swarm manager. Use "tsswarm swarm init" or "tsswarm swarm join" to connect this node to swarm and try again.',
+    because(inCluster ? "worker-node" : "not-in-cluster"),
+  );
 }

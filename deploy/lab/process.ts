@@ -6,9 +6,10 @@ import { closeSync, existsSync, openSync, readFileSync, readdirSync, readlinkSyn
 import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SwarmError, causedBy, hasErrno, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { NetworkWorker, VolumeTool, openCgroups, stopWireguardGo, wireguardGoDir } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
+import { readProcessFile, signalProcess } from "../../proto/base/process.ts";
 import { CONFIG_FILE_VARIABLE } from "../config-file.ts";
 import { LAB_NETWORK, type Lab, type LabNode, labNodePaths } from "./lab.ts";
 
@@ -67,7 +68,7 @@ export function daemonPid(lab: Lab, node: string): number | undefined {
   if (!existsSync(pidFile)) return undefined;
   const pid = Number(readFileSync(pidFile, "utf8"));
   // The PID may have been reused. The daemon has its state directory in its command line.
-  return commandLine(pid).includes(stateDir) ? pid : undefined;
+  return readProcessFile(pid, "cmdline").includes(stateDir) ? pid : undefined;
 }
 
 /** Sends SIGKILL to the daemon only. Throws FailedPrecondition if it is not running. */
@@ -85,7 +86,7 @@ export async function powerOff(lab: Lab, node: string): Promise<void> {
   const killed = new Set<number>();
   await untilGone(() => {
     for (const pid of inode === undefined ? [] : processesIn(inode)) {
-      kill(pid);
+      signalProcess(pid, "SIGKILL");
       killed.add(pid);
     }
     const own = [...killed].filter(isRunning);
@@ -107,7 +108,7 @@ export async function killProcessesIn(netns: string): Promise<void> {
   if (inode === undefined) return;
   await untilGone(() => {
     const pids = processesIn(inode);
-    pids.forEach(kill);
+    for (const pid of pids) signalProcess(pid, "SIGKILL");
     return pids;
   }, netns);
 }
@@ -145,21 +146,8 @@ function mountPoints(dir: string, mark: string): readonly string[] {
     .filter((path) => path.startsWith(`${dir}/`));
 }
 
-/** Removes all of a lab's cgroups. */
-export async function removeCgroups(parent: string, signal: AbortSignal): Promise<void> {
-  await openCgroups().removeTree(parent, signal);
-}
-
 export async function removePidFile(lab: Lab, node: string): Promise<void> {
   await rm(labNodePaths(lab.name, node).pidFile, { force: true });
-}
-
-function kill(pid: number): void {
-  try {
-    process.kill(pid, "SIGKILL");
-  } catch (error) {
-    if (!hasErrno(error, "ESRCH")) throw error;
-  }
 }
 
 async function untilGone(left: () => readonly number[], node: string): Promise<void> {
@@ -173,20 +161,6 @@ async function untilGone(left: () => readonly number[], node: string): Promise<v
       );
     await new Promise((resolve) => setTimeout(resolve, WAIT_STEP_MS));
     pids = left();
-  }
-}
-
-function commandLine(pid: number): string {
-  return readProc(`/proc/${pid}/cmdline`);
-}
-
-function readProc(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (error) {
-    // The process exited after it was listed.
-    if (hasErrno(error, "ENOENT", "ESRCH")) return "";
-    throw causedBy(error, "Internal", `cannot read ${path}`);
   }
 }
 
@@ -218,7 +192,7 @@ function linkOf(path: string): string {
  * blocked on disk I/O and hold the process's files and locks.
  */
 function isRunning(pid: number): boolean {
-  return threadsOf(pid).some((thread) => /^State:\s+[^ZX\s]/m.test(readProc(`/proc/${pid}/task/${thread}/status`)));
+  return threadsOf(pid).some((thread) => /^State:\s+[^ZX\s]/m.test(readProcessFile(pid, `task/${thread}/status`)));
 }
 
 function threadsOf(pid: number): readonly string[] {

@@ -33,7 +33,7 @@ export function run(
         reject(
           new SwarmError(
             "Internal",
-            `${program} ${args.join(" ")} failed: ${errors.trim() === "" ? `exit code ${code ?? -1}` : errors.trim()}`,
+            `${program} ${args.join(" ")} failed: ${errors.trim() || `exit code ${code ?? -1}`}`,
           ),
         );
     });

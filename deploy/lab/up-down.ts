@@ -4,12 +4,13 @@
 import { existsSync } from "node:fs";
 import { rm, rmdir } from "node:fs/promises";
 import { join } from "node:path";
+import { openCgroups } from "../../native/index.ts";
 import { SwarmError, errorText, unlessErrno } from "../../proto/base/errors.ts";
 import { demoImage } from "./demo-image.ts";
 import { formCluster, loadImage, untilUp } from "./cluster.ts";
 import { type Lab, cgroupRoot, labDir, runDir, saveLab } from "./lab.ts";
 import { createSwitch, connectNode, removeNamespaces, siteNamespaces } from "./network.ts";
-import { killProcessesIn, powerOff, removeCgroups, startDaemon, unmountAll } from "./process.ts";
+import { killProcessesIn, powerOff, startDaemon, unmountAll } from "./process.ts";
 
 export async function labUp(lab: Lab, signal: AbortSignal): Promise<void> {
   if (existsSync(labDir(lab.name)))
@@ -54,18 +55,14 @@ export async function labDown(lab: Lab, signal: AbortSignal): Promise<void> {
   for (const netns of siteNamespaces(lab)) await attempt(() => killProcessesIn(netns));
   await attempt(() => unmountAll(labDir(lab.name)));
   await attempt(() => removeNamespaces(lab, signal));
-  await attempt(() => removeCgroups(cgroupRoot(lab.name), signal));
+  await attempt(() => openCgroups().removeTree(cgroupRoot(lab.name), signal));
   await attempt(() => rm(runDir(lab.name), { recursive: true, force: true }));
   if (failures.length === 0) await attempt(() => rm(labDir(lab.name), { recursive: true, force: true }));
-  await attempt(() => removeIfEmpty(join(labDir(lab.name), "..")));
-  await attempt(() => removeIfEmpty(join(runDir(lab.name), "..")));
+  for (const dir of [labDir(lab.name), runDir(lab.name)])
+    await attempt(() => rmdir(join(dir, "..")).catch(unlessErrno("ENOTEMPTY", "ENOENT", "EEXIST")));
   if (failures.length > 0)
     throw new SwarmError(
       "Internal",
       `failed to remove lab "${lab.name}" completely: ${failures.join("; ")}. Run 'tsswarm lab down --name ${lab.name}' again.`,
     );
-}
-
-async function removeIfEmpty(dir: string): Promise<void> {
-  await rmdir(dir).catch(unlessErrno("ENOTEMPTY", "ENOENT", "EEXIST"));
 }

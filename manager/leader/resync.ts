@@ -57,8 +57,3 @@ export class Resync {
     }
   }
 }
-
-/** Returns all objects at once, for small views or when blocking does not matter. */
-export function allCreateEvents(view: ReadTx): readonly StoreEvent[] {
-  return new Resync(view).next(view, Infinity);
-}

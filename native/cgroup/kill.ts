@@ -1,8 +1,8 @@
 // Kills all processes of a cgroup when cgroup.kill is not available, and waits for a cgroup to freeze.
 
-import { kill } from "node:process";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errnoOf, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { signalProcess } from "../../proto/base/process.ts";
 import type { Cgroup } from "./types.ts";
 
 /** Each round kills the processes that the previous one missed. The caller must freeze a process that forks faster. */
@@ -27,19 +27,10 @@ export function killListed({
     const fresh = list().filter((pid) => !done.has(pid));
     for (const pid of fresh) {
       done.add(pid);
-      killOne(pid);
+      signalProcess(pid, "SIGKILL");
     }
     between();
     if (fresh.length === 0) return;
-  }
-}
-
-function killOne(pid: number): void {
-  try {
-    kill(pid, "SIGKILL");
-  } catch (error) {
-    // ESRCH means that the process has already exited.
-    if (errnoOf(error) !== "ESRCH") throw error;
   }
 }
 

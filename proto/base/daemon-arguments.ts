@@ -3,7 +3,8 @@
 
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { writeAtomicBlocking } from "./durable.ts";
-import { SwarmError, hasErrno } from "./errors.ts";
+import { SwarmError } from "./errors.ts";
+import { readProcessFile } from "./process.ts";
 import { linkAlias, rpcSocketOf } from "./socket-links.ts";
 
 /** If this environment variable is "1", the daemon stops all containers and exits. */
@@ -35,7 +36,7 @@ export function saveDaemonArguments(socket: string, daemon: NodeJS.Process, sett
     cwd: daemon.cwd(),
     env,
     pid,
-    commandLine: commandLineOf(pid),
+    commandLine: readProcessFile(pid, "cmdline"),
   };
   writeAtomicBlocking(`${socket}.args`, JSON.stringify(saved));
 }
@@ -51,15 +52,5 @@ export function readDaemonArguments(socket: string): DaemonArguments | undefined
 
 /** Whether the daemon's process exists. It has no socket while it starts or stops. */
 export function isStillRunning({ commandLine, pid }: DaemonArguments): boolean {
-  return commandLine !== "" && commandLineOf(pid) === commandLine;
-}
-
-/** Empty if the process has exited. */
-function commandLineOf(pid: number): string {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, "utf8");
-  } catch (error) {
-    if (hasErrno(error, "ENOENT", "ESRCH")) return "";
-    throw error;
-  }
+  return commandLine !== "" && readProcessFile(pid, "cmdline") === commandLine;
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { withDockerPaths } from "../../agent/container/docker-paths.ts";
 import { Roots } from "../../agent/engine/files/roots.ts";
-import { mountWarnings } from "../../deploy/daemon/http/containers/mount-warnings.ts";
+import { mountWarnings } from "../../deploy/daemon/http/containers/create.ts";
 import { openCgroups } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../proto/base/log.ts";

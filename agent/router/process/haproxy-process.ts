@@ -1,23 +1,23 @@
 // Runs HAProxy in master-worker mode under a supervisor. All state is in one directory, so a new daemon adopts a running
 // HAProxy just by using it.
 
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { chmod, mkdir, rename, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import {
   findHaproxy,
   isHaproxyTooOld,
   locateHaproxy,
-  signalProcess,
   signalSupervisor,
   startSupervisor,
   supervisorPid,
 } from "../../../native/index.ts";
 import { childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { hasErrno, isSwarmError, preconditionError, unavailable } from "../../../proto/base/errors.ts";
+import { isSwarmError, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import type { Logger } from "../../../proto/base/log.ts";
+import { readProcessFile, signalProcess } from "../../../proto/base/process.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
 import { MASTER_SOCKET, type Processes, WORKER_SOCKET, parseProcesses, sendCommand } from "./master-socket.ts";
@@ -235,12 +235,7 @@ function unlessUnavailable(error: unknown): string {
  * command line of such a zombie is empty.
  */
 function isAlive(pid: number): boolean {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`).length > 0;
-  } catch (error) {
-    if (hasErrno(error, "ENOENT", "ESRCH")) return false;
-    throw error;
-  }
+  return readProcessFile(pid, "cmdline") !== "";
 }
 
 function identify(path: string): string {

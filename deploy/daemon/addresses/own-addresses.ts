@@ -26,11 +26,9 @@ export async function newAddresses(
   wanted: NodeAddresses,
   managers: readonly string[] = [],
 ): Promise<{ readonly addresses: NodeAddresses; readonly note: string }> {
-  const listen = splitHostPort(wanted.listenAddr === "" ? options.listenAddr : wanted.listenAddr, {
-    flag: "--listen-addr",
-  });
+  const listen = splitHostPort(wanted.listenAddr || options.listenAddr, { flag: "--listen-addr" });
   const addresses = hostNetworks();
-  const given = wanted.advertiseAddr === "" ? options.advertiseAddr : wanted.advertiseAddr;
+  const given = wanted.advertiseAddr || options.advertiseAddr;
   const choice = given === "" ? await chooseByRoute(addresses, { listenHost: listen.host, managers }) : undefined;
   const advertiseAddr = chooseAdvertiseAddr({ wanted: choice?.address ?? given, listenPort: listen.port, addresses });
   const dataPathAddr = chooseDataPathAddr({ wanted: wanted.dataPathAddr, addresses });

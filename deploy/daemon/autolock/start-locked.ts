@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type IdentityOptions, NodeIdentity, readPublicIdentity } from "../../../agent/index.ts";
-import { errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { errorText, preconditionError, unlessCode } from "../../../proto/base/errors.ts";
 import { NodeAgent, type NodeAgentOptions } from "../membership/node-agent.ts";
 import { currentAddresses } from "../addresses/own-addresses.ts";
 import type { NodeAddresses } from "../addresses/config.ts";
@@ -68,11 +68,5 @@ function isLocked(lock: NodeLock): boolean {
 }
 
 async function isReadable(identity: IdentityOptions): Promise<boolean> {
-  try {
-    await NodeIdentity.load(identity);
-    return true;
-  } catch (error) {
-    if (!isSwarmError(error, "FailedPrecondition")) throw error;
-    return false;
-  }
+  return (await NodeIdentity.load(identity).then(() => true, unlessCode("FailedPrecondition"))) ?? false;
 }

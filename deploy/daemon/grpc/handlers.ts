@@ -1,17 +1,18 @@
 // The gRPC services on the local socket. Local acts on this node. Control is forwarded to the node's manager, and fails
 // with Docker's error message if there is none.
 
-import { release } from "node:os";
+import { hostname, release } from "node:os";
 import type { AgentComponents } from "../../../agent/index.ts";
 import { invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import {
+  type CreateDashboardLinkResponse,
+  InfoResponse,
   type LocalService,
   type RestoreHeader,
   type RestoreUpload,
   VersionResponse,
-  InfoResponse,
 } from "../../../proto/gen/local.ts";
 import { strictError } from "../../../proto/model/strict.ts";
 import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
@@ -19,7 +20,7 @@ import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { type Access, sameAccess } from "../../../proto/rpc/server.ts";
 import { VERSION } from "../../version.ts";
 import type { AuditLog } from "../access/audit/log.ts";
-import { createDashboardLink } from "../dashboard/link.ts";
+import type { TeamDashboard } from "../dashboard/team-dashboard.ts";
 import type { SwarmNode } from "../node.ts";
 import { recoveryHandlers } from "./recovery-handlers.ts";
 
@@ -138,4 +139,20 @@ function versionResponse(): VersionResponse {
     kernelVersion: release(),
     platform: { os: process.platform, architecture: HOST_ARCHITECTURE },
   });
+}
+
+/** The handler of Local.CreateDashboardLink. `dashboard` is undefined unless this node serves it. */
+export async function createDashboardLink(
+  dashboard: Pick<TeamDashboard, "link"> | undefined,
+  { caller, signal }: CallContext,
+): Promise<CreateDashboardLinkResponse> {
+  if (caller.kind !== "user")
+    throw invalid(
+      "a manager's dashboard signs in only users, never root: use the --context of a user (see `tsswarm user create`), or run `tsswarm dashboard` without --link",
+    );
+  if (dashboard === undefined)
+    throw preconditionError(
+      `manager ${hostname()} does not serve the dashboard: start its daemon with --dashboard-addr, or run \`tsswarm swarm update --dashboard-route HOST\``,
+    );
+  return dashboard.link(caller, signal);
 }

@@ -6,7 +6,7 @@ import { assert } from "../../../proto/base/assert.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { SwarmInitRequest } from "../../../proto/gen/local.ts";
 import type { DaemonContext } from "../components.ts";
-import { type NodeAddresses, writeAddresses } from "../addresses/config.ts";
+import { writeAddresses } from "../addresses/config.ts";
 import { ManagerServer, type ManagerServerOptions, loadManagers, managerOptions } from "./manager-server.ts";
 import type { Membership } from "./membership.ts";
 import { newAddresses } from "../addresses/own-addresses.ts";
@@ -67,12 +67,10 @@ export async function forceNewCluster(
       `the other managers are reachable${leader === undefined ? "" : `, and ${leader.addr} is the leader`}: --force-new-cluster is for a manager that has lost quorum, and would create a second cluster; to remove managers, use \`tsswarm node demote\``,
     );
   }
-  const kept = (field: keyof NodeAddresses & keyof SwarmInitRequest): string =>
-    request[field] === "" ? membership.addresses[field] : request[field];
   const { addresses } = await newAddresses(context, {
-    listenAddr: kept("listenAddr"),
-    advertiseAddr: kept("advertiseAddr"),
-    dataPathAddr: kept("dataPathAddr"),
+    listenAddr: request.listenAddr || membership.addresses.listenAddr,
+    advertiseAddr: request.advertiseAddr || membership.addresses.advertiseAddr,
+    dataPathAddr: request.dataPathAddr || membership.addresses.dataPathAddr,
   });
   await writeAddresses(nodeDir, addresses);
   await membership.forceNewCluster(addresses, signal);

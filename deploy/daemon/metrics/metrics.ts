@@ -5,10 +5,10 @@ import type { AgentComponents } from "../../../agent/index.ts";
 import type { GroupManager } from "../../../manager/index.ts";
 import { type MetricFamily, gauge } from "../../../proto/model/monitoring/metrics.ts";
 import { joinHostPort } from "../addresses/addresses.ts";
+import type { ListenAddr } from "../addresses/listen-addr.ts";
 import type { DaemonContext } from "../components.ts";
 import type { Membership } from "../membership/membership.ts";
 import type { SwarmNode } from "../node.ts";
-import type { MetricsAddr } from "./address.ts";
 import { ContainerLabels } from "./container-labels.ts";
 import { containerFamilies } from "./containers.ts";
 import { imageFamilies, hostFamilies, portFamilies, processFamilies } from "./host.ts";
@@ -23,7 +23,7 @@ interface MetricsDeps {
 /** Serves until the signal aborts. */
 export async function openMetrics(
   { clock, logger: parent }: DaemonContext,
-  addr: MetricsAddr,
+  addr: ListenAddr,
   signal: AbortSignal,
 ): Promise<{ readonly ready: (deps: MetricsDeps) => void }> {
   const logger = parent.child("metrics");

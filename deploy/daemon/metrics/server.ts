@@ -11,7 +11,7 @@ import { SwarmError, errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { MetricFamily } from "../../../proto/model/monitoring/metrics.ts";
 import { Listener } from "../../../proto/rpc/listener.ts";
-import type { MetricsAddr } from "./address.ts";
+import type { ListenAddr } from "../addresses/listen-addr.ts";
 import { CONTENT_TYPES, type TextFormat, metricsText } from "./text.ts";
 
 export const CONCURRENT_SCRAPES_MAX = 16;
@@ -37,7 +37,7 @@ export class MetricsServer {
   }
 
   /** Resolves with the port. */
-  listen(addr: MetricsAddr): Promise<number> {
+  listen(addr: ListenAddr): Promise<number> {
     return this.#listener.listen(addr).catch((error: unknown) => {
       const message = `failed to listen for metrics: ${errorText(error)}; choose another --metrics-addr`;
       throw new SwarmError("FailedPrecondition", message, { cause: error });

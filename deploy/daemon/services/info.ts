@@ -36,7 +36,7 @@ export async function nodeInfo(node: {
     cgroupVersion: openCgroups().version,
     version: VERSION,
   };
-  const { ERROR, INACTIVE } = InfoResponse_LocalNodeState;
+  const { ACTIVE, ERROR, INACTIVE, PENDING } = InfoResponse_LocalNodeState;
   if (node.locked !== undefined) {
     const { addresses, clusterId, message, nodeId } = node.locked;
     const { advertiseAddr } = addresses;
@@ -75,10 +75,7 @@ export async function nodeInfo(node: {
   ];
   return {
     ...InfoResponse.create(common),
-    state:
-      connection.kind === "connected" || isManager
-        ? InfoResponse_LocalNodeState.ACTIVE
-        : InfoResponse_LocalNodeState.PENDING,
+    state: connection.kind === "connected" || isManager ? ACTIVE : PENDING,
     nodeId: identity.info.nodeId,
     clusterId: identity.info.clusterId,
     nodeAddr: splitHostPort(addresses.advertiseAddr, { flag: "--advertise-addr" }).host,

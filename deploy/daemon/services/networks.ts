@@ -2,6 +2,7 @@
 
 import { SwarmError, hasReason, isSwarmError } from "../../../proto/base/errors.ts";
 import type {
+  ControlService,
   CreateNetworkRequest,
   CreateNetworkResponse,
   Filter,
@@ -14,6 +15,7 @@ import { compileFilters } from "../../../proto/model/filters.ts";
 import { isPredefined, networkPruneFilters } from "../../../proto/model/network/filters.ts";
 import { denied, limitedUser } from "../../../proto/model/users/permissions.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
+import type { Handlers } from "../../../proto/rpc/methods.ts";
 import {
   type KnownNetwork,
   type NetworkServiceDeps,
@@ -160,4 +162,18 @@ function publish(
   { id, spec }: Pick<KnownNetwork, "id" | "spec">,
 ): void {
   components.engine.events.publish({ type: "network", action, id, attributes: { name: spec.name, type: spec.driver } });
+}
+
+/**
+ * The Control service as gRPC clients get it. Network changes go through the network service, as those of the Docker
+ * API do.
+ */
+export function withNetworkService(deps: NetworkServiceDeps): Handlers<typeof ControlService> {
+  return {
+    ...deps.control,
+    createNetwork: (request, context) => createClusterNetwork(deps, request, context),
+    deployStack: (requests, context) =>
+      deps.control.deployStack(withFreeNetworkNames(deps, requests, context), context),
+    removeNetwork: (request, context) => removeClusterNetwork(deps, request, context),
+  };
 }

@@ -19,10 +19,11 @@ import {
   readConfigFile,
 } from "../../config-file.ts";
 import { versionLine } from "../../version.ts";
+import type { ListenAddr } from "../addresses/listen-addr.ts";
 import { applyConfigFile } from "./config-flags.ts";
 import { type DashboardOptions, addDashboardFlags, dashboardOptionsOf } from "../dashboard/options.ts";
 import { type ApiOptions, addApiFlags, apiOptionsOf } from "../http/listeners/options.ts";
-import { METRICS_PORT, type MetricsAddr, parseMetricsAddr } from "../metrics/address.ts";
+import { METRICS_PORT, parseMetricsAddr } from "../metrics/address.ts";
 import { parseAddressPools, parseBip } from "./network-options.ts";
 
 const CDI_SPEC_DIRS: readonly string[] = ["/etc/cdi", "/var/run/cdi"];
@@ -35,7 +36,7 @@ export interface DaemonOptions {
   readonly socket: string;
   readonly api: ApiOptions;
   /** Undefined if metrics are disabled. */
-  readonly metricsAddr: MetricsAddr | undefined;
+  readonly metricsAddr: ListenAddr | undefined;
   /** Undefined if this node never serves the dashboard. */
   readonly dashboard: DashboardOptions | undefined;
   /** The ADDRESS[:PORT] at which other nodes reach this one. Empty to detect it. */
@@ -82,6 +83,8 @@ export interface DaemonOptions {
 }
 
 const RUN_DIR = "/run/tsswarm";
+/** The parser and the default of a flag that may be repeated. */
+const REPEATABLE: [(value: string, all: string[]) => string[], string[]] = [(value, all) => [...all, value], []];
 
 /** Parses the arguments, without the program name. Throws CommanderError or InvalidArgument. */
 export function parseDaemonOptions(argv: readonly string[]): DaemonOptions {
@@ -141,46 +144,35 @@ export function daemonCommand(): Command {
     .option(
       "--default-address-pool <pool>",
       "Address pool for local networks (such as base=10.40.0.0/16,size=24)",
-      (value: string, all: string[]) => [...all, value],
-      [],
+      ...REPEATABLE,
     )
     .option("--cgroup-parent <path>", "Set parent cgroup for all containers", "/tsswarm")
     .option("--userns-remap <user>", 'Run containers in a user namespace by default ("default" or USER[:GROUP])')
-    .option(
-      "--label <label>",
-      "Set an engine label on this node (key=value)",
-      (value: string, all: string[]) => [...all, value],
-      [],
-    )
+    .option("--label <label>", "Set an engine label on this node (key=value)", ...REPEATABLE)
     .option(
       "--node-generic-resource <resource>",
       "Advertise a resource that tasks can reserve (a count such as gpu=4, a name, or a CDI device such as gpu=nvidia.com/gpu=0)",
-      (value: string, all: string[]) => [...all, value],
-      [],
+      ...REPEATABLE,
     )
     .option(
       "--cdi-spec-dir <directory>",
       `Directory of CDI specifications (default ${CDI_SPEC_DIRS.join(" and ")})`,
-      (value: string, all: string[]) => [...all, value],
-      [],
+      ...REPEATABLE,
     )
     .option(
       "--plugin-dir <directory>",
       `Directory of volume plugin sockets and .spec files (default ${PLUGIN_DIRS.join(", ")})`,
-      (value: string, all: string[]) => [...all, value],
-      [],
+      ...REPEATABLE,
     )
     .option(
       "--default-ulimit <ulimit>",
       "Default ulimit for containers (NAME=SOFT[:HARD]; nofile defaults to 1024 and the daemon's hard limit)",
-      (value: string, all: string[]) => [...all, value],
-      [],
+      ...REPEATABLE,
     )
     .option(
       "--registry-mirror <url>",
       "Preferred registry mirror for docker.io (such as https://mirror.example:5000)",
-      (value: string, all: string[]) => [...all, value],
-      [],
+      ...REPEATABLE,
     )
     .option(
       "--image-gc-high-threshold <percent>",
@@ -196,15 +188,9 @@ export function daemonCommand(): Command {
     .option(
       "--insecure-registry <registry>",
       "Allow plain HTTP or an unverified certificate for a registry (HOST[:PORT] or CIDR)",
-      (value: string, all: string[]) => [...all, value],
-      [],
+      ...REPEATABLE,
     )
-    .option(
-      "--strict <checks>",
-      'Turn on strict security checks (a comma-separated list, or "all")',
-      (value: string, all: string[]) => [...all, value],
-      [],
-    )
+    .option("--strict <checks>", 'Turn on strict security checks (a comma-separated list, or "all")', ...REPEATABLE)
     .addOption(
       new Option("--log-level <level>", "Set the logging level")
         .choices(["debug", "info", "warn", "error"])

@@ -4,8 +4,7 @@
 import { abortable } from "../../../proto/base/abort.ts";
 import { exhausted } from "../../../proto/base/errors.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
-import type { StoreCommit } from "../../store/store.ts";
-import type { Store } from "../../store/store.ts";
+import type { Store, StoreCommit } from "../../store/store.ts";
 
 /** Maximum changes buffered for the reader. */
 export const WAITING_MAX = 20_000;

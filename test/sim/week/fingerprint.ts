@@ -1,11 +1,11 @@
 // A fingerprint of every byte of a state's objects. It is a sum, so that it can be updated incrementally.
 
 import { crc32 } from "node:zlib";
-import { allCreateEvents } from "../../../manager/leader/resync.ts";
 import { type StoreEvent, messageOf } from "../../../manager/store/events.ts";
 import type { Kind, Objects } from "../../../manager/store/kinds.ts";
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { StoreChange } from "../../../proto/gen/control.ts";
+import { allCreateEvents } from "../../support/create-events.ts";
 
 export class Fingerprint {
   readonly #parts = new Map<string, number>();

@@ -4,7 +4,6 @@
 import assert from "node:assert/strict";
 import { Advisor } from "../../../manager/autoscale/advisor.ts";
 import { PassRunner } from "../../../manager/leader/pass-runner.ts";
-import { allCreateEvents } from "../../../manager/leader/resync.ts";
 import { leaderPasses } from "../../../manager/leader/reconcile-loop.ts";
 import { allocateSubnets, poolsOf } from "../../../manager/addresses/subnets.ts";
 import { CanaryObserver } from "../../../manager/orchestrator/canary/observer.ts";
@@ -36,6 +35,7 @@ import {
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { withStatus } from "../../../proto/model/task/times.ts";
+import { allCreateEvents } from "../create-events.ts";
 import { checkClusterInvariants } from "./cluster-invariants.ts";
 import { FakeProposer } from "../manager/fake-proposer.ts";
 

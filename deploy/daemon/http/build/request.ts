@@ -2,15 +2,11 @@
 
 import { isIP } from "node:net";
 import type { BuildOutput, BuildRequest, RunOptions } from "../../../../agent/index.ts";
-import { type SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { invalid } from "../../../../proto/base/errors.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
 import { HOST_GATEWAY } from "../../../docker/json/container/read-network.ts";
 
 export type ParsedBuildRequest = Omit<BuildRequest, "progress">;
-
-export function invalidBuildRequest(message: string): SwarmError {
-  return invalid(message);
-}
 
 export function splitCommaList(text = ""): string[] {
   return text.split(",").filter((item) => item !== "");
@@ -26,12 +22,12 @@ export function readHosts(entries: readonly string[]): NonNullable<RunOptions["h
   return entries.map((entry) => {
     const [, name = "", address = ""] = /^([^\s:=]+)[:=]\[?([^\]]+)\]?$/.exec(entry) ?? [];
     if (address === HOST_GATEWAY || isIP(address) !== 0) return { name, address };
-    throw invalidBuildRequest(`invalid extra host "${entry}": it must be NAME:ADDRESS`);
+    throw invalid(`invalid extra host "${entry}": it must be NAME:ADDRESS`);
   });
 }
 
 /** An empty string is 0. */
 export function readBytes(given: { readonly name: string; readonly text: string }): number {
   if (/^\d{0,15}$/.test(given.text)) return Number(given.text);
-  throw invalidBuildRequest(`invalid ${given.name} "${given.text}": it must be a number of bytes`);
+  throw invalid(`invalid ${given.name} "${given.text}": it must be a number of bytes`);
 }

@@ -1,6 +1,12 @@
 // POST /containers/create: resolves the request against this node's images and networks, and passes it to the engine.
 
-import { type AgentComponents, MASKED_PATHS, READ_ONLY_PATHS } from "../../../../agent/index.ts";
+import {
+  type AgentComponents,
+  type DockerHost,
+  MASKED_PATHS,
+  READ_ONLY_PATHS,
+  whyLiteral,
+} from "../../../../agent/index.ts";
 import { SwarmError, hasReason, invalid, isSwarmError, notFound, rewrap } from "../../../../proto/base/errors.ts";
 import {
   type ContainerConfig,
@@ -10,6 +16,12 @@ import {
 } from "../../../../proto/gen/containers.ts";
 import type { ContainerSpec } from "../../../../proto/gen/specs.ts";
 import { normalizeArchitecture } from "../../../../proto/model/image/architecture.ts";
+import {
+  DOCKER_PATHS_LABEL,
+  labelWarnings,
+  mappedWarning,
+  withMappedBinds,
+} from "../../../../proto/model/volume/docker-paths.ts";
 import { portKey } from "../../../docker/json/container/port-bindings.ts";
 import { type CreateRequest, readCreateRequest } from "../../../docker/json/container/read-create.ts";
 import { mountsForVersion } from "../../../docker/json/container/read-mounts.ts";
@@ -20,8 +32,6 @@ import type { Fields } from "../../../docker/json/fields.ts";
 import { json } from "../server/response.ts";
 import type { ApiRequest } from "../server/request.ts";
 import type { CheckedRoute, RouteResponse } from "../route.ts";
-import { memoryWarnings } from "./memory-warning.ts";
-import { mountWarnings } from "./mount-warnings.ts";
 
 /** Clients treat 404 as a missing image and try to pull it, so any other missing object is a bad request. */
 export const create: CheckedRoute<"POST /containers/create"> = (request, { components }) =>
@@ -147,4 +157,21 @@ function pathWarnings(host: Fields, { unmasked }: MachineOptions): string[] {
   return Object.entries({ MaskedPaths: MASKED_PATHS, ReadonlyPaths: READ_ONLY_PATHS })
     .filter(([key, usual]) => host.has(key) && String(usual.toSorted()) !== String(host.strings(key).sort()))
     .map(([key]) => discarded(`a list of ${key} other than the default one`));
+}
+
+/**
+ * Warns a client that sets a memory limit on a node that cannot enforce it. `host` is the HostConfig of a new
+ * container, or the body of an update.
+ */
+export function memoryWarnings(host: Fields, { memoryWarning }: Pick<AgentComponents, "memoryWarning">): string[] {
+  const isLimited = ["Memory", "MemoryReservation"].some((key) => host.integer(key) > 0);
+  return isLimited && memoryWarning !== undefined ? [memoryWarning] : [];
+}
+
+/** Says whose data a new container's binds of Docker's data directory will show. */
+export function mountWarnings(container: ContainerSpec, host?: DockerHost): string[] {
+  const mapped = withMappedBinds(container).filter(({ bindMapped }) => bindMapped);
+  const isChosen = container.labels[DOCKER_PATHS_LABEL] === "mapped";
+  const ofBinds = mapped.flatMap((mount) => whyLiteral(mount, host) ?? (isChosen ? [] : mappedWarning(mount)));
+  return [...labelWarnings(container.labels), ...ofBinds];
 }

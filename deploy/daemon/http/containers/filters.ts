@@ -1,7 +1,7 @@
 // The filters of `docker ps`.
 
 import type { AgentComponents, ContainerView } from "../../../../agent/index.ts";
-import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { unlessCode } from "../../../../proto/base/errors.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
 import {
   type FilterTable,
@@ -75,14 +75,10 @@ function byPort(key: string, portsOf: (view: ContainerView) => readonly string[]
 
 /** Returns the IDs of an image and of the images built on top of it. */
 async function descendantImages(ref: string, { images }: AgentComponents): Promise<ReadonlySet<string>> {
-  try {
-    const base = await images.inspect(ref);
-    const over = (await images.list()).filter(
-      ({ layers }) => layers.length > base.layers.length && base.layers.every((layer, at) => layers[at] === layer),
-    );
-    return new Set([base, ...over].map(({ id }) => id));
-  } catch (error) {
-    if (isSwarmError(error, "NotFound")) return new Set();
-    throw error;
-  }
+  const base = await images.inspect(ref).catch(unlessCode("NotFound"));
+  if (base === undefined) return new Set();
+  const over = (await images.list()).filter(
+    ({ layers }) => layers.length > base.layers.length && base.layers.every((layer, at) => layers[at] === layer),
+  );
+  return new Set([base, ...over].map(({ id }) => id));
 }

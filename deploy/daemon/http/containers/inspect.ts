@@ -8,7 +8,7 @@ import {
   READ_ONLY_PATHS,
   directoryBytes,
 } from "../../../../agent/index.ts";
-import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { unlessCode } from "../../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
 import { type RequestedConfig, requestedConfigOf } from "../../../docker/json/container/requested.ts";
 import { hostConfigJson, listOrNull } from "../../../docker/json/container/host-config.ts";
@@ -137,10 +137,6 @@ export async function sizesOf(
   signal: AbortSignal,
 ): Promise<{ readonly SizeRw: number; readonly SizeRootFs: number }> {
   const written = await directoryBytes(join(dir, "upper"), signal);
-  try {
-    return { SizeRw: written, SizeRootFs: written + (await images.inspect(imageId)).sizeBytes };
-  } catch (error) {
-    if (!isSwarmError(error, "NotFound")) throw error;
-    return { SizeRw: written, SizeRootFs: written };
-  }
+  const image = await images.inspect(imageId).catch(unlessCode("NotFound"));
+  return { SizeRw: written, SizeRootFs: written + (image?.sizeBytes ?? 0) };
 }

@@ -1,6 +1,6 @@
 // The routes for tasks.
 
-import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { isSwarmError, unlessCode } from "../../../../proto/base/errors.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
 import type { Service, Task } from "../../../../proto/gen/objects.ts";
 import { byLabels, compileFilters, filterValues, takeBoolean } from "../../../../proto/model/filters.ts";
@@ -8,9 +8,8 @@ import { normalizeTask } from "../../../../proto/model/objects.ts";
 import { type TaskContext, apiTaskJson, ownTaskJson } from "../../../docker/json/swarm/api-json.ts";
 import { type DockerForm, decodeForm } from "../../../docker/json/swarm/docker-form.ts";
 import type { Backend, Routes } from "../route.ts";
-import { jsonList } from "../server/json-list.ts";
 import type { ApiRequest } from "../server/request.ts";
-import { type ApiResponse, json } from "../server/response.ts";
+import { type ApiResponse, json, jsonList } from "../server/response.ts";
 import { loggedTask } from "./logged-tasks.ts";
 import { networksById } from "./networks-by-id.ts";
 import { upToDate } from "./progress.ts";
@@ -74,11 +73,7 @@ async function formsOf(
       for (const { service } of services) add(service);
     return forms;
   }
-  try {
-    add(await control.getService({ ref }, request));
-  } catch (error) {
-    // Tasks outlive their service, and the task query itself rejects a bad filter.
-    if (!isSwarmError(error, "NotFound") && !isSwarmError(error, "InvalidArgument")) throw error;
-  }
+  // Tasks outlive their service, and the task query itself rejects a bad filter.
+  await control.getService({ ref }, request).then(add, unlessCode("NotFound", "InvalidArgument"));
   return forms;
 }

@@ -5,7 +5,7 @@ import { attributeEventsTo } from "../../../../agent/index.ts";
 import { ControlService } from "../../../../proto/gen/control.ts";
 import { LocalService } from "../../../../proto/gen/local.ts";
 import { RpcServer, sameAccess } from "../../../../proto/rpc/server.ts";
-import { withNetworkService } from "../../services/network-control.ts";
+import { withNetworkService } from "../../services/networks.ts";
 import type { Route, Routes } from "../route.ts";
 import { REQUESTS_PER_USER_MAX, eventAuthor } from "../server/peer.ts";
 import { http2 } from "../server/response.ts";

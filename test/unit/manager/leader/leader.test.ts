@@ -5,7 +5,6 @@ import { test } from "node:test";
 import { ReconcileLoop } from "../../../../manager/leader/reconcile-loop.ts";
 import { type Pass } from "../../../../manager/pass.ts";
 import { PassRunner } from "../../../../manager/leader/pass-runner.ts";
-import { allCreateEvents } from "../../../../manager/leader/resync.ts";
 import { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
@@ -13,6 +12,7 @@ import { Node, NodeStatus, NodeStatus_State, Service } from "../../../../proto/g
 import { normalizeNode, normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
 import { Task } from "../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
+import { allCreateEvents } from "../../../support/create-events.ts";
 import { FakeProposer } from "../../../support/manager/fake-proposer.ts";
 import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 import { specOf } from "../../../support/clusters/volume-cluster.ts";

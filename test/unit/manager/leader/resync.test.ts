@@ -4,11 +4,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PassRunner } from "../../../../manager/leader/pass-runner.ts";
 import { visit } from "../../../../manager/pass.ts";
-import { Resync, allCreateEvents } from "../../../../manager/leader/resync.ts";
+import { Resync } from "../../../../manager/leader/resync.ts";
 import { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { Node, Service, Task } from "../../../../proto/gen/objects.ts";
 import { normalizeNode, normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
+import { allCreateEvents } from "../../../support/create-events.ts";
 import { FakeProposer } from "../../../support/manager/fake-proposer.ts";
 
 async function filled(): Promise<Store> {

@@ -3,9 +3,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { allCreateEvents } from "../../../support/create-events.ts";
 import { fc } from "../../../support/fast-check.ts";
 import { DrainPass } from "../../../../manager/orchestrator/drain.ts";
-import { allCreateEvents } from "../../../../manager/leader/resync.ts";
 import { Store } from "../../../../manager/store/store.ts";
 import { Node, NodeStatus, NodeStatus_State, Service, Task, TaskStatus } from "../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, ServiceSpec, UpdateConfig, UpdateConfig_Order } from "../../../../proto/gen/specs.ts";

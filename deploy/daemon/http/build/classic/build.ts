@@ -3,13 +3,13 @@
 
 import { BuildError } from "../../../../../agent/index.ts";
 import { AssertionError } from "../../../../../proto/base/assert.ts";
-import { isSwarmError } from "../../../../../proto/base/errors.ts";
+import { invalid, isSwarmError } from "../../../../../proto/base/errors.ts";
 import { type ApiResponse, prefetchFirst, progressStream } from "../../server/response.ts";
 import type { ApiRequest } from "../../server/request.ts";
 import { withStatuses } from "../../server/statuses.ts";
 import { runBuild } from "../../images/restricted.ts";
 import type { Backend, Route } from "../../route.ts";
-import { type ParsedBuildRequest, invalidBuildRequest } from "../request.ts";
+import type { ParsedBuildRequest } from "../request.ts";
 import { Progress, type TimedEvent } from "../progress.ts";
 import { type RunningBuild, classicMessages, failureMessage, quietMessages } from "./lines.ts";
 import { ignoredLimits, readBuild } from "./query.ts";
@@ -19,7 +19,7 @@ export const build: Route = withStatuses({ NotFound: 500, FailedPrecondition: 50
   const { query } = request;
   const version = query.string("version") || "1";
   if (version === "2") return buildTraced(request, backend);
-  if (version !== "1") throw invalidBuildRequest(`invalid version "${version}": it must be 1 or 2`);
+  if (version !== "1") throw invalid(`invalid version "${version}": it must be 1 or 2`);
   const running = start(readBuild(request), request, backend);
   const messages = query.boolean("q") ? quietMessages(running) : classicMessages(running, ignoredLimits(query));
   return progressStream(await prefetchFirst(withFailure(messages)));

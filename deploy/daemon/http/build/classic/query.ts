@@ -1,6 +1,7 @@
 // Parses the query, headers and body of POST /build.
 
 import type { RunOptions } from "../../../../../agent/index.ts";
+import { invalid } from "../../../../../proto/base/errors.ts";
 import type { RegistryLogin } from "../../../../../proto/gen/specs.ts";
 import { registryOf } from "../../../../docker/credentials/registry-name.ts";
 import { readUlimit } from "../../../../docker/json/container/read-process.ts";
@@ -9,7 +10,7 @@ import { parseJson } from "../../server/body.ts";
 import type { Query } from "../../server/query.ts";
 import type { ApiRequest } from "../../server/request.ts";
 import { platformOf, readAuthConfig } from "../../images/request.ts";
-import { type ParsedBuildRequest, imageOutput, readBytes, readHosts, invalidBuildRequest } from "../request.ts";
+import { type ParsedBuildRequest, imageOutput, readBytes, readHosts } from "../request.ts";
 
 const JSON_PARAMETERS = ["buildargs", "labels", "cachefrom", "ulimits", "outputs"];
 const IGNORED_LIMITS = ["cpushares", "cpuperiod", "cpuquota", "cpusetcpus", "cpusetmems", "memswap"];
@@ -18,9 +19,9 @@ export function readBuild(request: ApiRequest): ParsedBuildRequest {
   const { query } = request;
   const given = Fields.of(Object.fromEntries(JSON_PARAMETERS.map((key) => [key, parseJson(query.string(key), key)])));
   if (query.boolean("squash"))
-    throw invalidBuildRequest("--squash is not supported: copy the files into a final FROM scratch stage instead");
+    throw invalid("--squash is not supported: copy the files into a final FROM scratch stage instead");
   if (given.objects("outputs").some((output) => output.string("Type") !== "moby"))
-    throw invalidBuildRequest("POST /build only produces images: use buildx for --output");
+    throw invalid("POST /build only produces images: use buildx for --output");
   const url = query.string("remote");
   const logins = readRegistryConfig(request);
   // Null marks an argument that has no value in the client's environment.

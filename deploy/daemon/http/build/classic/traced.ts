@@ -1,10 +1,11 @@
 // Version 2 of POST /build, which libraries and Docker CLIs before 23 use to request BuildKit. A session runs alongside
 // the request, and BuildKit's progress is embedded in the JSON messages.
 
+import { invalid } from "../../../../../proto/base/errors.ts";
 import { StatusResponse } from "../../../../../proto/gen/buildkit.ts";
 import type { ApiRequest } from "../../server/request.ts";
 import type { Backend } from "../../route.ts";
-import { type ParsedBuildRequest, invalidBuildRequest } from "../request.ts";
+import type { ParsedBuildRequest } from "../request.ts";
 import { statusMessages } from "../grpc/status.ts";
 import type { TimedEvent } from "../progress.ts";
 import { clientDirectory } from "../session/context.ts";
@@ -19,7 +20,7 @@ export async function withSession(
 ): Promise<ParsedBuildRequest> {
   const { query } = request;
   if (query.string("remote") === "upload-request" || query.string("buildid").startsWith("upload-request:"))
-    throw invalidBuildRequest(
+    throw invalid(
       "uploading the context in a separate request is not supported: install buildx, or set DOCKER_BUILDKIT=0",
     );
   if (query.string("session") === "") return requested;

@@ -1,9 +1,8 @@
 // Tracks the builds of one connection. The calls for a build arrive in any order, so the first one creates the job.
 
-import { exhausted } from "../../../../../proto/base/errors.ts";
+import { exhausted, invalid } from "../../../../../proto/base/errors.ts";
 import type { Clock } from "../../../../../proto/base/clock.ts";
 import type { PlanRequest, ReturnRequest, SolveRequest } from "../../../../../proto/gen/buildkit.ts";
-import { invalidBuildRequest } from "../request.ts";
 import { Progress } from "../progress.ts";
 
 const JOBS_MAX = 1_024;
@@ -42,7 +41,7 @@ export class Jobs {
 
   #add(ref: string): Job {
     if (ref === "" || ref.length > REF_LENGTH_MAX)
-      throw invalidBuildRequest(`invalid build ID: it must be 1 to ${REF_LENGTH_MAX} characters`);
+      throw invalid(`invalid build ID: it must be 1 to ${REF_LENGTH_MAX} characters`);
     if (this.#jobs.size >= JOBS_MAX) {
       const old = this.#jobs.values().find(({ state }) => state === "ended");
       if (old === undefined) throw exhausted(`too many builds on one connection: the limit is ${JOBS_MAX}`);

@@ -3,10 +3,10 @@
 
 import { hash } from "node:crypto";
 import { abortable } from "../../../../../proto/base/abort.ts";
+import { invalid } from "../../../../../proto/base/errors.ts";
 import { Operation, type Plan, type PlanRequest } from "../../../../../proto/gen/buildkit.ts";
 import { Fields } from "../../../../docker/json/fields.ts";
 import { parseJson } from "../../server/body.ts";
-import { invalidBuildRequest } from "../request.ts";
 import type { Job, Jobs } from "./jobs.ts";
 import { prefixed } from "./options.ts";
 
@@ -29,7 +29,7 @@ export function* linkedJobs({ options }: PlanRequest, jobs: Jobs): Generator<[st
     if (!text.startsWith("input:")) continue;
     const metadata = fieldsOf(options[text.replace("input:", "input-metadata:")] ?? "");
     const job = jobs.find(fieldsOf(Buffer.from(metadata.string(CONFIG), "base64").toString()).string("ref"));
-    if (job === undefined) throw invalidBuildRequest(`context "${name}" does not refer to a build of this command`);
+    if (job === undefined) throw invalid(`context "${name}" does not refer to a build of this command`);
     yield [name, job];
   }
 }
@@ -43,7 +43,7 @@ export async function withLinkedImages(plan: PlanRequest, jobs: Jobs, signal: Ab
     const outcome = await abortable(job.ended.promise, signal);
     if ("error" in outcome) throw outcome.error;
     if (outcome.imageId === "")
-      throw invalidBuildRequest(`the build for context "${name}" produces no image: add it to the targets`);
+      throw invalid(`the build for context "${name}" produces no image: add it to the targets`);
     options[`context:${name}`] = `docker-image://${outcome.imageId}`;
   }
   return { ...plan, options };

@@ -1,16 +1,10 @@
 // Parses the options that BuildKit clients send for the Dockerfile frontend, exporters and caches.
 
 import type { BuildOutput, CacheExport, ContextSource, RunOptions } from "../../../../../agent/index.ts";
+import { invalid } from "../../../../../proto/base/errors.ts";
 import type { PlanRequest, SolveRequest, TypedOption } from "../../../../../proto/gen/buildkit.ts";
 import { checkUlimit, parseUlimit } from "../../../../../proto/model/task/ulimit.ts";
-import {
-  type ParsedBuildRequest,
-  imageOutput,
-  splitCommaList,
-  readBytes,
-  readHosts,
-  invalidBuildRequest,
-} from "../request.ts";
+import { type ParsedBuildRequest, imageOutput, readBytes, readHosts, splitCommaList } from "../request.ts";
 import { clientArchive, clientDirectory } from "../session/context.ts";
 import { type Destination, writeArchive, writeDirectory } from "../session/outputs.ts";
 import { clientSecrets } from "../session/secrets.ts";
@@ -26,11 +20,10 @@ export function readSolve(
   const { context = "", contextkey = "context", dockerfilekey, filename = "", target = "", platform = "" } = options;
   const { "no-cache": noCache, "image-resolve-mode": resolving, requestid } = options;
   if (requestid !== undefined && requestid !== "frontend.lint")
-    throw invalidBuildRequest(`--call=${requestid.replace("frontend.", "")} is not supported: use build or check`);
-  if (solve.sourcePolicy.length > 0) throw invalidBuildRequest("source policies are not supported");
+    throw invalid(`--call=${requestid.replace("frontend.", "")} is not supported: use build or check`);
+  if (solve.sourcePolicy.length > 0) throw invalid("source policies are not supported");
   for (const [kind, setting] of prefixed(options, "attest:"))
-    if (!setting.includes("disabled=true"))
-      throw invalidBuildRequest(`attestations are not supported: build with --${kind}=false`);
+    if (!setting.includes("disabled=true")) throw invalid(`attestations are not supported: build with --${kind}=false`);
   const isInContext = context !== "" && dockerfilekey === undefined;
   const named = [...prefixed(options, "context:")];
   return {
@@ -69,23 +62,18 @@ function readContext(text: string, { session, signal }: Destination): ContextSou
   if (text.startsWith("local:")) return clientDirectory(session, text.slice("local:".length));
   if (text.startsWith("http://buildkit-session/")) return clientArchive(session, new URL(text), signal);
   if (text.startsWith("oci-layout:"))
-    throw invalidBuildRequest(
-      "an OCI layout cannot be a build context: load it, then refer to it as docker-image://NAME",
-    );
+    throw invalid("an OCI layout cannot be a build context: load it, then refer to it as docker-image://NAME");
   return { kind: "url", url: text };
 }
 
 function readOutput(solve: SolveRequest, client: Destination): BuildOutput {
-  if (solve.exporters.length > 1)
-    throw invalidBuildRequest("multiple outputs are not supported: run one build per output");
+  if (solve.exporters.length > 1) throw invalid("multiple outputs are not supported: run one build per output");
   const { type, attributes } = solve.exporters[0] ?? { type: solve.exporter, attributes: solve.exporterAttributes };
   if (type === "") return { kind: "cache" };
   if (type === "moby") return readImageOutput(attributes);
   if (type === "tar") return { kind: "files", take: (tar) => writeArchive(tar, client) };
   if (type === "local") return { kind: "files", take: (tar) => writeDirectory(tar, client) };
-  throw invalidBuildRequest(
-    `the output type "${type}" is not supported: build an image (type=moby), then save or push it`,
-  );
+  throw invalid(`the output type "${type}" is not supported: build an image (type=moby), then save or push it`);
 }
 
 /** Current versions of buildx leave the push to the daemon. Older ones repeat it in a separate request. */
@@ -94,8 +82,8 @@ function readImageOutput(attributes: TypedOption["attributes"]): BuildOutput {
   const tags = splitCommaList(attributes["name"]);
   const output = imageOutput(tags);
   if (!isOn("push")) return output;
-  if (isOn("push-by-digest")) throw invalidBuildRequest("push-by-digest is not supported: push a tag instead");
-  if (tags.length === 0) throw invalidBuildRequest("tag is needed when pushing to registry");
+  if (isOn("push-by-digest")) throw invalid("push-by-digest is not supported: push a tag instead");
+  if (tags.length === 0) throw invalid("tag is needed when pushing to registry");
   return { kind: "image", tags, pushes: true };
 }
 
@@ -108,7 +96,7 @@ function readCacheExport({ type, attributes }: TypedOption): CacheExport {
   if (type === "inline") return { kind: type };
   const { ref = "", mode, "ignore-error": ignoring } = attributes;
   if (type === "registry") return { kind: type, ref, isAll: mode === "max", ignoresErrors: ignoring === "true" };
-  throw invalidBuildRequest(`the cache type "${type}" is not supported: use registry or inline`);
+  throw invalid(`the cache type "${type}" is not supported: use registry or inline`);
 }
 
 function readRun(options: Options): RunOptions {

@@ -4,6 +4,7 @@
 
 import type { BuildEvent, BuildRequest, BuildResult } from "../../../../../agent/index.ts";
 import { abortable } from "../../../../../proto/base/abort.ts";
+import { invalid } from "../../../../../proto/base/errors.ts";
 import { singleMessage } from "../../../../../proto/buildkit/messages.ts";
 import { BRIDGE, CONTROL } from "../../../../../proto/buildkit/methods.ts";
 import { type GrpcCallContext, type Handler, streaming, unary } from "../../../../../proto/buildkit/server.ts";
@@ -19,7 +20,7 @@ import { fullReference, parseImageReference } from "../../../../../proto/model/i
 import { runBuild } from "../../images/restricted.ts";
 import type { Backend } from "../../route.ts";
 import type { ApiRequest } from "../../server/request.ts";
-import { imageOutput, invalidBuildRequest } from "../request.ts";
+import { imageOutput } from "../request.ts";
 import { sessionsOf } from "../session/sessions.ts";
 import { type Job, Jobs } from "./jobs.ts";
 import { linkedJobs, planOf, withLinkedImages } from "./linked.ts";
@@ -77,7 +78,7 @@ export function solveHandlers(backend: Backend, upgrade: ApiRequest): Handler[] 
 
 async function solve(request: SolveRequest, scope: Scope): Promise<SolveResponse> {
   const { job } = scope;
-  if (job.state !== "named") throw invalidBuildRequest(`build ${job.ref} was already requested`);
+  if (job.state !== "named") throw invalid(`build ${job.ref} was already requested`);
   job.state = "solving";
   job.request.resolve(request);
   try {
@@ -122,7 +123,7 @@ async function build(
   progress: BuildRequest["progress"] = (event) => job.progress.report(event, signal),
 ): Promise<BuildResult> {
   if (plan.frontend !== "dockerfile.v0")
-    throw invalidBuildRequest("tsswarm only builds Dockerfiles: LLB and other frontends are not supported");
+    throw invalid("tsswarm only builds Dockerfiles: LLB and other frontends are not supported");
   const request = await abortable(job.request.promise, signal);
   const session = await sessionsOf(backend, upgrade).find(request.session, signal);
   const client = { session, signal, spoolDir: backend.options.stateDir };

@@ -2,12 +2,11 @@
 // selected entries and sends files on request.
 
 import type { ContextSource, DirectoryTransfer, RemoteEntry } from "../../../../../agent/index.ts";
-import { unavailable } from "../../../../../proto/base/errors.ts";
+import { invalid, unavailable } from "../../../../../proto/base/errors.ts";
 import type { ClientCall } from "../../../../../proto/buildkit/client.ts";
 import { unixMode } from "../../../../../proto/buildkit/file-mode.ts";
 import { SESSION } from "../../../../../proto/buildkit/methods.ts";
 import { Packet, PacketType } from "../../../../../proto/gen/buildkit.ts";
-import { invalidBuildRequest } from "../request.ts";
 import type { Session } from "./sessions.ts";
 
 /** About 1,000,000 entries with typical name lengths. */
@@ -54,9 +53,7 @@ async function readList(call: Call): Promise<RemoteEntry[]> {
     listBytes += ENTRY_BYTES + stat.path.length + stat.linkPath.length;
     for (const [name, value] of Object.entries(stat.xattrs)) listBytes += ENTRY_BYTES + name.length + value.length;
     if (listBytes > LIST_BYTES_MAX)
-      throw invalidBuildRequest(
-        `the build context has too many files (over ${entries.length}): exclude some in .dockerignore`,
-      );
+      throw invalid(`the build context has too many files (over ${entries.length}): exclude some in .dockerignore`);
     entries.push({ ...stat, mode: unixMode(stat.mode), mtimeNs: BigInt(stat.mtimeNs) });
   }
 }
@@ -71,7 +68,7 @@ function transfer(call: Call, entries: readonly RemoteEntry[]): DirectoryTransfe
       void requestFiles(call, [...awaited]);
       while (awaited.size > 0) {
         const { index, data } = await next(call, PacketType.DATA);
-        if (!awaited.has(index)) throw invalidBuildRequest(`the client sent entry ${index}, which was not requested`);
+        if (!awaited.has(index)) throw invalid(`the client sent entry ${index}, which was not requested`);
         if (data.length === 0) awaited.delete(index);
         yield { index, data };
       }
@@ -98,5 +95,5 @@ async function next(call: Call, type: PacketType): Promise<Packet> {
   if (read.done === true) throw unavailable("the client aborted the file transfer");
   if (read.value.type === type) return read.value;
   const why = read.value.type === PacketType.ERROR ? Buffer.from(read.value.data).toString() : "unexpected packet";
-  throw invalidBuildRequest(`error from sender: ${why}`);
+  throw invalid(`error from sender: ${why}`);
 }

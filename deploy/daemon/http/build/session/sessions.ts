@@ -4,14 +4,13 @@ import { EventEmitter, once } from "node:events";
 import { type Duplex, duplexPair } from "node:stream";
 import { abortable, withDeadline } from "../../../../../proto/base/abort.ts";
 import type { Clock } from "../../../../../proto/base/clock.ts";
-import { SwarmError } from "../../../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../../../proto/base/errors.ts";
 import { GrpcClient } from "../../../../../proto/buildkit/client.ts";
 import { CONTROL } from "../../../../../proto/buildkit/methods.ts";
 import { type Handler, streaming } from "../../../../../proto/buildkit/server.ts";
 import type { ApiRequest } from "../../server/request.ts";
 import { http2 } from "../../server/response.ts";
 import type { Backend, Route } from "../../route.ts";
-import { invalidBuildRequest } from "../request.ts";
 import { tunnel } from "./tunnel.ts";
 
 const SESSION_TIMEOUT_MS = 60_000;
@@ -95,7 +94,7 @@ function sessionRegistrar(
   sessions: ReturnType<typeof sessionsOf>,
 ): (connection: Duplex) => Promise<void> {
   const id = header("x-docker-expose-session-uuid");
-  if (id === "") throw invalidBuildRequest("missing header X-Docker-Expose-Session-Uuid");
+  if (id === "") throw invalid("missing header X-Docker-Expose-Session-Uuid");
   if (sessions.has(id)) throw new SwarmError("AlreadyExists", `session ${id} already exists`);
   const sharedKey = header("x-docker-expose-session-sharedkey");
   return (connection) => sessions.keep(id, { client: new GrpcClient(connection), sharedKey });

@@ -5,7 +5,7 @@ import { EventBus } from "../../../../../agent/index.ts";
 import type { GateDeps } from "../../../../../deploy/daemon/access/deps.ts";
 import { Gate } from "../../../../../deploy/daemon/access/gate.ts";
 import { gateRoutes } from "../../../../../deploy/daemon/access/routes.ts";
-import { createDashboardLink } from "../../../../../deploy/daemon/dashboard/link.ts";
+import { createDashboardLink } from "../../../../../deploy/daemon/grpc/handlers.ts";
 import type { Backend } from "../../../../../deploy/daemon/http/route.ts";
 import { ROUTES } from "../../../../../deploy/daemon/http/routes.ts";
 import type { ApiRequest } from "../../../../../deploy/daemon/http/server/request.ts";
