@@ -60,7 +60,7 @@ test("an older leader refuses moves, destinations and sizes", async () => {
   await refused(["volume", "move", "data", "w2"], /upgrade/);
   await refused(["node", "drain", "--move-volumes", "w1"], /upgrade/);
   await refused(DESTINATION, /upgrade/);
-  await refused(SIZED, /volumes have no quota/);
+  await refused(SIZED, /a volume with a size needs tsswarm 0\.3\.0 or later/);
 });
 
 test("a plugin that a node reported before the cluster stored any new data gets tasks", async () => {
