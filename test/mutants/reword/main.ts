@@ -24,7 +24,11 @@ const NOT_REWORDED: readonly string[] = [
   "test/mutants/",
 ];
 /** They test the text itself. */
-const NOT_RUN: readonly string[] = ["test/unit/docs/", "test/unit/deploy/packaging/"];
+const NOT_RUN: readonly string[] = [
+  "test/unit/docs/",
+  "test/unit/deploy/packaging/",
+  "test/unit/manager/replication/driver-mutants.test.ts",
+];
 
 const isUnder = (path: string, starts: readonly string[]): boolean => starts.some((start) => path.startsWith(start));
 
