@@ -12,7 +12,8 @@ import type { Execs } from "./live/execs.ts";
 export interface EngineOptions extends ContainerDeps {
   /** `<state>/engine`. It is separate from the tasks' directory, where anything without a task is removed. */
   readonly dir: string;
-  readonly network: LocalNetworks;
+  readonly network: ContainerDeps["network"] &
+    Pick<LocalNetworks, "change" | "check" | "connectionsOf" | "driverOf" | "nameOf" | "resolve">;
   readonly volumes: LocalVolumes;
   /** Looks up a local image. Rejects with NotFound. */
   readonly image: (ref: string) => Promise<ContainerImage>;
