@@ -91,9 +91,10 @@ async function rotate(context: Context, options: CaOptions): Promise<void> {
     if (event.kind === "resumed") warn(context, "A rotation is already in progress; no other is started.");
     else if (event.kind === "rotation" && !quiet) screen.show(progressLines(event.rootCa, event.nodes));
   });
-  if (!quiet && !detach) print(context, rootPem(cluster));
   if (!isChanged) warn(context, "This certificate is already the root CA.");
-  else if (detach) warn(context, "When the rotation has finished, make a new backup with `tsswarm system backup`.");
+  if (!quiet && !detach) print(context, rootPem(cluster));
+  if (!isChanged) return;
+  if (detach) warn(context, "When the rotation has finished, make a new backup with `tsswarm system backup`.");
   else warn(context, "The root CA and the join tokens were replaced. Make a new backup with `tsswarm system backup`.");
 }
 
