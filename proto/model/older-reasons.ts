@@ -67,8 +67,9 @@ const STATUSES: Readonly<Record<StatusText, readonly (readonly [RegExp, ReasonCo
     [/^(volume|bind mount) \S/, "volume-obstacle"],
   ],
   progress: [
-    [/^update paused after its canary/, "canary-held"],
-    [/termination of task (?<taskId>\w+)/, "task-failed"],
+    [/^(service \S+: )?update paused after its canary/, "canary-held"],
+    // Only the first line gives the cause. Later ones are about the rollback.
+    [/^.*?termination of task (?<taskId>\w+)/, "task-failed"],
     [/^\w+ completed.* except for/, "slots-skipped"],
     [/^cancelled by /, "cancelled"],
     [/ is removing the stack$/, "stack-removed"],

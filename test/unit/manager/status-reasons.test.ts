@@ -89,6 +89,12 @@ test("the statuses that releases up to 0.3.0 stored have reasons", () => {
     ["progress", "cancelled by root", "cancelled"],
     ["progress", "ci (user) is removing the stack", "stack-removed"],
     ["progress", "service web: update paused due to failure or early termination of task abc1", "task-failed"],
+    ["progress", "cancelled by ci\nrollback paused due to failure or early termination of task abc1", "cancelled"],
+    [
+      "progress",
+      "service web: update paused after its canary of 1 task\nearly termination of task abc1",
+      "canary-held",
+    ],
     ["progress", 'update paused after its canary of 1 task: go on with "service promote web"', "canary-held"],
     ["progress", "rollback completed except for web.1, which cannot be updated now", "slots-skipped"],
     ["progress", "update completed", undefined],
