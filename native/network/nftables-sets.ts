@@ -1,6 +1,7 @@
 // nftables messages that complement nftables.ts: regular and device chains, sets, maps, and anonymous maps that
 // belong to a single rule. Pure.
 
+import { inBatches } from "../../proto/base/arrays.ts";
 import { type Attribute, type NetlinkMessage, type ReceivedMessage, attributeList, text } from "./netlink-bytes.ts";
 import { NFTA, type Values, dataValue, decode, encode, message, repliesOf } from "./nftables-attributes.ts";
 import { VERDICT, verdictData } from "./nftables-expressions.ts";
@@ -197,9 +198,7 @@ function elementMessages(
   name: SetName,
   elements: readonly Attribute[],
 ): readonly NetlinkMessage[] {
-  return Array.from({ length: Math.ceil(elements.length / ELEMENTS_MAX) }, (_, index) =>
-    message(kind, name.family, elementList(name, elements.slice(index * ELEMENTS_MAX, (index + 1) * ELEMENTS_MAX))),
-  );
+  return Array.from(inBatches(elements, ELEMENTS_MAX), (part) => message(kind, name.family, elementList(name, part)));
 }
 
 /** The kernel requires an ID even for a set with a name. */
