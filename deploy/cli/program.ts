@@ -93,6 +93,16 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     description: "Manage connections to remote clusters",
     load: async () => (await import("./contexts/context.ts")).addContext,
   },
+  {
+    name: "up",
+    description: "Deploy the Compose project in this directory to the cluster",
+    load: async () => (await import("./stack/up.ts")).addUp,
+  },
+  {
+    name: "down",
+    description: "Remove a Compose project from the cluster, except for its volumes",
+    load: async () => (await import("./stack/up.ts")).addDown,
+  },
   ...SHORT_FORMS,
   {
     name: "login",

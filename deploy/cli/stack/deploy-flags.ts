@@ -1,4 +1,4 @@
-// The flags of `tsswarm stack deploy` and `stack diff`.
+// The flags of `tsswarm stack deploy` and `stack diff`, most of which `tsswarm up` shares.
 
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
@@ -7,12 +7,23 @@ import { ALLOWANCES } from "../../../proto/model/service/privileges.ts";
 import type { Context } from "../context.ts";
 import { BUILD_PRIVILEGES } from "../../client/operations/stack/consent.ts";
 import type { DeployFlags } from "./deploy.ts";
-import { addFileOptions } from "./files.ts";
+import { addComposeFile, addFileOptions, sourceOf } from "./files.ts";
 
 const RESOLVE_MODES: readonly string[] = ["always", "changed", "never"];
 
 export function addDeploy(noun: Command, context: Context): void {
-  addPlanOptions(noun.command("deploy").alias("up").description("Deploy a new stack or update an existing stack"))
+  const run = (action: "deploy" | "showDifferences") => async (name: string, flags: DeployFlags) =>
+    (await import("./deploy.ts"))[action](context, { ...(await sourceOf(context, flags)), name }, flags);
+  const deploy = noun.command("deploy").alias("up").description("Deploy a new stack or update an existing stack");
+  addDeployOptions(addStackOptions(deploy)).action(run("deploy"));
+
+  addStackOptions(noun.command("diff").description("Show the differences between Compose files and the deployed stack"))
+    .option("--exit-code", "Exit with status 2 if there are differences")
+    .action(run("showDifferences"));
+}
+
+export function addDeployOptions(command: Command): Command {
+  return command
     .option("-d, --detach", "Exit immediately instead of waiting for the stack services to converge")
     .option("--no-rollback", "Do not roll back the stack if the deploy fails")
     .option("--plan", "Show the steps of the deploy in order, without applying them")
@@ -23,22 +34,19 @@ export function addDeploy(noun: Command, context: Context): void {
       timeoutOf,
     )
     .option("--with-registry-auth", "Send registry authentication details to Swarm agents")
-    .action(async (name: string, flags: DeployFlags) => (await import("./deploy.ts")).deploy(context, name, flags));
-
-  addPlanOptions(noun.command("diff").description("Show the differences between Compose files and the deployed stack"))
-    .option("--exit-code", "Exit with status 2 if there are differences")
-    .action(async (name: string, flags: DeployFlags) =>
-      (await import("./deploy.ts")).showDifferences(context, name, flags),
-    );
+    .option("-y, --yes", "Do not ask before data is replaced or left behind");
 }
 
-function addPlanOptions(command: Command): Command {
-  const resolveHelp =
-    'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")';
-  return addFileOptions(command, [...ALLOWANCES, ...BUILD_PRIVILEGES])
+export function addConsentAndImageOptions(command: Command): Command {
+  const help = 'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")';
+  addFileOptions(command, [...ALLOWANCES, ...BUILD_PRIVILEGES]);
+  return command.option("--resolve-image <string>", help, resolveModeOf, "always");
+}
+
+function addStackOptions(command: Command): Command {
+  return addConsentAndImageOptions(addComposeFile(command))
     .option("--build", "Build the images of services that have a build section before deploying")
     .option("--prune", "Prune services that are no longer referenced")
-    .option("--resolve-image <string>", resolveHelp, resolveModeOf, "always")
     .argument("<stack>");
 }
 

@@ -1,26 +1,30 @@
-// `tsswarm stack deploy` and `stack diff`.
+// `tsswarm stack deploy`, `stack diff` and `up`.
 
+import { preconditionError } from "../../../proto/base/errors.ts";
+import { confirmed } from "../confirm.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
 import { type StackDeployRequest, deployStack, planStack } from "../../client/operations/stack/deploy.ts";
 import { planLines, planSummary } from "../../client/operations/stack/report.ts";
-import { type Context, print } from "../context.ts";
-import { keepOutOfCoreFiles } from "../core-files.ts";
-import { type FileOptions, sourceOf } from "./files.ts";
+import { type Context, print, warn } from "../context.ts";
+import type { FileOptions } from "./files.ts";
 import { showDeployment } from "./progress.ts";
 
 export interface DeployFlags
-  extends FileOptions, Pick<StackDeployRequest, "detach" | "prune" | "resolveImage" | "rollback" | "withRegistryAuth"> {
+  extends
+    FileOptions,
+    Pick<StackDeployRequest, "detach" | "prune" | "replace" | "resolveImage" | "rollback" | "withRegistryAuth"> {
   readonly build?: boolean;
   readonly plan?: boolean;
   readonly quiet?: boolean;
   /** In milliseconds. */
   readonly timeout?: number;
+  readonly yes?: boolean;
   readonly exitCode?: boolean;
 }
 
-export async function deploy(context: Context, name: string, flags: DeployFlags): Promise<void> {
-  const request = await requestOf(context, name, flags);
+export async function deploy(context: Context, source: StackDeployRequest, flags: DeployFlags): Promise<void> {
+  const request = requestOf(context, source, flags);
   if (flags.plan !== true) return showDeployment(context, (on) => deployStack(context, request, on), flags.quiet);
   await showDeployment(context, async (on) => {
     const { steps } = await planStack(context, request, on);
@@ -28,8 +32,8 @@ export async function deploy(context: Context, name: string, flags: DeployFlags)
   });
 }
 
-export async function showDifferences(context: Context, name: string, flags: DeployFlags): Promise<void> {
-  const request = await requestOf(context, name, { ...flags, plan: true });
+export async function showDifferences(context: Context, source: StackDeployRequest, flags: DeployFlags): Promise<void> {
+  const request = requestOf(context, source, { ...flags, plan: true });
   await showDeployment(context, async (on) => {
     const changes = (await planStack(context, request, on)).steps.filter(({ action }) => action !== Action.KEEP);
     for (const line of planLines(changes.map((step) => ({ ...step, after: [] })))) print(context, sanitizeText(line));
@@ -37,16 +41,23 @@ export async function showDifferences(context: Context, name: string, flags: Dep
   });
 }
 
-async function requestOf(context: Context, name: string, flags: DeployFlags): Promise<StackDeployRequest> {
-  keepOutOfCoreFiles();
+function requestOf(context: Context, source: StackDeployRequest, flags: DeployFlags): StackDeployRequest {
   const build: StackDeployRequest["build"] = async (builds) =>
-    (await import("./build.ts")).buildImages(context, builds, { ...flags, stack: name });
+    (await import("./build.ts")).buildImages(context, builds, { ...flags, stack: source.name });
   return {
     ...flags,
-    ...(await sourceOf(context, flags)),
-    name,
+    ...source,
+    confirm: async (question) => (flags.yes === true ? warn(context, question) : ask(context, question)),
     timeoutMs: flags.timeout,
     credentialEnv: context.env,
     build: flags.build === true ? build : undefined,
   };
+}
+
+async function ask(context: Context, question: string): Promise<void> {
+  if (context.stdin.isTTY !== true)
+    throw preconditionError(
+      `${question}\nNothing was changed, because there is no terminal to confirm this: add --yes`,
+    );
+  if (!(await confirmed(context, sanitizeText(question)))) throw preconditionError("Nothing was changed");
 }

@@ -1,5 +1,6 @@
 // The flags that name a stack's files and say what those may do.
 
+import { keepOutOfCoreFiles } from "../core-files.ts";
 import type { StackSource } from "../../client/operations/stack/load.ts";
 import { STRICT_VARIABLE, parseStrict } from "../../../proto/model/strict.ts";
 import { invalid } from "../../../proto/base/errors.ts";
@@ -18,6 +19,10 @@ export interface FileOptions extends ConsentOptions {
   readonly skipInterpolation?: boolean;
 }
 
+export function addComposeFile(command: Command): Command {
+  return command.option("-c, --compose-file <strings>", 'Path to a Compose file, or "-" to read from stdin', collect);
+}
+
 /** `--allow` takes `names` and paths. */
 export function addFileOptions(command: Command, names: readonly Consent[]): Command {
   const all = [...names, `${READ_PREFIX}PATH`];
@@ -28,7 +33,6 @@ export function addFileOptions(command: Command, names: readonly Consent[]): Com
     return name;
   };
   return command
-    .option("-c, --compose-file <strings>", 'Path to a Compose file, or "-" to read from stdin', collect)
     .option("--env-file <list>", "Read variables for interpolation from a file, such as .env", collect)
     .option("--profile <strings>", "Enable the services of a profile", collect)
     .option(
@@ -43,8 +47,12 @@ export function addFileOptions(command: Command, names: readonly Consent[]): Com
 }
 
 /** Reads stdin if it is one of the files. */
-export async function sourceOf(context: Context, options: FileOptions): Promise<StackSource> {
-  const files = splitCommas(options.composeFile);
+export async function sourceOf(
+  context: Context,
+  options: FileOptions,
+  files: readonly string[] = splitCommas(options.composeFile),
+): Promise<StackSource> {
+  keepOutOfCoreFiles();
   return {
     files,
     strict: [...parseStrict([...(options.strict ?? []), context.env[STRICT_VARIABLE] ?? ""])],

@@ -6,7 +6,7 @@ import { type Context, print, warn } from "../context.ts";
 import { FORMAT_HELP, filterOption } from "../options.ts";
 import type { TaskListOptions } from "../service/tasks.ts";
 import { addDeploy } from "./deploy-flags.ts";
-import { type FileOptions, addFileOptions, sourceOf } from "./files.ts";
+import { type FileOptions, addComposeFile, addFileOptions, sourceOf } from "./files.ts";
 
 export function addStack(command: Command, context: Context): void {
   addDeploy(command, context);
@@ -73,7 +73,7 @@ export function addStack(command: Command, context: Context): void {
 }
 
 function addConfig(stack: Command, context: Context): void {
-  addFileOptions(stack.command("config"), [])
+  addFileOptions(addComposeFile(stack.command("config")), [])
     .description("Outputs the final config file, after doing merges and interpolations")
     .option("--skip-interpolation", "Skip interpolation and output only merged config")
     .action(async (options: FileOptions) => {

@@ -1,5 +1,5 @@
 // Loads Compose files as a project. It first applies the rules of `docker stack`. If those reject the files, it applies
-// the rules of current Compose, and reports only that error. It does not build specs.
+// the rules of current Compose, and reports only that error. `tsswarm up` applies only those. It does not build specs.
 
 import { basename, dirname, resolve } from "node:path";
 import { exhausted, isSwarmError } from "../../../proto/base/errors.ts";
@@ -23,6 +23,7 @@ export interface LoadRequest {
   readonly envFiles: readonly string[];
   readonly profiles: readonly string[];
   readonly interpolates: boolean;
+  readonly isUp?: boolean | undefined;
   /** The stack's name, if the project is to be deployed. */
   readonly name?: string | undefined;
   readonly cwd: string;
@@ -39,20 +40,41 @@ export interface Project {
 export function loadProject(request: LoadRequest): Project {
   if (request.paths.length === 0) throw errorAt(undefined, "Specify a Compose file (with --compose-file)");
   const sources = new Sources(request.files, request.cwd);
-  const files = request.paths.map((path) => ({ path: path === "-" ? path : resolve(request.cwd, path) }));
+  const files = filesOf(request);
   if (request.name !== undefined) checkServiceCount(files.map(({ path }) => request.files.text(path)));
-  try {
-    const how = begin(request, sources, "stack");
-    return { model: resolveResources(combineForStack(files, how), { keepsUnused: true }), reading: how.reading };
-  } catch (error) {
-    if (!isSwarmError(error, "InvalidArgument", "NotFound")) throw error;
-  }
+  if (request.isUp !== true)
+    try {
+      const how = begin(request, sources, "stack");
+      return { model: resolveResources(combineForStack(files, how), { keepsUnused: true }), reading: how.reading };
+    } catch (error) {
+      if (!isSwarmError(error, "InvalidArgument", "NotFound")) throw error;
+    }
   const how = begin(request, sources, "compose");
   const env = { COMPOSE_PROJECT_NAME: request.name ?? projectName(files, how), ...how.reading.env };
   const reading = { ...how.reading, env };
   const model = combineForCompose(files, { ...how, reading });
   checkProject(model);
   return { model: resolveResources(model, { keepsUnused: false }), reading };
+}
+
+/** The variables for interpolation. It reads no Compose file. */
+export function loadVariables(request: LoadRequest): { readonly env: Variables; readonly warnings: readonly string[] } {
+  const { env, hints, warnings } = begin(request, new Sources(request.files, request.cwd), "compose").reading;
+  return { env, warnings: [...warnings.lines(), ...hints.lines()] };
+}
+
+/** The name that Compose gives the project. The rest of the files need not be valid. */
+export function loadName(request: LoadRequest): string {
+  const how = begin(request, new Sources(request.files, request.cwd), "compose");
+  const given = request.name ?? how.reading.env["COMPOSE_PROJECT_NAME"] ?? "";
+  const name = given || projectName(filesOf(request), how).replace(/^[_-]+/, "");
+  if (/^[a-z\d][a-z\d_-]*$/.test(name)) return name;
+  const rule = "lowercase letters, digits, hyphens and underscores, starting with a letter or digit";
+  throw errorAt(undefined, `invalid project name "${name}": pass -p with ${rule}`);
+}
+
+function filesOf({ cwd, paths }: LoadRequest): readonly Source[] {
+  return paths.map((path) => ({ path: path === "-" ? path : resolve(cwd, path) }));
 }
 
 /** Rejects files that cannot be deployed before they are parsed, unless something in them may remove services. */
@@ -62,14 +84,14 @@ function checkServiceCount(texts: readonly string[]): void {
 }
 
 function begin(request: LoadRequest, sources: Sources, dialect: Dialect): CombineContext {
-  const { cwd, files, interpolates } = request;
+  const { cwd, files, interpolates, isUp = false } = request;
   const directory = dirname(resolve(cwd, request.paths[0] ?? "-"));
   const notes = { warnings: new Notes(), hints: new Notes() };
   const dotEnv = resolve(directory, ".env");
-  const skipped = request.envFiles.length > 0 ? undefined : { path: dotEnv, name: sources.nameOf(dotEnv) };
+  const skipped = isUp || request.envFiles.length > 0 ? undefined : { path: dotEnv, name: sources.nameOf(dotEnv) };
   const variables = { env: request.env, envByFile: new Map(), hintForUnset: skippedVariables(files, skipped) };
   const spend = budget(valuesMaxOf(files));
-  const reading: ReadContext = { dialect, files, ...variables, interpolates, directory, ...notes, spend };
+  const reading: ReadContext = { dialect, isUp, files, ...variables, interpolates, directory, ...notes, spend };
   const envFiles = request.envFiles.map((path) => ({ path, absolute: resolve(cwd, path) }));
   const env = withEnvFiles(envFiles, reading);
   const profiles = request.profiles.length > 0 ? request.profiles : (env["COMPOSE_PROFILES"]?.split(",") ?? []);
@@ -89,5 +111,7 @@ function budget(max: number): ReadContext["spend"] {
 function projectName(files: readonly Source[], { sources, reading }: CombineContext): string {
   const roots = files.flatMap((file) => sources.roots(file, reading));
   const written = roots.flatMap((root) => member(root, "name") ?? []).at(-1);
-  return (written === undefined ? basename(reading.directory) : text(written)).toLowerCase().replace(/[^\w-]/g, "");
+  return ((written === undefined ? "" : text(written)) || basename(reading.directory))
+    .toLowerCase()
+    .replace(/[^\w-]/g, "");
 }

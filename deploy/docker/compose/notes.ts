@@ -1,6 +1,6 @@
-// Collects warnings about a file that is still accepted. Each message appears once, with all its locations. It prints
-// nothing.
+// Collects warnings or errors about a file. Each message appears once, with all its locations. It prints nothing.
 
+import { type SwarmError, errorText, invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import { type SourceLocation, withLocation } from "./location.ts";
 
 const LOCATIONS_MAX = 8;
@@ -23,5 +23,33 @@ export class Notes {
       const rest = others.length > LOCATIONS_MAX ? ` and ${others.length - LOCATIONS_MAX} more` : "";
       return withLocation(first, others.length === 0 ? message : `${message} (also ${shown.join(", ")}${rest})`);
     });
+  }
+}
+
+const OBSTACLES_MAX = 200;
+
+/** The reasons why a file cannot be deployed, which one run reports together. */
+export class Obstacles extends Notes {
+  #first: SwarmError | undefined;
+
+  /** Returns undefined if `work` throws an error about the file, which becomes an obstacle. */
+  attempt<T>(work: () => T): T | undefined {
+    try {
+      return work();
+    } catch (error) {
+      if (!isSwarmError(error) || isSwarmError(error, "ResourceExhausted")) throw error;
+      this.#first ??= error;
+      this.add(undefined, errorText(error));
+      return undefined;
+    }
+  }
+
+  /** Throws SwarmError with one line for each obstacle, if there are any. */
+  check(): void {
+    const lines = this.lines();
+    if (lines.length === 0) return;
+    const rest = lines.length > OBSTACLES_MAX ? [`and ${lines.length - OBSTACLES_MAX} more`] : [];
+    const message = [...lines.slice(0, OBSTACLES_MAX), ...rest].join("\n");
+    throw this.#first === undefined ? invalid(message) : rewrap(this.#first, message);
   }
 }

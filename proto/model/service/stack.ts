@@ -13,6 +13,8 @@ import {
 export { Action, DeploymentState, StepKind, StepState };
 
 export const STACK_LABEL = "com.docker.stack.namespace";
+/** Marks the services that `tsswarm up` deployed. */
+export const UP_LABEL = "tsswarm.up";
 
 export type NormalizedDeployment = Deployment & { readonly meta: Meta };
 export type NormalizedStep = DeploymentStep & { readonly meta: Meta };

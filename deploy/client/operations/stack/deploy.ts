@@ -29,6 +29,10 @@ export interface StackDeployRequest extends StackTarget, StackSource, ImageOptio
   readonly timeoutMs?: number | undefined;
   /** False leaves a failed deploy as it is. */
   readonly rollback?: boolean | undefined;
+  /** With `up`, the writable directories whose copy in the cluster is replaced with the local one. */
+  readonly replace?: readonly string[] | undefined;
+  /** Asked before data is replaced or left behind, and throws to refuse. Without it, such a deploy fails. */
+  readonly confirm?: ((question: string) => Promise<void>) | undefined;
   /** @internal Runs the builds and returns their images by name. Without it, `build` sections are ignored. */
   readonly build?: ((builds: readonly ServiceBuild[]) => Promise<ReadonlyMap<string, Pinned>>) | undefined;
 }

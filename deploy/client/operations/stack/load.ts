@@ -27,6 +27,10 @@ export interface StackSource extends ConsentOptions {
   /** The paths of files with further variables. */
   readonly envFiles?: readonly string[] | undefined;
   readonly profiles?: readonly string[] | undefined;
+  /** Gives the files the meaning that they have for `tsswarm up`. `findProject` sets it. */
+  readonly up?: boolean | undefined;
+  /** @internal Has the files that were already read. */
+  readonly disk?: Files | undefined;
 }
 
 /** @internal Warns of each ignored setting. Throws SwarmError, naming the file and the line. */
@@ -55,9 +59,12 @@ export function readProject(
   const paths = new ProjectPaths({ composeFiles: files, envFiles, allow, object: objectionOf(source, onProgress) });
   const origin =
     text === undefined
-      ? { paths: files, cwd: resolve(), files: paths.guard(diskFiles(source.stdin)) }
+      ? { paths: files, cwd: resolve(), files: paths.guard(source.disk ?? diskFiles(source.stdin)) }
       : { paths: ["-"], cwd: resolve("/"), files: pastedFiles(text) };
-  return { ...loadProject({ ...origin, envFiles, profiles, interpolates, name, env: source.variables ?? {} }), paths };
+  return {
+    ...loadProject({ ...origin, envFiles, profiles, interpolates, name, isUp: source.up, env: source.variables ?? {} }),
+    paths,
+  };
 }
 
 function pastedFiles(pasted: string): Files {

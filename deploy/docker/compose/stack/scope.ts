@@ -4,7 +4,7 @@
 import type { Allowance } from "../../../../proto/model/service/privileges.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import type { Project } from "../load.ts";
-import type { Notes } from "../notes.ts";
+import type { Notes, Obstacles } from "../notes.ts";
 import { type Named, type Located, own, locationOf, errorAt } from "../location.ts";
 import type { Resource } from "../types.ts";
 
@@ -12,6 +12,7 @@ export interface StackScope extends Project {
   readonly stack: string;
   /** Warnings about ignored settings. */
   readonly notes: Notes;
+  readonly obstacles: Obstacles;
   readonly allowed: readonly Allowance[];
 }
 

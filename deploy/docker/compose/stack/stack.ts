@@ -1,6 +1,7 @@
 // Converts a project to a stack spec, with the names, labels and defaults of `docker stack deploy`. It does not contact
 // the cluster: images are not pinned, and the managers check that external resources exist.
 
+import { UP_LABEL } from "../../../../proto/model/service/stack.ts";
 import { SERVICE, TASK } from "../../../../proto/fields/service.ts";
 import { type ServiceSpec, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { StackSpec } from "../../../../proto/gen/stacks.ts";
@@ -8,7 +9,7 @@ import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import type { Allowance, Privilege } from "../../../../proto/model/service/privileges.ts";
 import { checkStackSize } from "../../../../proto/model/service/stack-size.ts";
 import type { Project } from "../load.ts";
-import { Notes } from "../notes.ts";
+import { Notes, Obstacles } from "../notes.ts";
 import { sortedBy } from "../location.ts";
 import { checkReferences } from "../project/references.ts";
 import type { Service } from "../types.ts";
@@ -46,7 +47,7 @@ export function stackOf(
   { build = false, allow = [] }: { readonly build?: boolean; readonly allow?: readonly Allowance[] } = {},
 ): ConvertedStack {
   const { model } = project;
-  const scope = { ...project, stack: name, notes: new Notes(), allowed: allow };
+  const scope = { ...project, stack: name, notes: new Notes(), obstacles: new Obstacles(), allowed: allow };
   checkStackSize({ objects: Object.keys(model.services ?? {}).length });
   if (project.reading.files.isPasted === true) checkNoBuilds(scope);
   checkReferences(model);
@@ -71,6 +72,7 @@ export function stackOf(
     ]),
   );
   const spec = createMessage(StackSpec, { name, services: withBackups(services, scope), networks, ...files });
+  scope.obstacles.check();
   return { spec, builds, notes: scope.notes.lines(), withheld };
 }
 
@@ -87,7 +89,11 @@ function serviceSpec(
   if (isJob) warnIgnored(scope, deploy, { update_config: runsAgain, rollback_config: runsAgain });
   const spec = messageOf(SERVICE, service, {
     name: fullName(scope, key),
-    labels: { ...stackLabels(scope, deploy.labels), [IMAGE_LABEL]: service.image ?? "" },
+    labels: {
+      ...stackLabels(scope, deploy.labels),
+      [IMAGE_LABEL]: service.image ?? "",
+      ...(scope.reading.isUp && { [UP_LABEL]: "" }),
+    },
     mode,
     task: messageOf(TASK, service, {
       container,

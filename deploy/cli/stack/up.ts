@@ -1,0 +1,52 @@
+// `tsswarm up` and `tsswarm down`: the stack commands for a Compose project, with the flags of Docker Compose.
+
+import { type Command, Option } from "commander";
+import type { StackSource } from "../../client/operations/stack/load.ts";
+import { type Context, warn } from "../context.ts";
+import { collect } from "../options.ts";
+import { addConsentAndImageOptions, addDeployOptions } from "./deploy-flags.ts";
+import type { DeployFlags } from "./deploy.ts";
+import { addFileOptions, sourceOf } from "./files.ts";
+
+interface ProjectFlags extends DeployFlags {
+  readonly file?: readonly string[];
+  readonly projectName?: string;
+  readonly removeOrphans?: boolean;
+}
+
+export function addUp(command: Command, context: Context): void {
+  addDeployOptions(addConsentAndImageOptions(addProjectOptions(command)))
+    .addOption(new Option("--build", "Build images, which is the default").hideHelp())
+    .addOption(new Option("--wait", "Wait for the services, even with --detach").hideHelp())
+    .addOption(new Option("--prune", "The same as --remove-orphans").hideHelp())
+    .option("--no-build", "Do not build images")
+    .option("--remove-orphans", "Remove services that are not in the Compose file or its enabled profiles")
+    .option("--replace <list>", "Replace the cluster's copy of a writable directory with the local one", collect)
+    .action(async (flags: ProjectFlags & { readonly wait?: boolean }) => {
+      const { build = true, prune = flags.removeOrphans, wait = false } = flags;
+      const { deploy } = await import("./deploy.ts");
+      await deploy(context, await projectOf(context, flags), { ...flags, build, prune, detach: !wait && flags.detach });
+    });
+}
+
+export function addDown(command: Command, context: Context): void {
+  addFileOptions(addProjectOptions(command), [])
+    .option("-d, --detach", "Do not wait for stack removal")
+    .addOption(new Option("--remove-orphans", "Remove all of the stack's services, which is the default").hideHelp())
+    .action(async (flags: ProjectFlags) => {
+      const name = flags.projectName ?? (await projectOf(context, flags)).name;
+      await (await import("./progress.ts")).remove(context, [name], flags.detach);
+    });
+}
+
+function addProjectOptions(command: Command): Command {
+  return command
+    .option("-f, --file <list>", "Compose file (default compose.yaml or docker-compose.yml, and its override)", collect)
+    .option("-p, --project-name <string>", "Name of the stack (default: the file's name key, or its directory)");
+}
+
+async function projectOf(context: Context, flags: ProjectFlags): Promise<StackSource & { readonly name: string }> {
+  const { findProject } = await import("../../client/operations/up/find.ts");
+  const source = await sourceOf(context, flags, flags.file ?? []);
+  return findProject({ ...source, name: flags.projectName }, ({ message }) => warn(context, message));
+}
