@@ -3,7 +3,7 @@
 import { spawnSync } from "node:child_process";
 import { invalid } from "../../proto/base/errors.ts";
 import type { Context } from "./context.ts";
-import { IS_WINDOWS } from "./host-files.ts";
+import { IS_WINDOWS } from "../client/host-files.ts";
 
 /** A terminal of unknown size reports 0. */
 export function terminalSize(context: Context): { columns: number; rows: number } {

@@ -12,7 +12,7 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { SESSION } from "../../../proto/buildkit/methods.ts";
 import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
 import type { Context } from "../context.ts";
-import { IS_WINDOWS } from "../host-files.ts";
+import { IS_WINDOWS } from "../../client/host-files.ts";
 import { labelsOf } from "../options.ts";
 import { bytesOf, requireProvided } from "./session.ts";
 import { splitCommas } from "../../../proto/model/image/build-job.ts";

@@ -5,7 +5,7 @@ import { lstatSync, readdirSync, readlinkSync } from "node:fs";
 import { join, posix } from "node:path";
 import type { IgnoreMatcher } from "../../../../proto/parse/dockerignore.ts";
 import { compileGlob, hasWildcards } from "../../../../proto/parse/path-pattern.ts";
-import { isHostName, linuxPath } from "../../host-files.ts";
+import { isHostName, linuxPath } from "../../../client/host-files.ts";
 
 const LINKS_MAX = 40;
 

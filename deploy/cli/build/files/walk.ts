@@ -7,7 +7,7 @@ import { errorText, invalid } from "../../../../proto/base/errors.ts";
 import { goMode } from "../../../../proto/buildkit/file-mode.ts";
 import type { OfferedEntry } from "../../../../proto/buildkit/send-directory.ts";
 import { type IgnoreMatcher, compileIgnore } from "../../../../proto/parse/dockerignore.ts";
-import { linuxMode, linuxPath } from "../../host-files.ts";
+import { linuxMode, linuxPath } from "../../../client/host-files.ts";
 import { type PathSelection, selectPaths } from "./selection.ts";
 
 export type DirectoryLister = (

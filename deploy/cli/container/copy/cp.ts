@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { invalid, isSwarmError, notFound } from "../../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import { type Context, warn, writeAll } from "../../context.ts";
-import { linuxPath } from "../../host-files.ts";
+import { linuxPath } from "../../../client/host-files.ts";
 import { pack } from "./pack.ts";
 import { type CopySide, denotesDirectory, inContainer, targetOf } from "./target.ts";
 

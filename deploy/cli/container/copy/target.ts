@@ -2,7 +2,7 @@
 
 import { join, posix } from "node:path";
 import { invalid } from "../../../../proto/base/errors.ts";
-import { IS_WINDOWS } from "../../host-files.ts";
+import { IS_WINDOWS } from "../../../client/host-files.ts";
 
 export interface CopySide {
   /** The path as typed, because a trailing "/" or "/." is significant. Its separator is "/". */

@@ -5,7 +5,7 @@ import * as fs from "node:fs";
 import { dirname } from "node:path";
 import { type TarEntry, TarReader, type TarSink } from "../../../../native/index.ts";
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
-import { isHostName } from "../../host-files.ts";
+import { isHostName } from "../../../client/host-files.ts";
 import { byteString } from "./pack.ts";
 
 export interface Destination {
