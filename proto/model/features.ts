@@ -246,6 +246,14 @@ export const MOUNT_OPTIONS: Feature = {
   onNodes: true,
 };
 
+export const PROJECT_FILES: Feature = {
+  level: 4,
+  what: "a mount of project files",
+  fields: mountFields("image.files?"),
+  otherwise: "refuse",
+  onNodes: true,
+};
+
 /** Older nodes would mount any stack's volume of that name. */
 const VOLUME_STACK: Feature = {
   level: 3,
@@ -366,6 +374,7 @@ export const FEATURES: readonly Feature[] = [
   LOG_DEFAULT,
   TASK_LOG_DEFAULT,
   MOUNT_OPTIONS,
+  PROJECT_FILES,
   VOLUME_STACK,
   DOCKER_PATHS,
   WORKING_SPEC,

@@ -3,7 +3,7 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { cleanPath } from "../../../proto/base/path.ts";
-import { type Mount, Mount_Type, type MountedImage } from "../../../proto/gen/specs.ts";
+import { type Mount, Mount_Type, type MountedImage, type ProjectFiles } from "../../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
@@ -15,6 +15,20 @@ import { type Rules, type Scope, type ServiceScope, applyRules, each, fields } f
 
 const TMPFS_OPTION =
   /^(?:(?:no)?(?:exec|suid|atime|diratime|relatime|strictatime)|nodev|a?sync|dirsync|(?:size|uid|gid|nr_inodes|nr_blocks)=.*)$/;
+
+const IMAGE_RULES: Rules<MountedImage> = {
+  subpath: "any",
+  digest: "any",
+  local: "any",
+  files: fields<ProjectFiles>({
+    path: "any",
+    content: "any",
+    privateCopy: "any",
+    stack: (stack, { review }) => {
+      if (!review.user.spec.stacks.includes(stack)) review.adminOnly(`using the project files of stack ${stack}`);
+    },
+  }),
+};
 
 const MOUNT_RULES: Rules<Mount> = {
   // `checkMount` checks these four together.
@@ -43,7 +57,7 @@ const MOUNT_RULES: Rules<Mount> = {
     if (isPlugin(driver)) review.adminOnly(`volume driver ${driver}`);
   },
   volumeSubpath: "any",
-  image: fields<MountedImage>({ subpath: "any", digest: "any", local: "any" }),
+  image: fields(IMAGE_RULES),
 };
 
 export function checkMount(mount: Mount, scope: ServiceScope): void {

@@ -8,10 +8,11 @@ import type {
   LogConfig,
   Mount,
   MountedImage,
+  ProjectFiles,
   Ulimit,
 } from "../../../proto/gen/specs.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
-import { type Mask, each, hiddenList, hiddenValues, maskOf } from "./mask.ts";
+import { type Mask, each, hiddenList, hiddenText, hiddenValues, maskOf } from "./mask.ts";
 
 const HEALTH_KINDS: readonly string[] = ["NONE", "CMD", "CMD-SHELL"];
 
@@ -21,13 +22,19 @@ const localImage = maskOf<LocalImage>()(["node", "createdAtMs"], {});
 
 const files = each(maskOf<FileReference>()(["id", "name", "version", "target", "uid", "gid", "mode"], {}));
 
+/** The digest of project files reveals nothing, because their image includes a random value. */
+const mountedImage = maskOf<MountedImage>()(["subpath", "digest"], {
+  local: localImage,
+  files: maskOf<ProjectFiles>()(["path", "privateCopy", "stack"], { content: hiddenText }),
+});
+
 const mount = maskOf<Mount>()(
   [
     ...(["type", "source", "target", "readOnly", "tmpfsSizeBytes", "tmpfsMode", "tmpfsOptions"] as const),
     ...(["bindPropagation", "bindCreateSrc", "bindNonRecursive", "bindReadOnlyNonRecursive", "bindMapped"] as const),
     ...(["volumeNoCopy", "volumeLabels", "volumeDriver", "volumeSubpath", "volumeStack", "volumeShared"] as const),
   ],
-  { volumeOptions: hiddenValues, image: maskOf<MountedImage>()(["subpath", "digest"], { local: localImage }) },
+  { volumeOptions: hiddenValues, image: mountedImage },
 );
 
 const healthcheck = maskOf<HealthConfig>()(["intervalMs", "timeoutMs", "retries", "startPeriodMs", "startIntervalMs"], {

@@ -1,14 +1,19 @@
 // The images of a service's image mounts. Like the service's own image, each is a name and the digest it resolved to.
 
 import type { PinnedImage, ResolveImageResponse } from "../../gen/local.ts";
-import { type ContainerSpec, type Mount, Mount_Type } from "../../gen/specs.ts";
+import { type ContainerSpec, type Mount, Mount_Type, type ProjectFiles } from "../../gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../objects.ts";
 import { registryOfImage } from "./reference.ts";
+import { FILES_REPOSITORY } from "./project-files.ts";
 
-export type ServiceImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage">;
+export type ServiceImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage"> & {
+  readonly files?: ProjectFiles;
+};
 
-export function mountedImageOf({ image, source }: Mount): ServiceImage {
-  return { image: source, imageDigest: image?.digest, localImage: image?.local };
+export function mountedImageOf({ image, source }: Pick<Mount, "image" | "source">): ServiceImage {
+  const pin = { imageDigest: image?.digest, localImage: image?.local };
+  if (image?.files === undefined) return { ...pin, image: source };
+  return { ...pin, image: `${FILES_REPOSITORY}@${image.digest}`, files: image.files };
 }
 
 /** The container's own image, then the mounted ones. */
