@@ -58,6 +58,7 @@ const PACKAGES = {
     "e2fsprogs",
   ],
   images: TEST,
+  compose: TEST,
   docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
   http: [...TEST, "wrk", ...BROWSER],
   stateful: [...RUN, "git", "e2fsprogs", ...POSTGRES_LIBRARIES],
@@ -175,6 +176,7 @@ const TOOLS = {
   network: ["image-peers", "firewalls"],
   images: ["registry-tools", "build-peers", "dockerd", "runc"],
   docker: ["dockerd", "log-collectors", "runc", "ansible", "postgresql"],
+  compose: ["dockerd", "runc"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
   volumes: ["postgresql", "registry-tools", "sshd"],
   security: ["postgresql", "dockerd"],
@@ -188,6 +190,7 @@ const RCLONE = { dir: "rclone", name: "rclone", version: "1.73.3" };
 /** Programs that Debian 12 lacks, by profile. They come from conda-forge, and tests that need a missing one are skipped. */
 const CONDA = {
   images: [{ dir: "buildx", name: "docker-buildx", version: "0.34.1" }],
+  compose: [{ dir: "compose", name: "docker-compose", version: "5.5.1" }],
   docker: [{ dir: "traefik", name: "traefik", version: "3.7.1" }],
   cluster: [RCLONE, { dir: "actionlint", name: "actionlint", version: "1.7.12" }],
   http: [{ dir: "oauth2-proxy", name: "oauth2-proxy", version: "7.15.1" }],

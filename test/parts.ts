@@ -151,6 +151,7 @@ export const PARTS: readonly Part[] = [
     core: { "build/skopeo.test.ts": "other tools read a built image" },
   }),
   suite("docker", { core: { "docker/accepted-services.test.ts": "dockerd accepts and rejects the same services" } }),
+  suite("compose", {}),
   suite("streams", {
     setup: "cluster",
     timeoutMinutes: 30,

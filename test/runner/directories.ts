@@ -6,9 +6,9 @@ import { PARTS } from "../parts.ts";
 const ALL = PARTS.map(({ name }) => name);
 const SIM = ALL.filter((name) => name.startsWith("sim"));
 const MUTANTS = ALL.filter((name) => name.startsWith("mutants"));
-const DATA = ["volumes", "stateful", "upgrade"];
-const TRAFFIC = ["network", "http", "security"];
-const IMAGES = ["images", "build", "docker"];
+const DATA = ["volumes", "stateful", "upgrade", "compose"];
+const TRAFFIC = ["network", "http", "security", "compose"];
+const IMAGES = ["images", "build", "docker", "compose"];
 /** The parts with real daemons, apart from virtual machines. */
 const LABS = ["cluster", "faults", "dashboard", "streams", ...DATA, ...TRAFFIC, ...IMAGES];
 const AGENT = ["container", "cluster"];
@@ -81,7 +81,7 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "manager/secrets": [...MANAGER, "docker", "security", "upgrade"],
   "manager/stacks": [...MANAGER, ...DATA, "dashboard", "faults", "http"],
   "manager/store": [...EVERY_TASK, ...MUTANTS],
-  "manager/users": [...MANAGER, "dashboard", "docker", "http", "security", "stateful"],
+  "manager/users": [...MANAGER, "compose", "dashboard", "docker", "http", "security", "stateful"],
   "manager/volumes": [...MANAGER, ...DATA],
   native: [...KERNEL, ...LABS, "fuzz"],
   "native/cgroup": [...KERNEL, "security", "volumes"],
