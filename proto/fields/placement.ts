@@ -51,6 +51,8 @@ const PLACEMENT_ROWS = {
     compose: "x-tsswarm.affinity",
     pretty: "Affinities",
   },
+  // `tsswarm up` sets it, for `network_mode: service:` and `volumes_from`.
+  follows: { flag: null, docker: null, compose: null, pretty: null },
 } as const;
 
 export const PLACEMENT: Section<Placement, typeof PLACEMENT_ROWS> = {

@@ -197,6 +197,13 @@ export const DRAIN_STANDBYS: Feature = {
   otherwise: "leave out at first",
 };
 
+const FOLLOWERS: Feature = {
+  level: 4,
+  what: "a service that follows another",
+  fields: ["TaskSpec.placement.follows", "ServiceSpec.task.placement.follows"],
+  otherwise: "refuse",
+};
+
 const WORKING_SPEC: Feature = {
   level: 3,
   what: "the last version of a service that ran",
@@ -370,6 +377,7 @@ export const FEATURES: readonly Feature[] = [
   LOCAL_IMAGE,
   STANDBYS,
   DRAIN_STANDBYS,
+  FOLLOWERS,
   LOG_CONFIG,
   LOG_DEFAULT,
   TASK_LOG_DEFAULT,

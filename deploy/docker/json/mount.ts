@@ -38,6 +38,7 @@ export function readMount(given: Fields): Mount {
     volumeSubpath: volume.string("Subpath"),
     volumeStack: undefined,
     volumeShared: undefined,
+    volumeSingleCopy: undefined,
     image: type === IMAGE || subpath !== "" ? MountedImage.create({ subpath }) : undefined,
   };
 }

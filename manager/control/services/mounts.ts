@@ -52,8 +52,9 @@ function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined
 /** Absent keeps the volume's current setting, and false is stored as absent. */
 function withSharing(mount: Mount, before: NormalizedServiceSpec | undefined): Mount {
   if (mount.type !== Mount_Type.VOLUME) return mount;
-  const isShared = mount.volumeShared ?? earlierVolumeMounts(mount, before).some(isShareable);
-  return { ...mount, volumeShared: isShared ? true : undefined };
+  const effective = (key: "volumeShared" | "volumeSingleCopy"): true | undefined =>
+    (mount[key] ?? earlierVolumeMounts(mount, before).some((each) => each[key] === true)) ? true : undefined;
+  return { ...mount, volumeShared: effective("volumeShared"), volumeSingleCopy: effective("volumeSingleCopy") };
 }
 
 /**

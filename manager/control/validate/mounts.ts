@@ -72,6 +72,7 @@ function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
         isSet(mount.volumeLabels) ||
         isSet(mount.volumeOptions) ||
         mount.volumeStack !== undefined ||
+        mount.volumeSingleCopy !== undefined ||
         mount.volumeShared !== undefined ||
         `${mount.volumeDriver}${mount.volumeSubpath}` !== "",
     ],

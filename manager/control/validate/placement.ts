@@ -32,6 +32,7 @@ export function checkPlacement({ path, value: placement }: Field<Placement>): vo
   checkList({ path: `${path}.image_platforms`, value: placement.imagePlatforms }, IMAGE_PLATFORMS_MAX, checkPlatform);
   checkEnum({ path: `${path}.strategy`, value: placement.strategy }, Placement_Strategy);
   checkTexts({ path: `${path}.affinities`, value: placement.affinities }, parseAffinity);
+  checkList({ path: `${path}.follows`, value: placement.follows }, LIST_MAX, (name) => checkText(name, TEXT_MAX));
 }
 
 export function checkConstraints(field: Field<readonly string[]>): void {

@@ -39,6 +39,7 @@ const MOUNT_RULES: Rules<Mount> = {
   target: "any",
   readOnly: "any",
   volumeShared: "any",
+  volumeSingleCopy: "any",
   bindPropagation: (propagation, { review }) => {
     if (!/^(?:r?private|r?slave|)$/.test(propagation)) review.adminOnly(`bind propagation ${propagation}`);
   },

@@ -71,6 +71,7 @@ export const TASK_RULES: Rules<TaskSpec> = {
     platforms: "any",
     strategy: "any",
     affinities: each(checkAffinity),
+    follows: each(checkFollowed),
     imagePlatforms: "any",
   }),
   forceUpdate: "any",
@@ -108,11 +109,17 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
 /** An anti-affinity also keeps the services that it selects off the task's node. */
 function checkAffinity(written: string, { review }: ServiceScope): void {
   const { label, text, together, value } = parseAffinity(written);
-  const isOwn =
-    label === undefined
-      ? review.user.spec.stacks.some((stack) => review.names.problem({ name: value, stack }) === undefined)
-      : review.owns({ labels: { [label]: value } });
+  const isOwn = label === undefined ? isOwnName(value, review) : review.owns({ labels: { [label]: value } });
   if (!together && !isOwn) review.adminOnly(`the anti-affinity ${text}, which can repel other stacks' services,`);
+}
+
+/** A follower restricts where the service that it follows can run. */
+function checkFollowed(name: string, { review }: ServiceScope): void {
+  if (!isOwnName(name, review)) review.adminOnly(`following service ${name} of another stack`);
+}
+
+function isOwnName(name: string, review: ServiceScope["review"]): boolean {
+  return review.user.spec.stacks.some((stack) => review.names.problem({ name, stack }) === undefined);
 }
 
 function checkMode(mode: NonNullable<ServiceSpec["mode"]>, scope: ServiceScope): void {

@@ -33,6 +33,7 @@ const mount = maskOf<Mount>()(
     ...(["type", "source", "target", "readOnly", "tmpfsSizeBytes", "tmpfsMode", "tmpfsOptions"] as const),
     ...(["bindPropagation", "bindCreateSrc", "bindNonRecursive", "bindReadOnlyNonRecursive", "bindMapped"] as const),
     ...(["volumeNoCopy", "volumeLabels", "volumeDriver", "volumeSubpath", "volumeStack", "volumeShared"] as const),
+    "volumeSingleCopy",
   ],
   { volumeOptions: hiddenValues, image: mountedImage },
 );

@@ -34,7 +34,7 @@ export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUp
   limits: resources,
   reservations: resources,
   restart: maskOf<Specs.RestartPolicy>()(["condition", "delayMs", "maxAttempts", "windowMs", "maxDelayMs"], {}),
-  placement: maskOf<Specs.Placement>()(["constraints", "maxReplicasPerNode", "strategy", "affinities"], {
+  placement: maskOf<Specs.Placement>()(["constraints", "maxReplicasPerNode", "strategy", "affinities", "follows"], {
     preferences: each(maskOf<Specs.PlacementPreference>()(["spread"], {})),
     platforms: each(platform),
     imagePlatforms: each(platform),

@@ -62,9 +62,13 @@ export function sameButPlacement(a: NormalizedTaskSpec, b: NormalizedTaskSpec): 
   return a === b || equalValues(comparable(a), comparable(b));
 }
 
-/** The driver options of attachments and `volume-shared` do not affect a task, so they are no reason to replace it. */
+/** The driver options of attachments and the sharing of volumes do not affect a container, so they replace no task. */
 function comparable(spec: NormalizedTaskSpec): object {
   const networks = spec.networks.map((attachment) => ({ ...attachment, driverOptions: undefined }));
-  const mounts = spec.container.mounts.map((mount) => ({ ...mount, volumeShared: undefined }));
+  const mounts = spec.container.mounts.map((mount) => ({
+    ...mount,
+    volumeShared: undefined,
+    volumeSingleCopy: undefined,
+  }));
   return { ...spec, container: { ...spec.container, mounts }, networks, placement: undefined };
 }

@@ -179,7 +179,15 @@ export const VOLUME_STACK_LABEL: Feature = {
   otherwise: "store",
 };
 
+const SINGLE_COPY: Feature = {
+  level: 4,
+  what: "a volume with a single copy",
+  fields: ["TaskSpec.container.mounts.volumeSingleCopy?", "ServiceSpec.task.container.mounts.volumeSingleCopy?"],
+  otherwise: "refuse",
+};
+
 export const VOLUME_FEATURES: readonly Feature[] = [
+  SINGLE_COPY,
   VOLUME_SUPPORT,
   PLUGINS,
   RESTORE_TESTS,

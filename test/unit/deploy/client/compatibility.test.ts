@@ -125,6 +125,8 @@ const REQUESTS: Record<string, Call[]> = {
   "a router or ACME setting": [...cluster({ router: { accessLog: true } }), ...cluster({ acme: {} })],
   autoscaling: service({ autoscale: { max: 3 } }),
   "the mount option volume-shared": mount({ volumeShared: true }),
+  "a volume with a single copy": mount({ volumeSingleCopy: true }),
+  "a service that follows another": service({ task: { placement: { follows: ["vpn"] } } }),
   "--canary-traffic": calls(["updateService", "planService"], { trafficCanary: {} }),
   autolock: [...cluster({ autolock: true }), ["updateCluster", { rotateUnlockKey: true }]],
   "a label on the swarm": cluster({ labels: {} }),
