@@ -143,6 +143,11 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Undo the last update", "tsswarm service rollback web"],
     ["Return to a revision from 'service history'", "tsswarm service rollback --to 3 web"],
   ],
+  up: [
+    ["Deploy the project in this directory", "tsswarm up"],
+    ["Preview the changes", "tsswarm up --plan"],
+    ["Deploy a second instance with its own settings", "tsswarm up -p staging --env-file staging.env"],
+  ],
   "stack deploy": [
     ["Create or update a stack", "tsswarm stack deploy -c compose.yml shop"],
     ["Preview the changes", "tsswarm stack deploy --plan -c compose.yml shop"],

@@ -11,7 +11,7 @@ const SLACK = 5;
 const TEXT_WIDTH_MIN = 24;
 const NAME_WIDTH_MIN = 11;
 /** The top-level commands that are listed first, in this order. */
-const COMMON_COMMANDS = ["swarm", "node", "service", "stack", "why", "exec", "run", "ps", "build", "info", "lab"];
+const COMMON_COMMANDS = ["swarm", "node", "service", "stack", "up", "why", "exec", "run", "ps", "build", "info", "lab"];
 
 /** Returns the stream's width, or 80 like Docker if it is not a terminal. */
 export function terminalWidth(stream: { readonly columns?: number }): number {

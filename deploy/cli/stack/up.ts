@@ -3,7 +3,7 @@
 import { type Command, Option } from "commander";
 import type { StackSource } from "../../client/operations/stack/load.ts";
 import { type Context, warn } from "../context.ts";
-import { collect } from "../options.ts";
+import { addUnsupportedFlags, collect } from "../options.ts";
 import { addConsentAndImageOptions, addDeployOptions } from "./deploy-flags.ts";
 import type { DeployFlags } from "./deploy.ts";
 import { addFileOptions, sourceOf } from "./files.ts";
@@ -15,6 +15,11 @@ interface ProjectFlags extends DeployFlags {
 }
 
 export function addUp(command: Command, context: Context): void {
+  addUnsupportedFlags(command, {
+    "--force-recreate": 'use "service update --force"',
+    "--pull <string>": "use --resolve-image",
+    "--scale <list>": 'set scale in an override file, or use "service scale"',
+  });
   addDeployOptions(addConsentAndImageOptions(addProjectOptions(command)))
     .addOption(new Option("--build", "Build images, which is the default").hideHelp())
     .addOption(new Option("--wait", "Wait for the services, even with --detach").hideHelp())
@@ -30,6 +35,9 @@ export function addUp(command: Command, context: Context): void {
 }
 
 export function addDown(command: Command, context: Context): void {
+  addUnsupportedFlags(command, {
+    "-v, --volumes": 'find them with "volume ls --cluster", and remove each with "volume rm"',
+  });
   addFileOptions(addProjectOptions(command), [])
     .option("-d, --detach", "Do not wait for stack removal")
     .addOption(new Option("--remove-orphans", "Remove all of the stack's services, which is the default").hideHelp())

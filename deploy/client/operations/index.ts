@@ -14,6 +14,7 @@ export { type UpdateRequest, planUpdateService, updateService } from "./service/
 export { type StackDeployRequest, deployStack, planStack } from "./stack/deploy.ts";
 export { cancelDeploy, removeStack } from "./stack/stop.ts";
 export { type StackEvent, type StackResult, waitForStack } from "./stack/wait.ts";
+export { type ProjectRequest, findProject } from "./up/find.ts";
 export { type BackupRequest as VolumeBackupRequest, type JobProgress, backupVolume } from "./volume/backup.ts";
 export { type FailoverProgress, type FailoverRequest, failoverVolume } from "./volume/failover.ts";
 export { type MoveProgress, type MoveRequest, moveVolume } from "./volume/move.ts";

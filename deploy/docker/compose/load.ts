@@ -2,7 +2,7 @@
 // the rules of current Compose, and reports only that error. `tsswarm up` applies only those. It does not build specs.
 
 import { basename, dirname, resolve } from "node:path";
-import { exhausted, isSwarmError } from "../../../proto/base/errors.ts";
+import { exhausted, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import { checkStackSize } from "../../../proto/model/service/stack-size.ts";
 import { Notes } from "./notes.ts";
 import { errorAt, withLocation } from "./location.ts";
@@ -50,11 +50,16 @@ export function loadProject(request: LoadRequest): Project {
       if (!isSwarmError(error, "InvalidArgument", "NotFound")) throw error;
     }
   const how = begin(request, sources, "compose");
-  const env = { COMPOSE_PROJECT_NAME: request.name ?? projectName(files, how), ...how.reading.env };
-  const reading = { ...how.reading, env };
-  const model = combineForCompose(files, { ...how, reading });
-  checkProject(model);
-  return { model: resolveResources(model, { keepsUnused: false }), reading };
+  try {
+    const env = { COMPOSE_PROJECT_NAME: request.name ?? projectName(files, how), ...how.reading.env };
+    const reading = { ...how.reading, env };
+    const model = combineForCompose(files, { ...how, reading });
+    checkProject(model);
+    return { model: resolveResources(model, { keepsUnused: false }), reading };
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    throw rewrap(error, [error.message, ...how.reading.skipped.lines()].join("\n"));
+  }
 }
 
 /** The variables for interpolation. It reads no Compose file. */
@@ -86,7 +91,7 @@ function checkServiceCount(texts: readonly string[]): void {
 function begin(request: LoadRequest, sources: Sources, dialect: Dialect): CombineContext {
   const { cwd, files, interpolates, isUp = false } = request;
   const directory = dirname(resolve(cwd, request.paths[0] ?? "-"));
-  const notes = { warnings: new Notes(), hints: new Notes() };
+  const notes = { warnings: new Notes(), hints: new Notes(), skipped: new Notes() };
   const dotEnv = resolve(directory, ".env");
   const skipped = isUp || request.envFiles.length > 0 ? undefined : { path: dotEnv, name: sources.nameOf(dotEnv) };
   const variables = { env: request.env, envByFile: new Map(), hintForUnset: skippedVariables(files, skipped) };

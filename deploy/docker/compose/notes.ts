@@ -39,7 +39,7 @@ export class Obstacles extends Notes {
     } catch (error) {
       if (!isSwarmError(error) || isSwarmError(error, "ResourceExhausted")) throw error;
       this.#first ??= error;
-      this.add(undefined, errorText(error));
+      for (const line of errorText(error).split("\n")) this.add(undefined, line);
       return undefined;
     }
   }
@@ -48,8 +48,17 @@ export class Obstacles extends Notes {
   check(): void {
     const lines = this.lines();
     if (lines.length === 0) return;
-    const rest = lines.length > OBSTACLES_MAX ? [`and ${lines.length - OBSTACLES_MAX} more`] : [];
+    const rest = lines.length > OBSTACLES_MAX ? ["and more"] : [];
     const message = [...lines.slice(0, OBSTACLES_MAX), ...rest].join("\n");
     throw this.#first === undefined ? invalid(message) : rewrap(this.#first, message);
   }
+}
+
+/** Like `map`, but continues after an error about the file, and then throws them together. */
+export function mapAll<T, U>(items: readonly T[], convert: (item: T) => U): U[] {
+  const obstacles = new Obstacles();
+  const results: U[] = [];
+  for (const item of items) obstacles.attempt(() => results.push(convert(item)));
+  obstacles.check();
+  return results;
 }

@@ -3,7 +3,7 @@
 
 import { join, resolve } from "node:path";
 import { VALUES_MAX } from "../../../proto/base/value-limit.ts";
-import type { Notes } from "./notes.ts";
+import { type Notes, mapAll } from "./notes.ts";
 import { type SourceLocation, own } from "./location.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -47,6 +47,8 @@ export interface ReadContext {
   readonly warnings: Notes;
   /** Warnings about input that may not be read as intended. */
   readonly hints: Notes;
+  /** The hints from `hintForUnset`, which may explain an error. */
+  readonly skipped: Notes;
   /** Counts produced values, and throws if aliases, ranges or includes expand to too many. */
   spend(at: SourceLocation | undefined, values: number): void;
 }
@@ -54,11 +56,16 @@ export interface ReadContext {
 /** A string counts as one value per this many characters. */
 export const CHARACTERS_PER_VALUE = 64;
 
+/** Stops at the first error, as Docker does. `tsswarm up` reports them all. */
+export function readEach<T, U>({ isUp }: ReadContext, items: readonly T[], read: (item: T) => U): U[] {
+  return isUp ? mapAll(items, read) : items.map((item) => read(item));
+}
+
 /** Looks up a variable that the file uses at `at`. */
 export function variableAt(at: SourceLocation | undefined, name: string, reading: ReadContext): string | undefined {
   const value = own(reading.env, name);
   const hint = value === undefined ? reading.hintForUnset(name) : undefined;
-  if (hint !== undefined) reading.hints.add(at, hint);
+  if (hint !== undefined) for (const notes of [reading.hints, reading.skipped]) notes.add(at, hint);
   return value;
 }
 

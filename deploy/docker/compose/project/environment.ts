@@ -1,6 +1,7 @@
 // Resolves the environment of services (from env files, `environment` and the shell) and of a project (from .env
 // files). text/env-file.ts parses the files.
 
+import { mapAll } from "../notes.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { errorAt, mapNamed, own, locationOf, withErrorContext } from "../location.ts";
 import { CHARACTERS_PER_VALUE, type ReadContext, type Variables, notGiven, variableAt } from "../read-context.ts";
@@ -16,6 +17,8 @@ export function withEnvFiles(files: readonly EnvFile[], reading: ReadContext): V
 }
 
 export function resolveEnvironments(model: Model, reading: ReadContext): Model {
+  const envFiles = Object.values(model.services ?? {}).flatMap((service) => service.env_file ?? []);
+  if (reading.isUp) mapAll(envFiles, (file) => textOf(file, reading).length);
   return { ...model, services: mapNamed(model.services, (service) => resolveEnvironment(service, reading)) };
 }
 

@@ -1,7 +1,8 @@
 // Checks the references of services to top-level networks, volumes, secrets and configs. Compose checks them on load
 // and drops unused resources. `docker stack` checks them only on deploy.
 
-import { type Named, type SourceLocation, mapNamed, own, locationOf, errorAt } from "../location.ts";
+import { Obstacles } from "../notes.ts";
+import { type Named, type SourceLocation, mapNamed, own, locationOf } from "../location.ts";
 import { dependenciesOf, networksOf } from "../schema/model.ts";
 import { routeFiles } from "../schema/routes.ts";
 import type { Model, Resource, Service } from "../types.ts";
@@ -34,38 +35,40 @@ function referencesOf(service: Service): readonly Reference[] {
   ];
 }
 
-/** Throws InvalidArgument for the first resource that is used but not declared. */
-export function checkReferences(model: Model): void {
+/** Throws InvalidArgument for the resources that are used but not declared. */
+export function checkReferences(model: Model, obstacles: Obstacles = new Obstacles()): void {
   for (const [name, service] of Object.entries(model.services ?? {}))
     for (const { kind, key, at } of referencesOf(service)) {
       if (own<unknown>(model[`${kind}s`], key) !== undefined || (kind === "network" && key === "default")) continue;
       const orPath = kind === "volume" ? ", or start the path with ./" : "";
-      throw errorAt(
+      obstacles.add(
         at,
         `service ${name}: undefined ${kind} "${key}": declare it under the top-level ${kind}s${orPath}`,
       );
     }
+  obstacles.check();
 }
 
 /** The checks that Compose runs on a complete project. Throws InvalidArgument. */
 export function checkProject(model: Model): void {
+  const obstacles = new Obstacles();
   for (const [name, service] of Object.entries(model.services ?? {})) {
     if ((service.image ?? "") === "" && service.build === undefined && service.provider === undefined)
-      throw errorAt(locationOf(service), `service ${name} has neither an image nor a build context specified`);
+      obstacles.add(locationOf(service), `service ${name} has neither an image nor a build context specified`);
     if ((service.network_mode ?? "") !== "" && Object.keys(service.networks ?? {}).length > 0)
-      throw errorAt(
+      obstacles.add(
         locationOf(service, "network_mode"),
         `service ${name} has both network_mode and networks: remove one`,
       );
     const dependencies = dependenciesOf(service);
     for (const [other, { required }] of Object.entries(dependencies))
       if (required !== false && own(model.services, other) === undefined)
-        throw errorAt(
+        obstacles.add(
           locationOf(dependencies, other),
           `service ${name} depends on undefined service "${other}": declare it, or enable it with --profile`,
         );
   }
-  checkReferences(model);
+  checkReferences(model, obstacles);
 }
 
 /** An external resource without a name is named after its key. */

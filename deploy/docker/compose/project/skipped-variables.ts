@@ -18,7 +18,7 @@ export function skippedVariables(
   return (variable) => {
     defined ??= new Set(dotEnv === undefined ? [] : namesIn(files, dotEnv.path));
     if (dotEnv !== undefined && defined.has(variable))
-      return `a variable is set only in ${dotEnv.name}, which is not read: to use it, add --env-file ${dotEnv.name}`;
+      return `a variable is set only in ${dotEnv.name}, which is not read: to use it, add --env-file ${dotEnv.name}, or deploy with "tsswarm up"`;
     if (variable === "COMPOSE_PROJECT_NAME")
       return "COMPOSE_PROJECT_NAME is not set under the rules of docker stack: export it, or write the stack's name";
     return undefined;

@@ -3,7 +3,7 @@
 
 import type { SwarmError } from "../../../../proto/base/errors.ts";
 import { type Named, ORIGIN, type Origin, type SourceLocation, type Located, own, errorAt } from "../location.ts";
-import { CHARACTERS_PER_VALUE, type ReadContext } from "../read-context.ts";
+import { CHARACTERS_PER_VALUE, type ReadContext, readEach } from "../read-context.ts";
 import type { Node } from "../text/tree.ts";
 import type { Mapping } from "../types.ts";
 
@@ -66,7 +66,11 @@ export function list<T>(read: Reader<T>): Reader<readonly T[]> {
   return (field) => {
     if (field.node.kind !== "list") throw fieldError(field, "must be a list");
     const items = field.node.items.map((node, index) => child(field, String(index), node));
-    return items.filter(({ node }) => node.at.tag !== "!reset").map(read);
+    return readEach(
+      field.reading,
+      items.filter(({ node }) => node.at.tag !== "!reset"),
+      read,
+    );
   };
 }
 
@@ -80,12 +84,12 @@ export function named<T>(read: (field: Field, key: string) => T | undefined): Re
     if (field.node.kind !== "mapping") throw fieldError(field, "must be a mapping");
     const keys = new Map<string, SourceLocation>();
     const entries: (readonly [string, T])[] = [];
-    for (const [key, node] of field.node.entries) {
+    readEach(field.reading, [...field.node.entries], ([key, node]) => {
       const entry = child(field, key, node);
       const value = node.at.tag === "!reset" ? undefined : read(entry, key);
       keys.set(key, node.at);
       if (value !== undefined) entries.push([key, value]);
-    }
+    });
     return { ...Object.fromEntries(entries), [ORIGIN]: { at: field.node.at, keys, kind: "names" } };
   };
 }

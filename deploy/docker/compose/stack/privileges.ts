@@ -31,17 +31,19 @@ export function withheldPrivileges(service: Service, allowed: readonly Allowance
 }
 
 /** The values of keys that are not allowed are neither read nor checked. Throws InvalidArgument. */
-export function privilegesOf(service: Service, { allowed, notes, reading }: StackScope): Privileges {
+export function privilegesOf(service: Service, { allowed, notes, obstacles, reading }: StackScope): Privileges {
   const at = (name: Privilege) => locationOf(service, KEYS[name] ?? name);
   for (const name of withheldPrivileges(service, allowed))
-    notes.add(at(name), `${name} is ignored: deploy with --allow ${name} to apply it`);
+    if (reading.isUp)
+      obstacles.add(at(name), `${name} weakens the container's isolation: add --allow ${name} to accept that`);
+    else notes.add(at(name), `${name} is ignored: deploy with --allow ${name} to apply it`);
   for (const name of ["pid", "ipc"] as const)
     if (!["", "host", "private", ...(name === "ipc" ? ["none", "shareable"] : [])].includes(service[name] ?? ""))
       notes.add(at(name), `${name} is ignored: a task can share only the host's namespace`);
   const { userns_mode: userns = "" } = service;
   if (!USERNS_MODES.includes(userns)) notes.add(at("userns"), 'userns_mode is ignored: it must be "private" or "host"');
   const read = <T>(name: Privilege, value: () => T): T | undefined =>
-    allowed.includes(name) ? withErrorContext(at(name), name, value) : undefined;
+    allowed.includes(name) ? obstacles.attempt(() => withErrorContext(at(name), name, value)) : undefined;
   const readFile = (path: string): string => reading.files.text(absolutePath(path, reading));
   return {
     privileged: read("privileged", () => service.privileged) ?? false,

@@ -2,7 +2,7 @@
 // preserve its data are rejected.
 
 import { seccompProfileOf } from "../../../../proto/model/task/seccomp.ts";
-import { locationOf, errorAt } from "../location.ts";
+import { locationOf } from "../location.ts";
 import type { Service } from "../types.ts";
 import { type StackScope, warnIgnored, isSet } from "./scope.ts";
 
@@ -60,16 +60,16 @@ const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=](true|false|1|0))?$/;
 /** These ask for no more confinement than the default. */
 const HARMLESS = /^((apparmor|systempaths)[:=] ?unconfined|apparmor[:=] ?docker-default|label[:=]disable)$/;
 
-/** Throws InvalidArgument for settings that are unsafe to ignore. */
+/** Settings that are unsafe to ignore are obstacles. */
 export function warnUnsupported(service: Service, scope: StackScope): void {
   const { runtime = "", security_opt: options = [] } = service;
   if (isSet(service.volumes_from))
-    throw errorAt(
+    scope.obstacles.add(
       locationOf(service, "volumes_from"),
       "volumes_from is not supported: list the volumes in both services",
     );
   if (!PLAIN_RUNTIME.test(runtime))
-    throw errorAt(
+    scope.obstacles.add(
       locationOf(service, "runtime"),
       `runtime ${runtime} is not supported: remove it to run without that sandbox`,
     );
@@ -78,8 +78,8 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
     (each) => !NO_NEW_PRIVILEGES.test(each) && seccompProfileOf(each) === undefined,
   )) {
     if (!HARMLESS.test(option))
-      throw errorAt(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
-    scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
+      scope.obstacles.add(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
+    else scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
   }
   warnIgnored(scope, service, { ...IGNORED, runtime: "tsswarm uses its own runtime" });
   warnIgnored(scope, service.deploy?.resources?.reservations, { devices: GPUS });
