@@ -66,6 +66,11 @@ export class VolumeTool {
     }
   }
 
+  /** Creates a directory in `data` and its parents, unless the path exists. Symlinks cannot lead out of `data`. */
+  async createSubpath(at: { readonly data: string; readonly subpath: string }, signal: AbortSignal): Promise<void> {
+    await this.#run(["mkdir", at.data, at.subpath], signal);
+  }
+
   /** Mounts a file system on `target`, unless something is already mounted there. */
   async mount({ data, device, flags, type }: FileSystemMount, target: string, signal: AbortSignal): Promise<void> {
     await this.#run(["mount", device, target, type, String(flags)], signal, [`MOUNT_DATA=${data}`]);

@@ -85,6 +85,8 @@ export interface ContainerImage {
   readonly layers: readonly string[];
   /** For a container's own image: the images of its image mounts, in their order. */
   readonly mounted?: readonly ContainerImage[];
+  /** For a container's own image: the seeds of the volumes that it creates, by digest. */
+  readonly seeds?: ReadonlyMap<string, ContainerImage>;
 }
 
 export interface PrepareRequest {

@@ -20,8 +20,8 @@ export async function withMountedImages(
   return mounted.length === 0 ? image : { ...image, mounted };
 }
 
-export function imageIdsOf({ id, mounted = [] }: ContainerImage): readonly string[] {
-  return [id, ...mounted.map((image) => image.id)];
+export function imageIdsOf({ id, mounted = [], seeds }: ContainerImage): readonly string[] {
+  return [id, ...[...mounted, ...(seeds?.values() ?? [])].map((image) => image.id)];
 }
 
 /** Gives each image mount its layers. `dir` is the container's directory. */

@@ -67,8 +67,9 @@ export function imageVolumes(requested: readonly Mount[], paths: readonly string
   return uncoveredPaths(requested, paths).map((target) => ({ ...Mount.create(), type: Mount_Type.VOLUME, target }));
 }
 
-function useOf(mount: Mount, { layers }: ContainerImage): VolumeUse {
+function useOf(mount: Mount, { layers, seeds }: ContainerImage): VolumeUse {
   const { source: name, target, volumeDriver: driver, volumeLabels: labels, volumeOptions: options } = mount;
+  const { volumeSeed: seed } = mount;
   return {
     name,
     target,
@@ -77,7 +78,9 @@ function useOf(mount: Mount, { layers }: ContainerImage): VolumeUse {
     options,
     subpath: mount.volumeSubpath,
     stack: mount.volumeStack,
-    image: mount.volumeNoCopy ? undefined : { layers, path: posix.resolve(target) },
+    createsSubpath: mount.volumeCreateSubpath,
+    seed: seed && { ...seed, layers: seeds?.get(seed.digest)?.layers },
+    image: mount.volumeNoCopy || seed !== undefined ? undefined : { layers, path: posix.resolve(target) },
   };
 }
 

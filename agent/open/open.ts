@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
+import { seedImageOf } from "../../proto/model/image/mounted-images.ts";
 import { errorText } from "../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import type { AddressPool } from "../../proto/gen/specs.ts";
@@ -68,6 +69,8 @@ export async function openAgentComponents(
   });
   const volumeParts: VolumeComponents = createVolumes(options, events, {
     containers: () => engine.list(),
+    fetchSeed: async (seed, until) =>
+      (await imageParts.imageProvider.provide(seedImageOf(seed), () => undefined, until)).layers,
     runTestCommand: (...args) => testCommandRunner({ engine, images: imageParts.imageProvider, clock })(...args),
   });
   const resources = { ...networks, ...imageParts, ...volumeParts, userns, redis, logs, events };

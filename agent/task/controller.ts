@@ -41,6 +41,7 @@ import { taskContainerSource } from "./engine-view.ts";
 import type { TaskFiles } from "./secrets/task-files.ts";
 import type { TaskDeps } from "./deps.ts";
 import { PortWatch } from "./port-watch.ts";
+import { withSeeds } from "./seeds.ts";
 import { serveStream } from "./streams.ts";
 import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
 
@@ -302,7 +303,7 @@ export class ContainerController implements Controller {
       const { serviceId, spec } = this.#task;
       const provide = (wanted: ServiceImage): Promise<ContainerImage> =>
         this.#deps.images.provide({ ...wanted, serviceId }, report, signal);
-      const own = await provide(spec.container);
+      const own = await withSeeds(await provide(spec.container), { ...this.#deps, task: this.#task }, provide);
       const image = await withMountedImages(own, spec.container.mounts, (mount) => provide(mountedImageOf(mount)));
       report({ message: "preparing" });
       return image;

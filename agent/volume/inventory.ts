@@ -1,5 +1,6 @@
 // The inventory of this node's named volumes: which exist, which contain files, and their sizes.
 
+import { DIRECTORY_LABEL, SEED_LABEL } from "../../proto/model/volume/directory.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import { NodeVolume, type VolumeDisk, type VolumeReport, type VolumesOpen } from "../../proto/gen/volumes.ts";
 import { byLabels, compileFilters } from "../../proto/model/filters.ts";
@@ -41,6 +42,7 @@ export class VolumeInventory {
     const reports = [...new Set([...removals.keys(), ...records.keys()])].sort().map((name) => {
       const record = records.get(name);
       const disk = disks.get(name);
+      const { [DIRECTORY_LABEL]: path, [SEED_LABEL]: content = "" } = record?.labels ?? {};
       return {
         name,
         removed: removals.has(name),
@@ -50,6 +52,7 @@ export class VolumeInventory {
         ...(record === undefined || isExternal(record) ? {} : { createdAtMs: Math.floor(record.createdAtMs) }),
         ...(record === undefined || isExternal(record) ? {} : { stack: record.labels[STACK_LABEL] ?? "" }),
         ...(disk === undefined ? {} : { disk }),
+        ...(path === undefined ? {} : { directory: { path, content } }),
       };
     });
     return { reports, removals };

@@ -60,13 +60,15 @@ export class LocalVolumes {
   readonly plugins: VolumePlugins | undefined;
   readonly #options: LocalVolumesOptions;
   readonly #catalog: VolumeCatalog;
+  readonly #tool: VolumeTool;
   readonly #content: VolumeContent;
   readonly #users: VolumeUsers;
   #sized: Promise<SizedVolumes> | undefined;
 
   constructor(options: LocalVolumesOptions) {
     this.#options = options;
-    this.#content = new VolumeContent({ tool: new VolumeTool(options), clock: options.clock });
+    this.#tool = new VolumeTool(options);
+    this.#content = new VolumeContent({ tool: this.#tool, clock: options.clock });
     const { plugins } = options;
     const loaders: BackendLoaders = {
       sized: () => this.sized(),
@@ -360,6 +362,7 @@ export class LocalVolumes {
       await this.#catalog.save({ ...record, mountpoint });
     const data = mountpoint ?? join(path, DATA);
     const { isMounted } = backend;
+    if (use.createsSubpath === true && subpath !== "") await this.#tool.createSubpath({ data, subpath }, signal);
     await this.#content.fill(
       record,
       { path, data, scratch: this.#catalog.temporary(), image, subpath, isMounted },
@@ -370,7 +373,7 @@ export class LocalVolumes {
 
   /** Creates the volume if needed. As in Docker, an existing volume keeps its labels and options. */
   async #ensure(request: VolumeRequest, containerId: string, signal: AbortSignal): Promise<StoredVolume> {
-    const { driver, labels, name, options } = request;
+    const { driver, labels, name, options, seed } = request;
     checkVolumeDriver(driver);
     // The directory may have vanished since the last rescan.
     const known = this.#catalog.get(name);
@@ -383,6 +386,11 @@ export class LocalVolumes {
       return existing;
     }
     const fields = { name, labels, options, containerId };
+    if (seed !== undefined) {
+      const { stageSeed } = await import("./seed.ts");
+      const deps = { volumes: this, clock: this.#options.clock };
+      return this.staging.createVolume((id) => stageSeed(deps, { id, seed, template: fields }, signal), signal);
+    }
     if (isPlugin(driver)) {
       checkDriverOptions(driver, options);
       return this.#catalog.create({ ...fields, driver }, signal);

@@ -3,6 +3,7 @@
 import type { ImageDirectory } from "../../native/index.ts";
 import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
+import type { MountedImage } from "../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { hasOnlySizedOptions } from "../../proto/model/volume/sized.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
@@ -15,6 +16,13 @@ export interface VolumeRequest {
   readonly driver: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly options: Readonly<Record<string, string>>;
+  /** What a new volume is created with. */
+  readonly seed?: VolumeSeed | undefined;
+}
+
+export interface VolumeSeed extends MountedImage {
+  /** Undefined if the image was not fetched, because the volume existed. */
+  readonly layers: readonly string[] | undefined;
 }
 
 export interface VolumeUse extends VolumeRequest {
@@ -22,6 +30,7 @@ export interface VolumeUse extends VolumeRequest {
   readonly target: string;
   /** The directory in the volume that is mounted. Empty or absent for all of it. */
   readonly subpath?: string;
+  readonly createsSubpath?: boolean | undefined;
   /** The stack that the volume must belong to, without driver options. A new volume gets its label. */
   readonly stack?: string | undefined;
   /** The image directory from which that directory is populated if it is empty. */

@@ -33,6 +33,8 @@ export class StagedCopies implements VolumeStaging {
   readonly #clock: Clock;
   /** By ID. Taken after the volume's lock, never before. */
   readonly #lock = new KeyedLock();
+  /** The IDs that `createVolume` is using. No job names them. */
+  readonly #creating = new Set<string>();
 
   constructor(catalog: VolumeCatalog, clock: Clock) {
     this.#dir = catalog.path(STAGED);
@@ -90,7 +92,8 @@ export class StagedCopies implements VolumeStaging {
   }
 
   async keepOnly(ids: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
-    for (const id of await namesIn(this.#dir)) if (!ids.has(id) && !id.endsWith(OLD)) await this.#remove(id, signal);
+    for (const id of await namesIn(this.#dir))
+      if (!ids.has(id) && !this.#creating.has(id) && !id.endsWith(OLD)) await this.#remove(id, signal);
   }
 
   remove(id: string, signal: AbortSignal): Promise<void> {
@@ -119,6 +122,22 @@ export class StagedCopies implements VolumeStaging {
         throw preconditionError(`the received copy of volume ${of.name} is missing or incomplete on this node`);
       await use({ record, path, inPlace: (await readFile(join(path, COMPLETE), "utf8")) === IN_PLACE });
     });
+  }
+
+  /** Creates a volume from the copy that `stage` makes. The caller holds the lock of the volume, which must not exist. */
+  async createVolume(stage: (id: string) => Promise<StoredVolume>, signal: AbortSignal): Promise<StoredVolume> {
+    this.#catalog.checkRoom();
+    const id = basename(this.temporary());
+    this.#creating.add(id);
+    try {
+      const staged = await stage(id);
+      await (await this.#catalog.backends.of(staged.record)).detach(staged, signal);
+      await this.install(staged, staged.record);
+      return this.#catalog.find(staged.record.name);
+    } finally {
+      this.#creating.delete(id);
+      await this.remove(id, new AbortController().signal);
+    }
   }
 
   /** Makes the staged copy the volume, with that record. The caller holds both locks and has detached both copies. */

@@ -1,9 +1,10 @@
 // Lists the images that the cluster needs: those in each service's current, previous and last working spec, even
 // without tasks, and those that a running stack deployment will use or may roll back to.
 
+import { seedOf } from "../../proto/model/volume/jobs.ts";
 import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
 import type { ServiceSpec } from "../../proto/gen/specs.ts";
-import { imagesOf } from "../../proto/model/image/mounted-images.ts";
+import { imagesOf, seedImageOf } from "../../proto/model/image/mounted-images.ts";
 import { type ImageNeed, matchNeeds } from "../../proto/model/image/needs.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
@@ -21,6 +22,10 @@ export function* imageNeeds(
   }
   for (const { service, specBefore } of activeDeploymentSteps(view))
     yield* needsOf({ current: service, earlier: specBefore });
+  for (const job of view.volumeJobs.all()) {
+    const seed = seedOf(job);
+    if (seed) yield { service: job.volume, stack: seed.files?.stack, container: seedImageOf(seed), forRollback: false };
+  }
 }
 
 export function neededAmong(view: ReadTx, images: readonly HeldImage[]): readonly NeededImage[] {

@@ -50,6 +50,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   listBackups: "deploy",
   restoreVolume: "deploy",
   restoreVolumes: "deploy",
+  listDirectoryVolumes: "deploy",
+  replaceVolume: "deploy",
   cancelVolumeRestore: "deploy",
   startRestoreTest: "deploy",
   cancelRestoreTest: "deploy",

@@ -18,6 +18,8 @@ const CHANGES_MAX = 190;
 /** The limit per node: its volumes, plus as many missing ones. */
 const RECORDS_MAX = 2 * VOLUMES_MAX;
 const STACK_LENGTH_MAX = 255;
+const PATH_LENGTH_MAX = 4_095;
+const HASH_LENGTH_MAX = 128;
 
 /** Returns a page's reports, plus an absent report for each recorded volume that a complete page omits. */
 export function withAbsent(
@@ -75,8 +77,15 @@ function storeReport(
     putCopies(tx, [other]);
   }
   const stack = tx.allows(VOLUME_STACK_LABEL) ? report.stack?.slice(0, STACK_LENGTH_MAX) : undefined;
+  const directory =
+    stack === undefined
+      ? undefined
+      : report.directory && {
+          path: report.directory.path.slice(0, PATH_LENGTH_MAX),
+          content: report.directory.content.slice(0, HASH_LENGTH_MAX),
+        };
   const after = report.present
-    ? withConflict(tx, node, present(report.removed ? blank(copy) : copy, { ...report, stack }))
+    ? withConflict(tx, node, present(report.removed ? blank(copy) : copy, { ...report, stack, directory }))
     : absent(copy, report);
   const next =
     after !== undefined && report.present ? withReportedOrigin({ before: copy, after }, report, tx.atMs) : after;
@@ -98,7 +107,8 @@ function awaitsStagedCopy(copy: NormalizedVolumeCopy): boolean {
   return awaitsActivation(copy) && copy.activation?.stagedId !== "";
 }
 
-function present(copy: NormalizedVolumeCopy, { disk, hasData, shared, stack }: VolumeReport): NormalizedVolumeCopy {
+function present(copy: NormalizedVolumeCopy, report: VolumeReport): NormalizedVolumeCopy {
+  const { directory, disk, hasData, shared, stack } = report;
   if (shared) return { ...copy, homeOf: [], stale: false, missing: false, reported: true, shared };
   // An empty volume recreated under the same name is not the lost one.
   const isRecreated = (disk?.epoch ?? 0) === 0 && (copy.disk?.epoch ?? 0) > 0;
@@ -119,6 +129,7 @@ function present(copy: NormalizedVolumeCopy, { disk, hasData, shared, stack }: V
     reported: true,
     shared,
     stack,
+    directory,
   };
 }
 
@@ -143,7 +154,7 @@ function isSame(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
     "origin",
     "createdAtMs",
   ] as const;
-  const epochs = ["disk", "activation", "retirement"] as const;
-  if (!epochs.every((field) => equalValues(a[field], b[field]))) return false;
+  const messages = ["disk", "activation", "retirement", "directory"] as const;
+  if (!messages.every((field) => equalValues(a[field], b[field]))) return false;
   return a.homeOf.length === b.homeOf.length && flags.every((flag) => a[flag] === b[flag]);
 }

@@ -5,6 +5,8 @@
  *     See fill.h. LASTING is 0 or 1.
  *   fill-subpath DATA SUBPATH LASTING SCRATCH PATH LAYER...
  *     The same for a directory in DATA. Does nothing if SUBPATH cannot be opened as one: the shim mounts it or reports why.
+ *   mkdir DATA SUBPATH
+ *     Creates a directory in DATA and its parents, unless the path exists.
  *   mount SOURCE TARGET TYPE FLAGS
  *     Does nothing if TARGET is already a mount point. File system options are passed in $MOUNT_DATA, because they can
  *     contain passwords and other users can see arguments.
@@ -32,6 +34,7 @@
 #include <unistd.h>
 
 #include "../common/kernel.h"
+#include "../common/resolve.h"
 #include "../common/util.h"
 #include "confine.h"
 #include "fill.h"
@@ -70,6 +73,14 @@ static int fill_subpath(char **args, struct error *err) {
         .layers = args + 5,
     };
     return data < 0 ? 0 : fill_volume(&fill, err);
+}
+
+static int make_subpath(char **args, struct error *err) {
+    cleanup_close int volume = open(args[0], O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (volume < 0)
+        return error_make(err, errno, "directory %s", args[0]);
+    cleanup_close int made = resolve_path(volume, args[1], RESOLVE_MAKE_DIRECTORY, err);
+    return made < 0 ? error_make(err, err->status, "creating %s in the volume", args[1]) : 0;
 }
 
 /* Returns -1 on error. */
@@ -124,6 +135,7 @@ static const struct command {
 } COMMANDS[] = {
     {"fill", 5, fill, false},
     {"fill-subpath", 5, fill_subpath, false},
+    {"mkdir", 2, make_subpath, false},
     {"mount", 4, mount_on, false},
     {"unmount", 1, unmount, false},
     {"measure", 1, manifest_measure, true},
@@ -157,6 +169,7 @@ int main(int argc, char **argv) {
             fprintf(stderr, "%s\n", err.text);
         return result < 0;
     }
-    fprintf(stderr, "usage: tsswarm-volume fill|fill-subpath|mount|unmount|confine|thaw|measure|scan|prune|sync ...\n");
+    fprintf(stderr,
+            "usage: tsswarm-volume fill|fill-subpath|mkdir|mount|unmount|confine|thaw|measure|scan|prune|sync ...\n");
     return 2;
 }

@@ -22,7 +22,7 @@ const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, g
   GET /tasks/{ref}, POST /tsswarm/rpc`);
 const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateService, removeService, steerUpdate,
   setRouteMaintenance,  planService, deployStack, removeStack, cancelDeployment, createFile, updateFile, setFile, removeFile, logs, capsules,
-  dismissBackupAlerts,
+  dismissBackupAlerts, listDirectoryVolumes, replaceVolume,
   startBackup, listBackups, restoreVolume, restoreVolumes, cancelVolumeRestore, watchBackup,
   startRestoreTest, cancelRestoreTest, cancelVolumeOperation,
   exec, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,

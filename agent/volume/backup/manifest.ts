@@ -1,5 +1,6 @@
 // The layout of a volume's backup: its files in /volume, and what is needed to recreate the volume in /volume.json.
 
+import { DIRECTORY_LABEL } from "../../../proto/model/volume/directory.ts";
 import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { isStringRecord } from "../../../proto/base/json.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
@@ -29,11 +30,13 @@ export function parseManifest(text: string): Manifest {
 /** The volume that a restore creates. What the service's mount specifies wins over the backup. */
 export function restoredVolume(
   name: string,
-  manifest: Manifest,
+  manifest: VolumeTemplate,
   mount: Pick<RestoreWork, "labels" | "options">,
 ): VolumeTemplate {
   // Under another name it is not the stack's volume, and must not be removed or pruned with the stack.
-  const labels = Object.entries(manifest.labels).filter(([key]) => name === manifest.name || key !== STACK_LABEL);
+  const labels = Object.entries(manifest.labels).filter(
+    ([key]) => name === manifest.name || ![STACK_LABEL, DIRECTORY_LABEL].includes(key),
+  );
   const requested = onlySized(mount.options);
   const options = { ...manifest.options, ...requested };
   // Sizes only grow, so the data may need more than the mount says.

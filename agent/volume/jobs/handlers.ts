@@ -1,5 +1,6 @@
 // The handler for each kind of volume job. Each is loaded when its first job arrives.
 
+import { seedOf } from "../../../proto/model/volume/jobs.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -8,6 +9,7 @@ import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import type { LocalVolumes } from "../local.ts";
 import type { Writer } from "../rsync/freeze.ts";
 import type { Restic } from "../restic/restic.ts";
+import type { FetchSeed } from "../seed.ts";
 import type { JobHandler, RunTestCommand } from "../types.ts";
 
 export interface JobDeps {
@@ -15,6 +17,7 @@ export interface JobDeps {
   readonly containers: () => readonly Writer[];
   readonly restic: () => Promise<Restic>;
   readonly runTestCommand: RunTestCommand;
+  readonly fetchSeed: FetchSeed;
   readonly stateDir: string;
   readonly runDir: string;
   readonly clock: Clock;
@@ -23,11 +26,12 @@ export interface JobDeps {
 }
 
 /** "copy" is for plain volumes. */
-type JobKind = NonNullable<VolumeJob["work"]>["$case"] | "sizedCopy";
+type JobKind = NonNullable<VolumeJob["work"]>["$case"] | "replace" | "sizedCopy";
 
 const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler> } = {
   backup: async (deps) => (await (await import("../backup/jobs.ts")).backupJobs(deps)).backup,
   restore: async (deps) => (await (await import("../backup/jobs.ts")).backupJobs(deps)).restore,
+  replace: async (deps) => (await import("../seed.ts")).replaceHandler(deps),
   restoreTest: async (deps) => (await import("../backup/restore-test.ts")).restoreTestHandler(deps),
   copy: async (deps) => (await import("../rsync/copy-job.ts")).createCopyHandler(deps),
   activate: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).activate,
@@ -41,8 +45,8 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
 /** Returns a function that finds a job's handler. There is one instance for each kind. */
 export function jobHandlers(deps: JobDeps): (job: VolumeJob) => Promise<JobHandler> {
   const loaded = new Map<JobKind, Promise<JobHandler>>();
-  return ({ work }) => {
-    const kind = work?.$case === "copy" && work.value.sized ? "sizedCopy" : work?.$case;
+  return (job) => {
+    const kind = kindOf(job);
     const load = kind && LOADERS[kind];
     if (kind === undefined || load === undefined)
       return Promise.reject(preconditionError("this node cannot run the volume job; upgrade it"));
@@ -55,4 +59,9 @@ export function jobHandlers(deps: JobDeps): (job: VolumeJob) => Promise<JobHandl
     loaded.set(kind, handler);
     return handler;
   };
+}
+
+function kindOf({ work }: VolumeJob): JobKind | undefined {
+  if (seedOf({ work }) !== undefined) return "replace";
+  return work?.$case === "copy" && work.value.sized ? "sizedCopy" : work?.$case;
 }

@@ -36,6 +36,8 @@ export function readMount(given: Fields): Mount {
     volumeDriver: volume.object("DriverConfig").string("Name"),
     volumeOptions: volume.object("DriverConfig").stringMap("Options"),
     volumeSubpath: volume.string("Subpath"),
+    volumeCreateSubpath: undefined,
+    volumeSeed: undefined,
     volumeStack: undefined,
     volumeShared: undefined,
     volumeSingleCopy: undefined,

@@ -24,6 +24,7 @@ import type { ClusterControl } from "../cluster-control.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { addDestination, listDestinations, removeDestination, updateDestination } from "./destinations.ts";
+import { directoryVolumes, replaceVolume } from "./directories.ts";
 import { findDestination, findDestinations, repositoriesOf, repositoryOf } from "./find.ts";
 import { listBackupStates, listBackups } from "./list.ts";
 import { maintainDestination } from "./maintenance/handler.ts";
@@ -36,7 +37,13 @@ import { watchBackup } from "./watch.ts";
 
 type BackupMethod = Extract<
   keyof ClusterControl,
-  `${string}Backup${string}` | `${string}RestoreTest` | "cancelVolumeRestore" | "restoreVolume" | "restoreVolumes"
+  | `${string}Backup${string}`
+  | `${string}RestoreTest`
+  | "cancelVolumeRestore"
+  | "restoreVolume"
+  | "restoreVolumes"
+  | "listDirectoryVolumes"
+  | "replaceVolume"
 >;
 
 export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMethod> {
@@ -56,6 +63,8 @@ export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMet
     listBackups: (request, { signal }) => listBackups(deps, request, signal),
     restoreVolume: (request, { signal }) => restoreVolume(deps, request, signal),
     restoreVolumes: (request, { signal }) => restoreVolumes(deps, request, signal),
+    listDirectoryVolumes: ({ ref }) => Promise.try(() => ({ volumes: directoryVolumes(deps, store.view(), ref) })),
+    replaceVolume: (request) => store.update((tx) => replaceVolume(deps, tx, request)),
     cancelVolumeRestore: ({ ref }, { signal }) => cancelRestore(deps, ref, signal),
     startRestoreTest: (request, { signal }) => startRestoreTest(deps, request, signal),
     scheduleRestoreTest: (request) => store.update((tx) => scheduleRestoreTest(deps, tx, request)),

@@ -10,6 +10,8 @@ import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
 import { isShareable } from "../../../proto/model/volume/sharing.ts";
 import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
 import type { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { currentCopies } from "../../volumes/backups/source.ts";
 
 export function withEffectiveMounts(
   requested: NormalizedServiceSpec,
@@ -38,6 +40,23 @@ export function earlierVolumeMounts({ source }: Mount, before: NormalizedService
   return (
     before?.task.container.mounts.filter((each) => each.type === Mount_Type.VOLUME && each.source === source) ?? []
   );
+}
+
+/** Docker's API and older clients send neither field. `tsswarm up` sends no seed for a volume that exists. */
+export function withEarlierSeeds(
+  view: ReadTx,
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): NormalizedServiceSpec {
+  const withEarlier = (mount: Mount): Mount => {
+    const [earlier] = mount.type === Mount_Type.VOLUME ? earlierVolumeMounts(mount, before) : [];
+    if (earlier === undefined) return mount;
+    const keepsSeed = mount.volumeCreateSubpath === undefined || currentCopies(view, mount.source).length > 0;
+    const volumeSeed = mount.volumeSeed ?? (keepsSeed && hasPlainStorage(mount) ? earlier.volumeSeed : undefined);
+    const same = earlierVolumeMounts(mount, before).find(({ target }) => target === mount.target);
+    return { ...mount, volumeSeed, volumeCreateSubpath: mount.volumeCreateSubpath ?? same?.volumeCreateSubpath };
+  };
+  return withMounts(spec, spec.task.container.mounts.map(withEarlier));
 }
 
 /** An admin's deploy must not replace the tasks that a deployer started from the same file. */

@@ -26,7 +26,7 @@ import { allowListWarnings } from "./allow-warnings.ts";
 import { autoscaleWarnings } from "./autoscale.ts";
 import { withEffectiveDigest } from "./image.ts";
 import { logWarnings } from "./log-warnings.ts";
-import { withEffectiveMounts } from "./mounts.ts";
+import { withEarlierSeeds, withEffectiveMounts } from "./mounts.ts";
 import { checkConflicts, networkWarnings } from "./networks.ts";
 import { noEffectWarnings } from "./no-effect.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
@@ -51,7 +51,11 @@ export function preparedSpec(
   // An invalid policy must not pass for the empty one, which removes autoscaling.
   validateServiceSpec({ ...kept, autoscale: request.spec.autoscale });
   checkImageVolumes(request.imageVolumes);
-  const spec = checkedBackups(view, withEffectiveMounts(kept, { before, store }), before);
+  const spec = checkedBackups(
+    view,
+    withEffectiveMounts(withEarlierSeeds(view, kept, before), { before, store }),
+    before,
+  );
   return withEffectiveDigest(spec, { before, isResolved });
 }
 

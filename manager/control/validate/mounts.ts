@@ -1,8 +1,10 @@
 // Validates mounts: options must match the type, paths must be absolute, and targets must be unique.
 
+import { FILES_ENTRY } from "../../../proto/model/image/project-files.ts";
+import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import { cleanPath } from "../../../proto/base/path.ts";
-import { Mount_Type, type Mount } from "../../../proto/gen/specs.ts";
+import { type Mount, Mount_Type, type MountedImage } from "../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import { isTmpfsOption } from "../../../proto/model/volume/tmpfs.ts";
@@ -71,6 +73,7 @@ function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
       mount.volumeNoCopy ||
         isSet(mount.volumeLabels) ||
         isSet(mount.volumeOptions) ||
+        (mount.volumeSeed ?? mount.volumeCreateSubpath) !== undefined ||
         mount.volumeStack !== undefined ||
         mount.volumeSingleCopy !== undefined ||
         mount.volumeShared !== undefined ||
@@ -100,7 +103,10 @@ function checkTmpfs({ path, value: mount }: Field<Mount>): void {
   });
 }
 
-function checkImage({ path, value: { image, source, target } }: Field<Mount>): void {
+function checkImage({
+  path,
+  value: { image, source, target },
+}: Field<Pick<Mount, "image" | "source" | "target">>): void {
   if (image === undefined) throw fieldError(`${path}.image`, `mount ${target}: an image mount needs this field`);
   checkText({ path: `${path}.source`, value: source }, PATH_LENGTH_MAX);
   checkSubpath({ path: `${path}.image.subpath`, value: image.subpath }, "image");
@@ -137,6 +143,19 @@ function checkVolume({ path, value: mount }: Field<Mount>): void {
   } catch (error) {
     throw fieldError(path, `mount ${target}: ${errorText(error)}`);
   }
+  if (mount.volumeSeed === undefined) return;
+  checkSeed({ path: `${path}.volume_seed`, value: mount.volumeSeed });
+  if (source === "" || isTemplate(source) || !hasPlainStorage(mount))
+    throw fieldError(
+      path,
+      `mount ${target}: a volume that is filled from a directory needs a fixed name, and can have no plugin or device`,
+    );
+}
+
+export function checkSeed({ path, value: image }: Field<MountedImage>): void {
+  if (image.files === undefined || image.subpath !== FILES_ENTRY)
+    throw fieldError(path, "a seed must be project files");
+  checkImage({ path, value: { image, source: image.files.path, target: image.files.path } });
 }
 
 function checkPath(field: Field<string>): void {

@@ -2,6 +2,7 @@
 // images that are being sent to it. Agents' reports are held in memory and repeated to each new leader.
 
 import { isIPv6 } from "node:net";
+import { seedOf } from "../../../proto/model/volume/jobs.ts";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type {
@@ -149,9 +150,10 @@ export class ImageSources {
   }
 
   #mayHave(nodeId: string, digest: string): boolean {
-    const { nodes, tasks } = this.#store.view();
+    const { nodes, tasks, volumeJobs } = this.#store.view();
     if (nodes.get(nodeId) === undefined) return false;
     if (this.#sent.has(`${nodeId} ${digest}`)) return true;
+    if (volumeJobs.byNode(nodeId).some((job) => seedOf(job)?.digest === digest)) return true;
     return tasks
       .byNode(nodeId)
       .some(

@@ -25,6 +25,8 @@ const OWN_METHODS = [
   "cancelVolumeRestore",
   "dismissBackupAlerts",
   "listBackups",
+  "listDirectoryVolumes",
+  "replaceVolume",
   "restoreVolume",
   "restoreVolumes",
   "startBackup",

@@ -58,6 +58,8 @@ const MOUNT_RULES: Rules<Mount> = {
     if (isPlugin(driver)) review.adminOnly(`volume driver ${driver}`);
   },
   volumeSubpath: "any",
+  volumeCreateSubpath: "any",
+  volumeSeed: fields(IMAGE_RULES),
   image: fields(IMAGE_RULES),
 };
 

@@ -31,11 +31,12 @@ const mountedImage = maskOf<MountedImage>()(["subpath", "digest"], {
 const mount = maskOf<Mount>()(
   [
     ...(["type", "source", "target", "readOnly", "tmpfsSizeBytes", "tmpfsMode", "tmpfsOptions"] as const),
+    "volumeCreateSubpath",
     ...(["bindPropagation", "bindCreateSrc", "bindNonRecursive", "bindReadOnlyNonRecursive", "bindMapped"] as const),
     ...(["volumeNoCopy", "volumeLabels", "volumeDriver", "volumeSubpath", "volumeStack", "volumeShared"] as const),
     "volumeSingleCopy",
   ],
-  { volumeOptions: hiddenValues, image: mountedImage },
+  { volumeOptions: hiddenValues, image: mountedImage, volumeSeed: mountedImage },
 );
 
 const healthcheck = maskOf<HealthConfig>()(["intervalMs", "timeoutMs", "retries", "startPeriodMs", "startIntervalMs"], {

@@ -115,6 +115,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
   {
     meta,
     needs: () => [],
+    directory: ({ path }) => ({ path, content: "" }),
     disk: maskOf<VolumeDisk>()(
       ["state", "lineage", "epoch", "capacityBytes", "replicas", "replicaIntervalMs", "replicatedAtMs", "diverged"],
       {},

@@ -41,7 +41,9 @@ export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
     work: (work) => {
       if (work.$case === "backup") return { ...work, value: { ...work.value, preCommand: undefined } };
       if (work.$case === "restoreTest") return { ...work, value: { ...work.value, options: {}, command: undefined } };
-      return work.$case === "restore" ? { ...work, value: { ...work.value, options: {}, labels: {} } } : work;
+      return work.$case === "restore"
+        ? { ...work, value: { ...work.value, options: {}, labels: {}, seed: undefined } }
+        : work;
     },
     status: maskOf<Jobs.VolumeJobStatus>()(
       ["state", "doneBytes", "totalBytes", "changedAtMs", "snapshotId", "repositoryTrouble"],

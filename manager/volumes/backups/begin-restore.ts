@@ -3,6 +3,7 @@
 import { exhausted, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import { VolumeRestore } from "../../../proto/gen/backups.ts";
+import type { MountedImage } from "../../../proto/gen/specs.ts";
 import { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node.ts";
@@ -26,6 +27,8 @@ const RESTORES_MAX = 1_000;
 
 export interface NewRestore {
   readonly backup: ListedBackup;
+  /** Project files to restore instead. `backup` then names only the volume and its stack. */
+  readonly seed?: MountedImage;
   /** The volume to write. */
   readonly volume: string;
   readonly newId: NewId;
@@ -48,12 +51,12 @@ export interface BegunRestore {
 
 /** Writes the restore and its job, or throws a SwarmError before it writes anything. */
 export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
-  const { authorize, backup, groupId = "", newId, overwrite = false, stop = false, volume } = request;
+  const { authorize, backup, groupId = "", newId, overwrite = false, seed, stop = false, volume } = request;
   const { destination: destinationName, id: snapshotId } = backup;
   checkNoOperation(tx, volume, overwrite ? ["activation"] : []);
   if (tx.volumeRestores.count() >= RESTORES_MAX) throw exhausted("too many volumes were restored in the last hour");
   const [destination] = tx.backupDestinations.byName(destinationName);
-  if (destination === undefined) throw notFound(noDestinationText(destinationName));
+  if ((destination ?? seed) === undefined) throw notFound(noDestinationText(destinationName));
   const mounts = ownersOf(tx, volume).map((owner) => owner.mount);
   const sized = mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
   const { needs, node, services, warnings } = restoreTargetOf(tx, {
@@ -62,6 +65,7 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
     limits: request.limits,
     node: request.node,
     isSized: sized !== undefined || backup.capacityBytes > 0,
+    isSeed: seed !== undefined,
   });
   const tasks = tasksInTheWay(tx, { volume, services, nodeId: node.id });
   const users = [...services, ...tasks.map(({ serviceName }) => serviceName)];
@@ -96,7 +100,8 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
     overwrite,
     stack,
     stagedId: id,
-    destinationId: destination.id,
+    destinationId: destination?.id ?? "",
+    seed,
     options: sized?.volumeOptions ?? {},
     labels: { ...mount?.volumeLabels, ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
   });

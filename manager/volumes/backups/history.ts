@@ -22,7 +22,7 @@ export function restoredCopies(tx: ReadTx): readonly NormalizedVolumeCopy[] {
     const origin = restoredOrigin(copy, phaseAtMs);
     return origin === copy.origin || (copy.origin !== undefined && isLater(copy.origin, { than: origin }))
       ? []
-      : [{ ...copy, origin, restoredFrom: snapshotId }];
+      : [{ ...copy, origin, restoredFrom: snapshotId || undefined }];
   });
 }
 

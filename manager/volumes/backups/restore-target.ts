@@ -44,6 +44,8 @@ export interface RestoreRequest {
   /** The user's choice. */
   readonly node: NormalizedNode | undefined;
   readonly isSized: boolean;
+  /** The source is project files, which need no restic. */
+  readonly isSeed?: boolean;
   /** Those of the deployer who requests it. */
   readonly limits?: NodeNeeds | undefined;
 }
@@ -131,7 +133,7 @@ function bestOf(
   return best.toSorted((a, b) => countOn(a) - countOn(b) || (a.node.id < b.node.id ? -1 : 1))[0];
 }
 
-function whyUnusable(node: NormalizedNode, { isSized }: RestoreRequest): string | undefined {
+function whyUnusable(node: NormalizedNode, { isSeed = false, isSized }: RestoreRequest): string | undefined {
   if (node.status.state !== NodeStatus_State.READY) return `node ${nodeName(node)} is not ready: wait for it`;
-  return whyUnsupported(node, "restic") ?? (isSized ? whyUnsupported(node, "btrfs") : undefined);
+  return whyUnsupported(node, isSeed ? undefined : "restic") ?? (isSized ? whyUnsupported(node, "btrfs") : undefined);
 }

@@ -1,7 +1,7 @@
 // The images of a service's image mounts. Like the service's own image, each is a name and the digest it resolved to.
 
 import type { PinnedImage, ResolveImageResponse } from "../../gen/local.ts";
-import { type ContainerSpec, type Mount, Mount_Type, type ProjectFiles } from "../../gen/specs.ts";
+import { type ContainerSpec, type Mount, Mount_Type, type MountedImage, type ProjectFiles } from "../../gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../objects.ts";
 import { registryOfImage } from "./reference.ts";
 import { FILES_REPOSITORY } from "./project-files.ts";
@@ -16,9 +16,14 @@ export function mountedImageOf({ image, source }: Pick<Mount, "image" | "source"
   return { ...pin, image: `${FILES_REPOSITORY}@${image.digest}`, files: image.files };
 }
 
-/** The container's own image, then the mounted ones. */
+export function seedImageOf(seed: MountedImage): ServiceImage {
+  return mountedImageOf({ source: "", image: seed });
+}
+
+/** The container's own image, then the mounted ones and the seeds of its volumes. */
 export function imagesOf(container: ContainerSpec): readonly ServiceImage[] {
-  return [container, ...container.mounts.filter(({ type }) => type === Mount_Type.IMAGE).map(mountedImageOf)];
+  const mounted = container.mounts.filter(({ type }) => type === Mount_Type.IMAGE).map(mountedImageOf);
+  return [container, ...mounted, ...container.mounts.flatMap(({ volumeSeed }) => volumeSeed ?? []).map(seedImageOf)];
 }
 
 export function registriesOf(container: ContainerSpec): ReadonlySet<string> {

@@ -68,6 +68,7 @@ function comparable(spec: NormalizedTaskSpec): object {
   const mounts = spec.container.mounts.map((mount) => ({
     ...mount,
     volumeShared: undefined,
+    volumeSeed: undefined,
     volumeSingleCopy: undefined,
   }));
   return { ...spec, container: { ...spec.container, mounts }, networks, placement: undefined };

@@ -174,8 +174,8 @@ const PLUGINS: Feature = {
 /** An older manager drops it, and the node reports it again. */
 export const VOLUME_STACK_LABEL: Feature = {
   level: 4,
-  what: "the stack of a volume",
-  fields: ["Volume.stack?"],
+  what: "the stack and directory of a volume",
+  fields: ["Volume.stack?", "Volume.directory?"],
   otherwise: "store",
 };
 
@@ -186,7 +186,22 @@ const SINGLE_COPY: Feature = {
   otherwise: "refuse",
 };
 
+export const DIRECTORY_VOLUMES: Feature = {
+  level: 4,
+  what: "a volume for a project's directory",
+  fields: [
+    "TaskSpec.container.mounts.volumeSeed?",
+    "TaskSpec.container.mounts.volumeCreateSubpath?",
+    "ServiceSpec.task.container.mounts.volumeSeed?",
+    "ServiceSpec.task.container.mounts.volumeCreateSubpath?",
+    "VolumeJob.work.restore.seed?",
+  ],
+  otherwise: "refuse",
+  onNodes: true,
+};
+
 export const VOLUME_FEATURES: readonly Feature[] = [
+  DIRECTORY_VOLUMES,
   SINGLE_COPY,
   VOLUME_SUPPORT,
   PLUGINS,

@@ -1,5 +1,6 @@
 // The rules for volume jobs that managers and nodes share.
 
+import type { MountedImage } from "../../gen/specs.ts";
 import { sanitizeLine } from "../../base/sanitize.ts";
 import { codeOnly } from "../../base/reason.ts";
 import { type VolumeJob, type VolumeJobStatus, VolumeJobStatus_State } from "../../gen/volume-jobs.ts";
@@ -54,4 +55,9 @@ export function limitedStatus(status: VolumeJobStatus): VolumeJobStatus {
     snapshotId: line(status.snapshotId, SNAPSHOT_ID_LENGTH_MAX),
     warnings: status.warnings.slice(0, WARNINGS_MAX).map((warning) => line(warning)),
   };
+}
+
+/** The project files that the job replaces a volume with. */
+export function seedOf({ work }: Pick<VolumeJob, "work">): MountedImage | undefined {
+  return work?.$case === "restore" ? work.value.seed : undefined;
 }

@@ -126,6 +126,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   cancelRestoreTest: { ref: "data" },
   listBackups: { destination: "" },
   restoreVolume: { volume: "data", backupRef: "", destination: "", target: "", nodeRef: "", overwrite: false },
+  listDirectoryVolumes: { ref: "shop" },
+  replaceVolume: { volume: "data", seed: undefined },
   restoreVolumes: { stack: "", destination: "", overwrite: false, stop: false },
   cancelVolumeRestore: { ref: "data" },
   watchBackup: { ref: "backupState" },

@@ -1,0 +1,19 @@
+// Fetches the seeds of the volumes that a task is about to create. A task whose volumes exist needs none.
+
+import { type ServiceImage, seedImageOf } from "../../proto/model/image/mounted-images.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
+import type { ContainerImage, ContainerVolumes } from "../container/deps.ts";
+
+export async function withSeeds(
+  image: ContainerImage,
+  { task, volumes }: { readonly task: NormalizedTask; readonly volumes: ContainerVolumes },
+  provide: (seed: ServiceImage) => Promise<ContainerImage>,
+): Promise<ContainerImage> {
+  const seeds = new Map<string, ContainerImage>();
+  // A move brings a placeholder's volumes.
+  for (const { source, volumeSeed } of isPlaceholder(task) ? [] : task.spec.container.mounts)
+    if (volumeSeed !== undefined && volumes.optionsOf(source) === undefined)
+      seeds.set(volumeSeed.digest, await provide(seedImageOf(volumeSeed)));
+  return seeds.size === 0 ? image : { ...image, seeds };
+}
