@@ -59,7 +59,14 @@ export class VolumeInventory {
   }
 
   /** Sends the names first, so that the listing is complete even if measuring sizes outlasts the manager's timeout. */
-  async *list({ labels, sizes }: VolumesOpen, signal: AbortSignal): AsyncGenerator<StreamFrame, void, undefined> {
+  async *list(
+    { drivers, labels, sizes }: VolumesOpen,
+    signal: AbortSignal,
+  ): AsyncGenerator<StreamFrame, void, undefined> {
+    if (drivers === true) {
+      const names = (await this.#volumes.plugins?.drivers()) ?? [];
+      yield { frame: { $case: "volumes", value: { volumes: [], drivers: { names } } } };
+    }
     const label = byLabels((record: VolumeRecord) => record.labels);
     const records = this.#volumes.named().filter(compileFilters([{ key: "label", values: labels }], { label }));
     const listed = records.map((record) => ({

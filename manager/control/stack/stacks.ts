@@ -1,7 +1,6 @@
 // Handlers that start and cancel deployments. Each returns once the request is stored, and the leader's pass does the
 // work.
 
-import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText, notFound, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { because } from "../../../proto/base/reason.ts";
 import {
@@ -26,6 +25,7 @@ import { isNotApplied } from "../../store/not-applied.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { without, writesOf } from "../../volumes/shared-data.ts";
 import { authorOf } from "../author.ts";
+import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
 import { checkedCredentials } from "../services/credentials.ts";
 import type { ServiceDeps } from "../services/services.ts";
 import { checkName } from "../validate/names.ts";
@@ -35,10 +35,10 @@ import { Draft } from "./draft.ts";
 import { membersOf } from "./members.ts";
 import { planStack } from "./plan.ts";
 import { nextDeployment, submitDeployment } from "./submit.ts";
+import { checkVolumeDrivers } from "./volume-drivers.ts";
 import { findDeployment } from "./watch.ts";
 
-export interface StackDeps extends ServiceDeps {
-  readonly clock: Clock;
+export interface StackDeps extends ServiceDeps, NodeQueryDeps {
   /** Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it. */
   readonly admitStack?: (view: ReadTx, draft: Draft) => void;
 }
@@ -63,14 +63,19 @@ export async function* deployStack(
   const info = deploymentMetadata(deps, options, context);
   const deployment = nextDeployment(real, { ...info, noRollback });
   const draft = new Draft({ real, store: deps.store, deployment, clock: deps.clock, signal: context.signal });
-  if (dryRun) {
+  const plan = async (): Promise<void> => {
     await planStack(draft, stack, options);
+    // A deployer may use no plugin, and is told that instead.
+    if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
+  };
+  if (dryRun) {
+    await plan();
     deps.admitStack?.(real, draft);
     // The draft accepts features that the real store rejects until all managers are upgraded.
     for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
   } else if (deploymentOf(real, info) === undefined) {
     checkIdle(real, stack.name);
-    await planStack(draft, stack, options);
+    await plan();
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
     await submitDeployment(deps.store, (tx) => {
       checkIdle(tx, stack.name);

@@ -2,6 +2,7 @@
 // after starting, "sick" fails before it is running, "stuck" never starts, and "once" exits with 0.
 
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import type { ClusterControl } from "../../../manager/control/cluster-control.ts";
 import { createControl } from "../../../manager/control/create-control.ts";
 import { findService } from "../../../manager/control/services/services.ts";
@@ -31,6 +32,8 @@ function fate({ desiredState, spec, status: { state } }: NormalizedTask): TaskSt
 
 export class StackCluster {
   readonly fake: FakeCluster = new FakeCluster();
+  /** The plugins that each node lists on request. Undefined stands for a node that is too old to list them. */
+  readonly drivers: Map<string, readonly string[] | undefined> = new Map();
   readonly control: ClusterControl = createControl({
     store: this.fake.store,
     clock: systemClock,
@@ -38,7 +41,13 @@ export class StackCluster {
     members: () => [],
     playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa) => rootCa,
-    streams: { connect: () => assert.fail("no stream is wanted here") },
+    streams: {
+      connect: ({ nodeId }, { open }) => {
+        assert.equal(open.kind?.$case, "volumes");
+        const names = this.drivers.has(nodeId) ? this.drivers.get(nodeId) : [];
+        return Readable.from([{ frame: { $case: "volumes", value: { volumes: [], drivers: names && { names } } } }]);
+      },
+    },
   });
 
   /** The same API, wrapped as the CLI's client. */
