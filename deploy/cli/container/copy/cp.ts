@@ -7,7 +7,7 @@ import { invalid, isSwarmError, notFound } from "../../../../proto/base/errors.t
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import { type Context, warn, writeAll } from "../../context.ts";
 import { linuxPath } from "../../../client/host-files.ts";
-import { pack } from "./pack.ts";
+import { pack } from "../../../client/pack.ts";
 import { type CopySide, denotesDirectory, inContainer, targetOf } from "./target.ts";
 
 interface CopyFlags {

@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import { type TarEntry, TarReader, type TarSink } from "../../../../native/index.ts";
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { isHostName } from "../../../client/host-files.ts";
-import { byteString } from "./pack.ts";
+import { byteString } from "../../../client/pack.ts";
 
 export interface Destination {
   /** The absolute path of the archive's top-level entry. */

@@ -7,7 +7,7 @@ import { PassThrough, Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { fc } from "../../../../support/fast-check.ts";
-import { pack } from "../../../../../deploy/cli/container/copy/pack.ts";
+import { pack } from "../../../../../deploy/client/pack.ts";
 import { type CopySide, targetOf } from "../../../../../deploy/cli/container/copy/target.ts";
 import { unpack } from "../../../../../deploy/cli/container/copy/unpack.ts";
 import { showOutput } from "../../../../../deploy/cli/container/output.ts";

@@ -3,9 +3,9 @@
 
 import { type Stats, createReadStream } from "node:fs";
 import { lstat, readdir, readlink } from "node:fs/promises";
-import { causedBy } from "../../../../proto/base/errors.ts";
-import { TAR_END, memberHeader } from "../../../../proto/base/tar-blocks.ts";
-import { linuxMode, linuxPath } from "../../../client/host-files.ts";
+import { causedBy } from "../../proto/base/errors.ts";
+import { TAR_END, memberHeader } from "../../proto/base/tar-blocks.ts";
+import { linuxMode, linuxPath } from "./host-files.ts";
 
 const BLOCK = 512;
 
