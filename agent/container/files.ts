@@ -4,3 +4,5 @@
 export const LOG_FILE = "output.log";
 /** The overlay directories that hold the container's writable layer. */
 export const WRITABLE_LAYER_DIRS: readonly string[] = ["upper", "work"];
+/** Holds the writable layers of private copies of project files. */
+export const PRIVATE_COPIES_DIR = "private";

@@ -3,10 +3,12 @@
 import { join } from "node:path";
 import { defined } from "../../proto/base/assert.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { isPrivateCopy } from "../../proto/model/image/project-files.ts";
 import type { ContainerImage } from "./deps.ts";
 import type { ResolvedMount } from "./spec/mounts.ts";
+import { PRIVATE_COPIES_DIR } from "./files.ts";
 
-/** The shim mounts each image here for a moment, in the container's mount namespace. */
+/** The shim first mounts each image on a directory with this prefix, in the container's mount namespace. */
 const MOUNT_POINT = "image";
 
 /** Adds the images of the image mounts to a container's own. */
@@ -15,8 +17,10 @@ export async function withMountedImages(
   mounts: readonly Mount[],
   find: (mount: Mount) => Promise<ContainerImage>,
 ): Promise<ContainerImage> {
-  const mounted: ContainerImage[] = [];
-  for (const mount of mounts.filter(isImageMount)) mounted.push(await find(mount));
+  const finding = mounts.filter(isImageMount).map((mount) => find(mount));
+  // No fetch may go on after a failure has been reported.
+  await Promise.allSettled(finding);
+  const mounted = await Promise.all(finding);
   return mounted.length === 0 ? image : { ...image, mounted };
 }
 
@@ -32,8 +36,10 @@ export function withLayers(
   const ofImages = mounts.filter(isImageMount);
   return mounts.map((mount) => {
     if (!isImageMount(mount)) return mount;
-    const { layers } = defined(image.mounted?.[ofImages.indexOf(mount)], "the image of an image mount");
-    return { ...mount, source: join(dir, MOUNT_POINT), layers };
+    const index = ofImages.indexOf(mount);
+    const { layers } = defined(image.mounted?.[index], "the image of an image mount");
+    const writableDir = isPrivateCopy(mount) ? join(dir, PRIVATE_COPIES_DIR, String(index)) : undefined;
+    return { ...mount, source: join(dir, `${MOUNT_POINT}-${index}`), layers, writableDir };
   });
 }
 

@@ -11,7 +11,7 @@ import type { Semaphore } from "../../proto/base/semaphore.ts";
 import { because } from "../../proto/base/reason.ts";
 import { LOST_CONTAINER } from "../../proto/model/task/status.ts";
 import type { ContainerPhase } from "./phase.ts";
-import { WRITABLE_LAYER_DIRS } from "./files.ts";
+import { PRIVATE_COPIES_DIR, WRITABLE_LAYER_DIRS } from "./files.ts";
 import type { HealthCheck } from "./health/config.ts";
 import { createContainer } from "./create.ts";
 import type { ContainerImage, ContainerDeps } from "./deps.ts";
@@ -255,7 +255,7 @@ export class ContainerUnit {
       await volumes.release(this.id, signal);
     });
     if (this.#options.keepsFiles !== true)
-      for (const part of WRITABLE_LAYER_DIRS) await removeTree(join(this.dir, part));
+      for (const part of [...WRITABLE_LAYER_DIRS, PRIVATE_COPIES_DIR]) await removeTree(join(this.dir, part));
     this.#holdsResources = false;
   }
 

@@ -3,7 +3,13 @@
 
 import { inChunks } from "../../proto/base/bytes.ts";
 import { invalid } from "../../proto/base/errors.ts";
-import { ImageStep, type ImageUpload, type ImageUploadHeader, type LocalService } from "../../proto/gen/local.ts";
+import {
+  FilesUpload,
+  ImageStep,
+  type ImageUpload,
+  type ImageUploadHeader,
+  type LocalService,
+} from "../../proto/gen/local.ts";
 import { type Labels, compileFilters } from "../../proto/model/filters.ts";
 import { labelFilters } from "../../proto/model/prune-filters.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
@@ -17,6 +23,7 @@ export type ImageHandlers = Pick<
   Handlers<typeof LocalService>,
   | "loadImage"
   | "importImage"
+  | "storeFiles"
   | "listImages"
   | "inspectImage"
   | "tagImage"
@@ -57,6 +64,10 @@ export function createImageHandlers(
     importImage: async function* (requests, { signal }) {
       const { header, chunks } = await openUpload(requests);
       yield* images.importTar({ ...header, config: applyChanges({}, header.changes) }, chunks, signal);
+    },
+    storeFiles: async function* (requests, { signal }) {
+      const { header, chunks } = await openUpload(requests);
+      yield { digest: await images.files.store(header.files ?? FilesUpload.create(), chunks, signal) };
     },
     listImages: async () => ({ images: await images.list() }),
     inspectImage: async ({ ref }) => ({ image: await images.inspect(ref) }),

@@ -7,7 +7,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import { errorText, isSwarmError, preconditionError, rewrap, unavailable } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
-import type { ContainerSpec, RegistryLogin } from "../../proto/gen/specs.ts";
+import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import {
   type ImageReference,
   familiarReference,
@@ -18,8 +18,10 @@ import {
 import { noSuchImage, withDemoHint } from "../../proto/model/image/no-such-image.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
 import { type ReportProgress, pullProgress } from "../../proto/model/task/status.ts";
+import type { ServiceImage } from "../../proto/model/image/mounted-images.ts";
+import { FILES_REPOSITORY, filesStackOf } from "../../proto/model/image/project-files.ts";
 import type { Descriptor, Origin, Registries } from "./content.ts";
-import { firstSource } from "./transfer/first-source.ts";
+import { firstSource, peerSource } from "./transfer/first-source.ts";
 import type { ImageStore, ResolvedImage } from "./store/image-store.ts";
 import { type ByteProgress, PullProgress } from "./transfer/pull-progress.ts";
 import { RegistryAccess } from "./transfer/registry-access.ts";
@@ -28,7 +30,7 @@ import { SharedWork, type Work } from "./transfer/shared-work.ts";
 import type { FoundImage } from "./store/api.ts";
 
 /** The image as specified in a service. */
-export type RequestedImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage"> & {
+export type RequestedImage = ServiceImage & {
   /** The service whose credentials apply. */
   readonly serviceId?: string;
 };
@@ -87,6 +89,22 @@ export class ImageProvider {
    * succeed.
    */
   async provide(wanted: RequestedImage, report: ReportProgress, signal: AbortSignal): Promise<ResolvedImage> {
+    const { files } = wanted;
+    const image = await this.#provide(wanted, report, signal).catch((error: unknown) => {
+      if (files === undefined || !isSwarmError(error)) throw error;
+      // Whoever knows a layer's digest can list it in an image of their own.
+      const why = error.message.replaceAll(/sha256:[0-9a-f]{64}/g, "the data");
+      throw rewrap(error, `project files ${files.path} are unavailable: ${why}; "tsswarm up" sends lost files again`);
+    });
+    if (filesStackOf(image.config) === files?.stack) return image;
+    throw preconditionError(
+      files === undefined
+        ? `image ${wanted.image} holds a stack's project files, which only "tsswarm up" can mount`
+        : `project files ${files.path} were not stored for stack ${files.stack}`,
+    );
+  }
+
+  async #provide(wanted: RequestedImage, report: ReportProgress, signal: AbortSignal): Promise<ResolvedImage> {
     const digest = imageDigestOf(wanted);
     const here = await this.#find(wanted);
     if (here === undefined && ID.test(wanted.image)) throw noSuchImage(wanted.image);
@@ -191,17 +209,17 @@ export class ImageProvider {
   async #fetch(pull: Pull, onProgress: (bytes: ByteProgress) => void, signal: AbortSignal): Promise<void> {
     const { clock, images, peers } = this.#options;
     const { isLocal, reference } = pull;
-    const registry = await this.#registry(pull, signal);
-    const named = pull.root ?? (reference.digest === undefined ? await registry.resolve(signal) : undefined);
+    const registry =
+      familiarRepository(reference) === FILES_REPOSITORY ? undefined : await this.#registry(pull, signal);
+    const named = pull.root ?? (reference.digest === undefined ? await registry?.resolve(signal) : undefined);
     const digest = named?.digest ?? reference.digest ?? "";
     const end = peers.begin(digest);
     let hasSource = false;
     try {
-      const resolve = async (until: AbortSignal): Promise<Descriptor> => named ?? registry.resolve(until);
-      const source = await firstSource(
-        { clock, digest, isLocal, registry, resolve, peers: (until) => peers.origins(digest, until) },
-        signal,
-      );
+      const search = { clock, digest, isLocal, peers: (until: AbortSignal) => peers.origins(digest, until) };
+      const source = await (registry === undefined
+        ? peerSource(search, signal)
+        : firstSource({ ...search, registry, resolve: async (until) => named ?? registry.resolve(until) }, signal));
       hasSource = true;
       const progress = new PullProgress();
       for await (const line of images.pull({ reference, ...source }, signal)) onProgress(progress.add(line));

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";
 import type { ImageRights } from "../../proto/model/users/images.ts";
+import { FILES_REPOSITORY } from "../../proto/model/image/project-files.ts";
 import { ClusterCredentials } from "../cluster-credentials.ts";
 import { type ClusterNeedsOptions, clusterNeeds } from "../image/cleanup/cluster-needs.ts";
 import { ImageStore, type ImageStoreOptions } from "../image/store/image-store.ts";
@@ -50,7 +51,10 @@ export function createImages(options: SubsystemOptions, { tasks, ...uses }: Imag
       queryLeader: (held, until) => peers.tracker.needed(held, until),
       tasks,
     }),
-    registryOf: (repository) => registryOrigin({ registries, reference: parseImageReference(repository), loginsFor }),
+    registryOf: (repository) =>
+      repository === FILES_REPOSITORY
+        ? undefined
+        : registryOrigin({ registries, reference: parseImageReference(repository), loginsFor }),
     cleaning: options.imageCleaning,
   });
   const peers: ImagePeers = new ImagePeers({

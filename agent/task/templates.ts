@@ -32,7 +32,8 @@ export function expandTask(task: NormalizedTask, node: TemplateNode): Normalized
 }
 
 function mountOf(mount: Mount, info: TemplateContext): Mount {
-  const source = mount.type === Mount_Type.VOLUME ? renderTemplate(mount.source, info) : pathOf(mount.source, info);
+  const expand = mount.type === Mount_Type.VOLUME ? renderTemplate : pathOf;
+  const source = mount.type === Mount_Type.IMAGE ? mount.source : expand(mount.source, info);
   return {
     ...mount,
     source,

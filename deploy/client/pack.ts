@@ -1,70 +1,88 @@
 // Packs a host file or directory as a tar stream. Symlinks are not followed. Names are byte strings, so that any
 // encoding is preserved.
 
-import { type Stats, createReadStream } from "node:fs";
-import { lstat, readdir, readlink } from "node:fs/promises";
+import { constants } from "node:fs";
+import { lstat, open, readdir, readlink } from "node:fs/promises";
 import { causedBy } from "../../proto/base/errors.ts";
-import { TAR_END, memberHeader } from "../../proto/base/tar-blocks.ts";
+import { TAR_END, type TarMember, memberHeader } from "../../proto/base/tar-blocks.ts";
 import { linuxMode, linuxPath } from "./host-files.ts";
 
 const BLOCK = 512;
+const PIECE_BYTES = 256 * 1024;
 
-interface Member {
+interface Location {
   readonly path: string;
   /** The name in the archive. If empty, only the directory's contents are packed. */
   readonly name: string;
+}
+
+export interface HostMember extends Required<Pick<TarMember, "path" | "mode" | "uid" | "gid" | "mtimeS" | "linkPath">> {
+  /** As in TarMember. Undefined for a socket or a device, which is not packed. */
+  readonly type: string | undefined;
+  readonly size: number;
+  readonly hostPath: string;
+  readonly mtimeMs: number;
 }
 
 export function byteString(text: string): string {
   return Buffer.from(text).toString("latin1");
 }
 
-export async function* pack({ path, name }: Member): AsyncGenerator<Uint8Array> {
+export async function* pack({ path, name }: Location): AsyncGenerator<Uint8Array> {
   try {
-    yield* blocksOf({ path: byteString(path), name: byteString(name) }, new Map());
+    for await (const member of membersOf({ path: byteString(path), name: byteString(name) })) {
+      if (member.type === undefined) continue;
+      yield memberHeader({ ...member, type: member.type });
+      yield* dataOf(member);
+    }
   } catch (error) {
     throw causedBy(error, "FailedPrecondition", `cannot copy ${path}`);
   }
   yield TAR_END;
 }
 
-/** `linked` holds the first name of each hard-linked file. Sockets and devices are skipped. */
-async function* blocksOf({ path, name }: Member, linked: Map<string, string>): AsyncGenerator<Uint8Array> {
+/** Yields in a stable order, parents first. `linked` holds the first name of each hard-linked file. */
+export async function* membersOf(
+  { path, name }: Location,
+  excludedNames: ReadonlySet<string> = new Set(),
+  linked: Map<string, string> = new Map(),
+): AsyncGenerator<HostMember> {
+  if (excludedNames.has(name)) return;
   const file = Buffer.from(path, "latin1");
   const found = await lstat(file);
-  const { uid, gid } = found;
-  const header = {
-    path: name,
-    size: 0,
-    mode: linuxMode(found.mode) & 0o7777,
-    uid,
-    gid,
-    mtimeS: Math.floor(found.mtimeMs / 1_000),
-  };
-  // Inode numbers on Windows and some file systems do not fit a number.
-  const inode = found.nlink > 1 ? `${found.dev}:${(await lstat(file, { bigint: true })).ino}` : "";
-  const first = linked.get(inode);
+  const { uid, gid, mtimeMs } = found;
+  const [mode, mtimeS] = [linuxMode(found.mode) & 0o7777, Math.floor(mtimeMs / 1_000)];
+  const member = { path: name, hostPath: path, linkPath: "", size: 0, mode, uid, gid, mtimeMs, mtimeS };
   if (found.isDirectory()) {
     const prefix = name === "" ? "" : `${name}/`;
-    if (name !== "") yield memberHeader({ ...header, path: prefix, type: "5" });
-    for (const child of await readdir(file, "latin1"))
-      yield* blocksOf({ path: `${path}/${child}`, name: prefix + child }, linked);
+    if (name !== "") yield { ...member, path: prefix, type: "5" };
+    for (const child of (await readdir(file, "latin1")).sort())
+      yield* membersOf({ path: `${path}/${child}`, name: prefix + child }, excludedNames, linked);
   } else if (found.isSymbolicLink()) {
-    yield memberHeader({ ...header, type: "2", linkPath: linuxPath(await readlink(file, "latin1")) });
-  } else if (found.isFIFO()) {
-    yield memberHeader({ ...header, type: "6" });
-  } else if (first !== undefined) {
-    yield memberHeader({ ...header, type: "1", linkPath: first });
+    yield { ...member, type: "2", mode: 0o777, linkPath: linuxPath(await readlink(file, "latin1")) };
   } else if (found.isFile()) {
-    if (found.nlink > 1) linked.set(inode, name);
-    yield memberHeader({ ...header, size: found.size });
-    if (found.size > 0) yield* contentOf(file, found);
-  }
+    // Inode numbers on Windows and some file systems do not fit a number.
+    const inode = found.nlink > 1 ? `${found.dev}:${(await lstat(file, { bigint: true })).ino}` : "";
+    const linkPath = linked.get(inode);
+    if (found.nlink > 1) linked.set(inode, linkPath ?? name);
+    yield linkPath === undefined ? { ...member, type: "0", size: found.size } : { ...member, type: "1", linkPath };
+  } else yield { ...member, type: found.isFIFO() ? "6" : undefined };
 }
 
-async function* contentOf(file: Buffer, { size }: Stats): AsyncGenerator<Uint8Array> {
-  const content = createReadStream(file, { end: size - 1 });
-  yield* content as AsyncIterable<Buffer>;
-  if (content.bytesRead < size) throw new Error(`${file.toString()} was truncated while being read`);
+/** Yields the listed size, even if the file has grown since, padded to whole blocks. */
+export async function* dataOf({ hostPath, size }: HostMember): AsyncGenerator<Uint8Array> {
+  if (size === 0) return;
+  const path = Buffer.from(hostPath, "latin1");
+  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    for (let left = size; left > 0;) {
+      const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(Math.min(left, PIECE_BYTES)));
+      if (bytesRead === 0) throw new Error(`${path.toString()} was truncated while being read`);
+      left -= bytesRead;
+      yield buffer.subarray(0, bytesRead);
+    }
+  } finally {
+    await file.close();
+  }
   yield Buffer.alloc((BLOCK - (size % BLOCK)) % BLOCK);
 }

@@ -58,6 +58,8 @@ import { rotateUserCa } from "./users/user-ca.ts";
 import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
 import { type WhyDeps, why } from "./why/why.ts";
 import { recoveryStatus, resumeRecovery } from "./recovery.ts";
+import { replicateFiles } from "../images/project-files.ts";
+import type { TransferDeps } from "../images/transfer.ts";
 
 export interface ControlDeps
   extends
@@ -71,6 +73,8 @@ export interface ControlDeps
     BackupDeps,
     SendImageDeps,
     CredentialDeps {
+  /** Absent if no node reports its images. */
+  readonly transfers?: TransferDeps;
   /** This node's connection to the cluster's Redis. */
   readonly redis?: RecordSink | undefined;
   readonly streams: TaskStreams;
@@ -167,6 +171,9 @@ export function createControl(deps: ControlDeps): ClusterControl {
     capsules: (request, context) => capsules(deps, request, context),
     stats: (request, context) => stats(deps, request, context),
     rebalance: (request, context) => rebalance(deps, request, context),
+    async *replicateFiles(request, { signal }) {
+      yield { found: deps.transfers !== undefined && (await replicateFiles(deps.transfers, request, signal)) };
+    },
     sendImage: (request, context) => sendImage(deps, request, context),
     planNodeUpdate: asHandler((request) => planNodeUpdate(deps, request)),
     planDrain: (request, context) => planDrain(deps, request, context),

@@ -16,7 +16,7 @@ export interface TransferDeps extends Pick<SendImageDeps, "store" | "streams"> {
 
 /** How long a new leader waits for all nodes to report their images. */
 export const REPORTS_MS = 15_000;
-const POLL_MS = 250;
+const POLL_MS = 50;
 const COPY_MS_MAX = 30 * 60_000;
 
 export function haveAllReported({ sources, store }: Pick<TransferDeps, "sources" | "store">): boolean {
@@ -25,9 +25,12 @@ export function haveAllReported({ sources, store }: Pick<TransferDeps, "sources"
   );
 }
 
-export async function awaitReports(deps: TransferDeps, signal: AbortSignal): Promise<void> {
-  for (let leftMs = REPORTS_MS; leftMs > 0 && !haveAllReported(deps); leftMs -= POLL_MS)
-    await deps.clock.sleep(POLL_MS, signal);
+export async function awaitReports(
+  deps: TransferDeps,
+  signal: AbortSignal,
+  isEnough: () => boolean = () => haveAllReported(deps),
+): Promise<void> {
+  for (let leftMs = REPORTS_MS; leftMs > 0 && !isEnough(); leftMs -= POLL_MS) await deps.clock.sleep(POLL_MS, signal);
 }
 
 /** Returns why it failed, or "". */

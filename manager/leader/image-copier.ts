@@ -1,5 +1,6 @@
 // Maintains a second copy of every pinned image that is not in a registry, so that its service survives the loss of one
-// node. Nothing is stored: each leader derives the missing copies from the services and the nodes' reports.
+// node. Project files go to every manager instead, and to no worker. Nothing is stored: each leader derives the missing
+// copies from the services and the nodes' reports.
 
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Logger } from "../../proto/base/log.ts";
@@ -20,11 +21,13 @@ export interface ImageCopierOptions extends TransferDeps {
   readonly logger: Logger;
 }
 
-/** An image that only one running node can serve. */
-interface SingleCopy {
+/** An image that too few running nodes can serve. */
+interface ScarceImage {
   readonly digest: string;
   readonly repository: string;
   readonly holder: NormalizedNode;
+  /** The nodes that may get the next copy. */
+  readonly targets: readonly NormalizedNode[];
 }
 
 interface Attempts {
@@ -88,10 +91,10 @@ export class ImageCopier {
   #startCopies(): void {
     const { clock, random, sources } = this.#options;
     // Unfinished attempts may belong to any service.
-    const singles = this.#singleCopies(this.#attempts.size === 0 ? this.#serviceIds : undefined);
+    const scarce = this.#scarceImages(this.#attempts.size === 0 ? this.#serviceIds : undefined);
     this.#serviceIds = new Set();
-    for (const digest of this.#attempts.keys()) if (!singles.has(digest)) this.#attempts.delete(digest);
-    for (const [digest, single] of singles) {
+    for (const digest of this.#attempts.keys()) if (!scarce.has(digest)) this.#attempts.delete(digest);
+    for (const [digest, image] of scarce) {
       if (this.#loop.jobCount() >= COPIES_AT_ONCE) break;
       if (this.#loop.isRunning(digest) || sources.locations.readyNodesWith(digest, "fetching").length > 0) continue;
       const attempts = this.#attempts.get(digest) ?? {
@@ -103,12 +106,12 @@ export class ImageCopier {
         this.#loop.wakeWithin(attempts.notBeforeMs - clock.monotonicMs());
         continue;
       }
-      const node = this.#target(single, attempts);
+      const node = this.#target(image, attempts);
       if (node === undefined) continue;
       this.#attempts.set(digest, attempts);
       attempts.counts.set(node.id, (attempts.counts.get(node.id) ?? 0) + 1);
       this.#loop.start(digest, async (stop) => {
-        await this.#copy(single, node, stop);
+        await this.#copy(image, node, stop);
         // Back off after a success too, because the copy counts only once the node has reported it.
         attempts.notBeforeMs = clock.monotonicMs() + attempts.backoff.nextMs();
         this.wake();
@@ -116,27 +119,31 @@ export class ImageCopier {
     }
   }
 
-  #singleCopies(serviceIds: ReadonlySet<string> | undefined): ReadonlyMap<string, SingleCopy> {
+  #scarceImages(serviceIds: ReadonlySet<string> | undefined): ReadonlyMap<string, ScarceImage> {
     const { sources, store } = this.#options;
-    const singles = new Map<string, SingleCopy>();
+    const scarce = new Map<string, ScarceImage>();
     const view = store.view();
     const services = serviceIds && [...serviceIds].flatMap((id) => view.services.get(id) ?? []);
+    const serves = (node: NormalizedNode): boolean => sources.addressOf(node) !== undefined;
+    const ready = view.nodes.all().filter((node) => node.status.state === NodeStatus_State.READY && serves(node));
+    const managers = ready.filter(({ role }) => role === NodeRole.MANAGER);
     for (const { container } of imageNeeds(view, services)) {
       const digest = imageDigestOf(container);
-      if (digest === undefined || singles.has(digest) || !sources.locations.isUnpublished(container)) continue;
-      const [holder, second] = sources.locations
-        .readyNodesWith(digest, "whole")
-        .filter((node) => sources.addressOf(node) !== undefined);
-      if (holder === undefined || second !== undefined) continue;
+      if (digest === undefined || scarce.has(digest) || !sources.locations.isUnpublished(container)) continue;
+      const holders = sources.locations.readyNodesWith(digest, "whole").filter(serves);
+      const [holder, second] = holders;
+      if (holder === undefined || (second !== undefined && container.files === undefined)) continue;
+      const targets = (container.files === undefined ? ready : managers).filter(({ id }) =>
+        holders.every((each) => each.id !== id),
+      );
       const repository = repositoryOfImage(container.image);
-      if (repository !== undefined) singles.set(digest, { digest, repository, holder });
+      if (repository !== undefined && targets.length > 0) scarce.set(digest, { digest, repository, holder, targets });
     }
-    return singles;
+    return scarce;
   }
 
   /** Picks the best of the least-tried nodes. Managers are preferred, because they are already fully trusted. */
-  #target({ holder }: SingleCopy, { counts }: Attempts): NormalizedNode | undefined {
-    const { sources, store } = this.#options;
+  #target({ holder, targets }: ScarceImage, { counts }: Attempts): NormalizedNode | undefined {
     const drawbacks = ({ description, id, role, spec }: NormalizedNode): readonly number[] =>
       [
         counts.get(id) ?? 0,
@@ -146,14 +153,12 @@ export class ImageCopier {
         spec.availability === NodeSpec_Availability.DRAIN,
         role !== NodeRole.MANAGER,
       ].map(Number);
-    return [...store.view().nodes.all()]
-      .filter(({ id, status }) => id !== holder.id && status.state === NodeStatus_State.READY)
-      .filter((node) => sources.addressOf(node) !== undefined)
+    return targets
       .map((node) => ({ node, rank: drawbacks(node) }))
       .sort((a, b) => a.rank.map((value, at) => value - (b.rank[at] ?? 0)).find((step) => step !== 0) ?? 0)[0]?.node;
   }
 
-  async #copy({ digest, repository }: SingleCopy, node: NormalizedNode, signal: AbortSignal): Promise<void> {
+  async #copy({ digest, repository }: ScarceImage, node: NormalizedNode, signal: AbortSignal): Promise<void> {
     const { logger } = this.#options;
     // A reference by digest does not move any tag on the node.
     const image = { digest, name: `${repository}@${digest}`, isReplica: true };

@@ -170,6 +170,7 @@ export class LeaderServices {
       explainScaling: (view, service) => advisor.explain(view, service, clock.now()),
       imageGates: this.imageSources,
       imageRights: this.imageSources,
+      transfers: this.#transfers,
       managerTags: () => this.imageSources.locations.managerTags(),
       verifyImage: options.verifyImage,
       whyImageIsLost,

@@ -1,5 +1,6 @@
 // Lists the images that the cluster needs: those in each service's current, previous and last working spec, even
-// without tasks, and those that a running stack deployment will use or may roll back to.
+// without tasks, and those that a running stack deployment will use or may roll back to. Nodes remove project
+// files by themselves, so those of every revision count too.
 
 import { seedOf } from "../../proto/model/volume/jobs.ts";
 import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
@@ -15,10 +16,12 @@ export function* imageNeeds(
   view: ReadTx,
   services: readonly NormalizedService[] = view.services.all(),
 ): Generator<ImageNeed, void, undefined> {
-  for (const { pendingDelete, previousSpec, spec, workingSpec } of services) {
+  for (const { id, pendingDelete, previousSpec, spec, workingSpec } of services) {
     if (pendingDelete) continue;
     yield* needsOf({ current: spec, earlier: previousSpec });
     yield* needsOf({ current: undefined, earlier: workingSpec });
+    for (const revision of view.revisions.byService(id))
+      yield* needsOf({ current: undefined, earlier: revision.spec }).filter(({ container }) => container.files);
   }
   for (const { service, specBefore } of activeDeploymentSteps(view))
     yield* needsOf({ current: service, earlier: specBefore });

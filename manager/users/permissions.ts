@@ -98,6 +98,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   removeFile: "deploy",
   rebalance: "admin",
   sendImage: "deploy",
+  replicateFiles: "deploy",
   planService: "deploy",
   planDrain: "admin",
   planNodeUpdate: "admin",

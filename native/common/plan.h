@@ -48,6 +48,7 @@ enum plan_op {
     PLAN_BORROW = 47,           /* path of a mount namespace, mount point in both namespaces */
     PLAN_IMAGE = 48, /* as PLAN_BIND, with a temporary mount point as source, then layer... (topmost first) */
     PLAN_HOOK = 49,  /* path, timeout in ms, input before and after the PID, argc, arg..., variable... */
+    PLAN_SOURCE_OVERLAY = 50, /* as PLAN_OVERLAY, for the source of a later PLAN_BIND */
     /* Process settings. In an exec's plan, they override the container's. */
     PLAN_TTY = 64,               /* rows, columns */
     PLAN_RLIMIT = 65,            /* resource, soft, hard */

@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { invalid } from "../../proto/base/errors.ts";
 import type { PlanWriter } from "./plan-records.ts";
 import type { SpecDevice, SpecMount } from "./runtime-spec.ts";
+import { overlayDirs } from "./overlay-dirs.ts";
 
 /** MOUNT_ATTR_* from linux/mount.h. Options that select the default map to 0. */
 const ATTRIBUTES: Readonly<Record<string, number>> = {
@@ -121,7 +122,11 @@ function addBind(plan: PlanWriter, mount: SpecMount, options: MountOptions): voi
   const below = options.data.map((option) => option.slice(SUBPATH.length));
   const fields = [mount.source, mount.destination, options.attributes, scope, options.propagation];
   if (mount.layers === undefined) plan.add("BIND", ...fields, ...below);
-  else plan.add("IMAGE", ...fields, below[0] ?? "", ...mount.layers);
+  else if (mount.writableDir === undefined) plan.add("IMAGE", ...fields, below[0] ?? "", ...mount.layers);
+  else {
+    const { upperDir, workDir } = overlayDirs(mount.writableDir);
+    plan.add("SOURCE_OVERLAY", mount.source, upperDir, workDir, ...mount.layers).add("BIND", ...fields, ...below);
+  }
 }
 
 function addFilesystem(plan: PlanWriter, mount: SpecMount, options: MountOptions): void {

@@ -35,6 +35,7 @@ export const PLAN_OP = {
   BORROW: 47,
   IMAGE: 48,
   HOOK: 49,
+  SOURCE_OVERLAY: 50,
   TTY: 64,
   RLIMIT: 65,
   OOM_SCORE: 66,

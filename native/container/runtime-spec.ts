@@ -62,6 +62,8 @@ export interface SpecMount {
   readonly options?: readonly string[];
   /** Our extension, for a bind: image layers, topmost first, that are first mounted on `source`, an empty directory. */
   readonly layers?: readonly string[];
+  /** Our extension: the directory for a writable layer on top of `layers`. */
+  readonly writableDir?: string;
 }
 
 export interface SpecLinux {

@@ -167,4 +167,9 @@ function createDirectories(options: ContainerOptions, paths: ContainerPaths): vo
   if (options.layers.length === 0) return;
   mkdirSync(options.spec.root.path, { recursive: true, mode: 0o755 });
   prepareOverlay(paths);
+  for (const { source, writableDir } of options.spec.mounts) {
+    if (source === undefined || writableDir === undefined) continue;
+    mkdirSync(source, { recursive: true });
+    prepareOverlay(overlayDirs(writableDir));
+  }
 }

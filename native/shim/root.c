@@ -84,6 +84,10 @@ static int apply(const struct record *record, int *root, struct inputs *inputs, 
     case PLAN_OVERLAY:
         *root = overlay_mount(record, inputs->durable, inputs->userns, err);
         return *root < 0 ? -1 : 0;
+    case PLAN_SOURCE_OVERLAY: {
+        cleanup_close int source = overlay_mount(record, inputs->durable, inputs->userns, err);
+        return source < 0 ? -1 : 0;
+    }
     case PLAN_BIND_ROOT:
         *root = bind_root(record_text(record, 0), err);
         return *root < 0 ? -1 : 0;

@@ -19,6 +19,7 @@ export interface LayerRequest {
   readonly diffId: string | undefined;
   /** The size limit for the uncompressed tar. */
   readonly plainBytesMax: number;
+  readonly entriesMax?: number | undefined;
 }
 
 export interface LayerResult {

@@ -70,6 +70,8 @@ async function unpack(id: number, request: LayerRequest): Promise<LayerResult> {
       }
       hash.update(chunk);
       reader.push(chunk);
+      if (reader.entries > (request.entriesMax ?? Infinity))
+        throw invalid(`the archive has more than ${request.entriesMax} entries`);
       collectChunks(chunk.length);
     }
     reader.finish();

@@ -10,6 +10,8 @@ import { systemMounts } from "./system-mounts.ts";
 /** The source of a volume is its directory. That of an image is a directory on which to mount its `layers`. */
 export interface ResolvedMount extends Mount {
   readonly layers?: readonly string[];
+  /** See SpecMount. */
+  readonly writableDir?: string | undefined;
   /** A volume that is a bind mount of a directory on the host. */
   readonly isHostDirectory?: boolean;
 }
@@ -143,10 +145,15 @@ function bind(mount: ResolvedMount, destination: string): SpecMount {
 }
 
 function image(mount: ResolvedMount, destination: string): SpecMount {
-  const { layers = [], source } = mount;
+  const { layers = [], source, writableDir } = mount;
   const subpath = mount.image?.subpath ?? "";
-  const options = ["bind", "rprivate", "ro", ...(subpath === "" ? [] : [`subpath=${subpath}`])];
-  return { destination, type: "bind", source, options, layers };
+  const options = [
+    "bind",
+    "rprivate",
+    writableDir === undefined ? "ro" : "rw",
+    ...(subpath === "" ? [] : [`subpath=${subpath}`]),
+  ];
+  return { destination, type: "bind", source, options, layers, ...(writableDir !== undefined && { writableDir }) };
 }
 
 function tmpfs(mount: Mount, destination: string, further: readonly string[]): SpecMount {

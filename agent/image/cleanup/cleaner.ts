@@ -31,6 +31,8 @@ export interface CleanerOptions extends Sender {
    */
   readonly named: () => Iterable<string>;
   readonly services: Pick<ServiceImages, "irreplaceable">;
+  /** Runs with every check, however full the disk is. */
+  readonly sweep?: (signal: AbortSignal) => Promise<void>;
   /** Measures the file system. Tests override it. */
   readonly measure?: () => Promise<DiskSpace>;
 }
@@ -84,6 +86,7 @@ export class Cleaner {
     const { limits, storage } = this.#options;
     await this.#noteUses();
     await storage.sweep();
+    await this.#options.sweep?.(signal);
     const { usedPercent } = await this.disk();
     if (limits.fromPercent >= 100 || usedPercent < limits.fromPercent) return;
     const { usedBytes, freeBytes } = await this.#measure();

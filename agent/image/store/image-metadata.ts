@@ -6,8 +6,9 @@ import { errorText } from "../../../proto/base/errors.ts";
 import { readJsonFile } from "../../../proto/base/json-file.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { InventoryImage } from "../../../proto/gen/blobs.ts";
+import { filesStackOf } from "../../../proto/model/image/project-files.ts";
 import type { Descriptor } from "../content.ts";
-import { record } from "../image-config.ts";
+import { type ImageDocument, record } from "../image-config.ts";
 
 /** One form in which an image was received or packed. The same files may have several manifests. */
 export interface ImageRoot {
@@ -92,12 +93,17 @@ export function namedRoots({ roots }: ImageMetadata): readonly ImageRoot[] {
 }
 
 /** One entry for each digest that a service can pin the image by. */
-export function inventoryOf({ roots }: ImageMetadata): readonly InventoryImage[] {
+export function inventoryOf({
+  document,
+  roots,
+}: ImageMetadata & { readonly document: ImageDocument }): readonly InventoryImage[] {
+  const filesStack = filesStackOf(document);
   return roots.flatMap(({ isInRegistry, manifests, repositories }) =>
     manifests.map(({ digest }) => ({
       digest,
       publishedIn: isInRegistry ? repositories.slice(0, PUBLISHED_IN_MAX) : [],
       isLocal: !isInRegistry && repositories.length === 0,
+      ...(filesStack !== undefined && { filesStack }),
     })),
   );
 }

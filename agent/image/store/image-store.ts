@@ -58,6 +58,7 @@ import { type ClusterNeeds, ServiceImages } from "../cleanup/service-images.ts";
 import type { FoundImage, HistoryLine, Pruned, PruneOptions, PullRequest, StoreUsage } from "./api.ts";
 import { bytesOf, type MakeRoom } from "../transfer/fetch-image.ts";
 import { usageOf } from "../cleanup/usage.ts";
+import { ProjectFileStore } from "./project-files.ts";
 
 export interface ImageStoreOptions extends Pick<ImageStorageOptions, "keptLayers"> {
   /** `<state>/images`. Only this store writes there. */
@@ -95,6 +96,7 @@ const NEVER: AbortSignal = new AbortController().signal;
 
 export class ImageStore {
   readonly building: BuildStore;
+  readonly files: ProjectFileStore;
   readonly #options: ImageStoreOptions;
   readonly #hostPlatform: TargetPlatform;
   readonly #storage: ImageStorage;
@@ -117,11 +119,18 @@ export class ImageStore {
     this.#sender = { storage: this.#storage, registryOf };
     const services = new ServiceImages(options.needed ?? (() => Promise.resolve([])));
     this.#services = services;
-    const cleaner = new Cleaner({ ...this.#sender, inUse, named, services, limits: cleaning });
+    const sweep = (signal: AbortSignal): Promise<void> => this.files.removeUnneeded(signal);
+    const cleaner = new Cleaner({ ...this.#sender, inUse, named, services, sweep, limits: cleaning });
     this.#cleaner = cleaner;
     const makeRoom: MakeRoom = (bytes, signal) => cleaner.makeRoom(bytes, signal);
     this.#intake = new ImageIngester({ storage: this.#storage, hostPlatform: this.#hostPlatform, makeRoom });
     this.building = new BuildStore({ ...this.#sender, intake: this.#intake, makeRoom });
+    this.files = new ProjectFileStore({
+      storage: this.#storage,
+      intake: this.#intake,
+      inUse,
+      needed: async (images, signal) => (await services.irreplaceable(images, this.#registryCheck(), signal)).keys(),
+    });
   }
 
   /** Loads the store and cleans up after a crash. Call it once, before any other method. */
@@ -205,9 +214,11 @@ export class ImageStore {
       .flatMap(({ manifests }) => manifests[0]?.digest ?? []);
   }
 
-  /** For the leader: every image, and whether it came from a registry. */
+  /** For the leader: every image, and whether it came from a registry. Project files come first, as it may be cut. */
   inventory(): readonly InventoryImage[] {
-    return [...this.#storage.images.values()].flatMap(inventoryOf);
+    return [...this.#storage.images.values()]
+      .flatMap(inventoryOf)
+      .sort((a, b) => Number(a.filesStack === undefined) - Number(b.filesStack === undefined));
   }
 
   inventoryTags(): readonly InventoryTag[] {

@@ -30,6 +30,7 @@ export interface ImportOptions {
   readonly message: string;
   /** For example "linux/arm64". Defaults to this node's platform. */
   readonly platform?: string | undefined;
+  readonly entriesMax?: number;
 }
 
 /** Limit on concurrent loads and imports, because each one can fill the disk. Further ones are rejected. */
@@ -213,7 +214,7 @@ export class ImageIngester {
         diffId = found;
         pins.layers([found]);
       };
-      await layers.add({ file, offset: 0, length }, whenKnown, signal);
+      await layers.add({ file, offset: 0, length, entriesMax: options.entriesMax }, whenKnown, signal);
       const created = new Date(clock.now()).toISOString();
       const document = {
         architecture,

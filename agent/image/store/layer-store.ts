@@ -19,6 +19,7 @@ import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 /** A layer's tar within a file, optionally compressed. */
 export interface LayerSource extends ArchivePart {
   readonly file: string;
+  readonly entriesMax?: number | undefined;
 }
 
 interface LayerMetadata {

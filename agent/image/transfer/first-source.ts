@@ -4,7 +4,7 @@
 
 import { childSignal, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import type { Descriptor, Origin } from "../content.ts";
 
 export interface SourceSearch {
@@ -64,6 +64,16 @@ export async function firstSource(search: SourceSearch, parent: AbortSignal): Pr
   }
 }
 
+/** For an image that no registry has. A new leader may not know its sources yet, so the error allows a retry. */
+export async function peerSource(
+  search: Pick<SourceSearch, "digest" | "peers">,
+  signal: AbortSignal,
+): Promise<ImageSource> {
+  const found = await sourceAmong(await search.peers(signal), search, signal);
+  if (found === undefined) throw unavailable('no other node provides the data (check with "tsswarm network doctor")');
+  return found;
+}
+
 /** Polls until another node has the image, because a node that started later may finish first. */
 async function fromLaterPeers(search: SourceSearch, parent: AbortSignal): Promise<ImageSource> {
   const { clock, peers } = search;
@@ -81,13 +91,13 @@ async function fromLaterPeers(search: SourceSearch, parent: AbortSignal): Promis
 
 async function sourceAmong(
   near: readonly Origin[],
-  { digest, registry }: SourceSearch,
+  { digest, registry }: { readonly digest: string; readonly registry?: Origin },
   signal: AbortSignal,
 ): Promise<ImageSource | undefined> {
   for (const origin of near) {
     try {
       const { bytes, mediaType } = await origin.manifest(digest, signal);
-      return { root: { digest, mediaType, sizeBytes: bytes.length }, origins: [...near, registry] };
+      return { root: { digest, mediaType, sizeBytes: bytes.length }, origins: near.concat(registry ?? []) };
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;

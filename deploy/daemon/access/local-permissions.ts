@@ -24,6 +24,7 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   diffPast: "view",
   loadImage: "admin",
   importImage: "admin",
+  storeFiles: "deploy",
   listImages: "deploy",
   inspectImage: "deploy",
   tagImage: "deploy",

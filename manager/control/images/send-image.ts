@@ -29,6 +29,7 @@ export interface ImageGrants {
   send(nodeId: string, digest: string): () => void;
   /** Whether the node can fetch images from peers. Older versions cannot. */
   takesPart(nodeId: string): boolean;
+  readonly locations?: { filesStackOf(digest: string): string | undefined };
 }
 
 const DIGEST = /^sha256:[0-9a-f]{64}$/;
@@ -44,6 +45,8 @@ export async function* sendImage(
 ): AsyncGenerator<SendImageMessage, void, undefined> {
   if (!DIGEST.test(digest)) throw fieldError("digest", "the digest must be sha256: followed by 64 hexadecimal digits");
   if (nodeRefs.length > REFS_MAX) throw fieldError("nodeRefs", `at most ${REFS_MAX} nodes can be specified`);
+  if (deps.imageRights?.locations?.filesStackOf(digest) !== undefined)
+    throw fieldError("digest", "this image holds a stack's project files, which go only to the nodes of its tasks");
   const image = { digest, name: familiarReference(parseImageReference(name)), isReplica: false };
   const view = deps.store.view();
   const isUp = ({ status }: NormalizedNode): boolean => status.state === NodeStatus_State.READY;

@@ -5,11 +5,12 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import { IMAGE_DIGEST } from "../../../proto/model/features.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { imageDigestOf, imageWithDigest } from "../../../proto/model/image/service-image.ts";
+import { type ServiceImage, imagesOf, mountedImageOf } from "../../../proto/model/image/mounted-images.ts";
 import type { WriteTx } from "../../store/tx.ts";
 
 export interface RollbackDeps {
   /** Returns the reason if it is certain that no node can get the image. */
-  readonly whyImageIsLost?: (container: NormalizedServiceSpec["task"]["container"]) => string | undefined;
+  readonly whyImageIsLost?: (image: ServiceImage) => string | undefined;
 }
 
 /**
@@ -43,6 +44,14 @@ export function checkRollbackImage(
   { from, to }: { readonly from: NormalizedServiceSpec; readonly to: NormalizedServiceSpec },
 ): void {
   const { container } = to.task;
+  const mounted = new Set(imagesOf(from.task.container).map(imageDigestOf));
+  for (const image of container.mounts.map(mountedImageOf)) {
+    const lost = image.files && !mounted.has(image.imageDigest) ? whyImageIsLost?.(image) : undefined;
+    if (lost !== undefined)
+      throw preconditionError(
+        `service ${to.name} cannot roll back to that version of ${image.files?.path}: ${lost}. Restore it locally and run "tsswarm up"`,
+      );
+  }
   if (imageDigestOf(container) === imageDigestOf(from.task.container)) return;
   const reason = whyImageIsLost?.(container);
   if (reason === undefined) return;

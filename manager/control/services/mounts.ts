@@ -32,7 +32,7 @@ function withEarlierDigest(mount: Mount, before: NormalizedServiceSpec | undefin
   const { image } = mount;
   const earlier = earlierImageMount(mount, before)?.image;
   if (image === undefined || earlier === undefined || !["", earlier.digest].includes(image.digest)) return mount;
-  return { ...mount, image: { ...earlier, subpath: image.subpath } };
+  return { ...mount, image: { ...earlier, subpath: image.subpath, files: image.files ?? earlier.files } };
 }
 
 /** How `before` mounts the same named volume. */

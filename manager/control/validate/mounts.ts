@@ -111,8 +111,15 @@ function checkImage({
   checkText({ path: `${path}.source`, value: source }, PATH_LENGTH_MAX);
   checkSubpath({ path: `${path}.image.subpath`, value: image.subpath }, "image");
   checkText({ path: `${path}.image.local.node`, value: image.local?.node ?? "" }, 255);
-  if (!/^(sha256:[0-9a-f]{64})?$/.test(image.digest))
+  const { digest, files } = image;
+  if (!/^sha256:[0-9a-f]{64}$/.test(digest) && (digest !== "" || files !== undefined))
     throw invalidField({ path: `${path}.image.digest`, value: image.digest }, "it must be sha256: and 64 hex digits");
+  if (files !== undefined) {
+    checkText({ path: `${path}.image.files.path`, value: files.path }, PATH_LENGTH_MAX);
+    checkText({ path: `${path}.image.files.content`, value: files.content }, 255);
+    checkText({ path: `${path}.image.files.stack`, value: files.stack }, NAME_MAX);
+    return;
+  }
   try {
     parseImageReference(source);
   } catch (error) {

@@ -3,6 +3,7 @@
 
 import { invalid } from "../../../proto/base/errors.ts";
 import type { ImageInventory, InventoryTag } from "../../../proto/gen/blobs.ts";
+import { STACK_LENGTH_MAX } from "../../../proto/model/image/project-files.ts";
 import { IMAGES_PER_NODE_MAX } from "./directory.ts";
 
 export interface Provenance {
@@ -13,7 +14,8 @@ export interface Provenance {
 }
 
 interface NodeImages {
-  readonly digests: ReadonlySet<string>;
+  /** The values are the stacks of project files. */
+  readonly digests: ReadonlyMap<string, string | undefined>;
   readonly tags: ReadonlyMap<string, InventoryTag>;
   readonly isComplete: boolean;
 }
@@ -36,7 +38,7 @@ export class ImageInventories {
   }
 
   replace(nodeId: string, { images, tags }: ImageInventory): void {
-    const digests = new Set(images.map(({ digest }) => digest));
+    const digests = new Map(images.map(({ digest, filesStack }) => [digest, filesStack]));
     this.#ofNode.set(nodeId, {
       digests,
       tags: new Map(tags.map((each) => [each.tag, each])),
@@ -67,6 +69,10 @@ export class ImageInventories {
     return inventory?.isComplete === true ? false : undefined;
   }
 
+  filesStack(nodeId: string, digest: string): string | undefined {
+    return this.#ofNode.get(nodeId)?.digests.get(digest);
+  }
+
   tag(nodeId: string, tag: string): InventoryTag | undefined {
     return this.#ofNode.get(nodeId)?.tags.get(tag);
   }
@@ -90,7 +96,9 @@ export function checkInventory({ images, tags }: ImageInventory): void {
     Math.max(architecture.length, os.length) > PLATFORM_LENGTH_MAX;
   if (tags.length > IMAGES_PER_NODE_MAX || tags.some(isLong))
     throw invalid(`an inventory lists at most ${IMAGES_PER_NODE_MAX} tags of ${TAG_LENGTH_MAX} characters`);
-  for (const { publishedIn } of images) {
+  for (const { filesStack = "", publishedIn } of images) {
+    if (filesStack.length > STACK_LENGTH_MAX)
+      throw invalid(`a stack's name has at most ${STACK_LENGTH_MAX} characters`);
     if (publishedIn.length <= PUBLISHED_IN_MAX && publishedIn.every(({ length }) => length <= REPOSITORY_LENGTH_MAX))
       continue;
     throw invalid(

@@ -48,6 +48,7 @@ export class ImageLocations {
   mayBeOnlyLocal(container: Container): boolean {
     const digest = imageDigestOf(container);
     if (digest === undefined) return false;
+    if (container.files !== undefined) return true;
     const isReported = this.#options.inventories.provenance(digest) !== undefined;
     return isReported ? this.isUnpublished(container) : container.localImage !== undefined;
   }
@@ -72,6 +73,12 @@ export class ImageLocations {
   /** Whether the node that built or loaded the image has reported it to this leader. */
   isReportedAsLocal(digest: string): boolean {
     return this.#options.inventories.provenance(digest)?.isLocal === true;
+  }
+
+  /** Whose project files these are, if a running manager has them. Workers are not trusted to say. */
+  filesStackOf(digest: string): string | undefined {
+    const manager = this.readyNodesWith(digest, "whole").find(({ role }) => role === NodeRole.MANAGER);
+    return manager && this.#options.inventories.filesStack(manager.id, digest);
   }
 
   tagsOn(nodeId: string): readonly InventoryTag[] {
@@ -122,7 +129,8 @@ export class ImageLocations {
   whyLost(container: Container): string | undefined {
     const { inventories, store } = this.#options;
     const digest = imageDigestOf(container) ?? "";
-    if (inventories.provenance(digest)?.isLocal !== true || !this.isUnpublished(container)) return undefined;
+    const isLocal = inventories.provenance(digest)?.isLocal === true && this.isUnpublished(container);
+    if (!isLocal && container.files === undefined) return undefined;
     const nodes = [...store.view().nodes.all()];
     if (nodes.some((node) => !isDown(node) && inventories.has(node.id, digest) !== false)) return undefined;
     const holders = nodes.filter(({ id }) => inventories.has(id, digest) === true);

@@ -14,7 +14,7 @@ import type {
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
-import { imagesOf } from "../../../proto/model/image/mounted-images.ts";
+import { type ServiceImage, imagesOf } from "../../../proto/model/image/mounted-images.ts";
 import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import { isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Caller } from "../../../proto/rpc/caller.ts";
@@ -154,13 +154,14 @@ export class ImageSources {
     if (nodes.get(nodeId) === undefined) return false;
     if (this.#sent.has(`${nodeId} ${digest}`)) return true;
     if (volumeJobs.byNode(nodeId).some((job) => seedOf(job)?.digest === digest)) return true;
+    const stack = this.locations.filesStackOf(digest);
+    const isIt = (image: ServiceImage): boolean =>
+      imageDigestOf(image) === digest && (stack === undefined || stack === image.files?.stack);
     return tasks
       .byNode(nodeId)
       .some(
         ({ desiredState, spec, status }) =>
-          imagesOf(spec.container).some((image) => imageDigestOf(image) === digest) &&
-          wantsToRun(desiredState) &&
-          !isTerminal(status.state),
+          imagesOf(spec.container).some(isIt) && wantsToRun(desiredState) && !isTerminal(status.state),
       );
   }
 

@@ -90,6 +90,9 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     removeFile: async (request, context) => control.removeFile(file(request), context),
 
     deployStack: (requests, context) => deployOwnStack({ deps, user }, requests, context),
+    async *replicateFiles(request, context) {
+      yield* control.replicateFiles(stack(request), context);
+    },
     removeStack: async (request, context) => control.removeStack(stack(request), context),
     cancelDeployment: async (request, context) => control.cancelDeployment(stack(request), context),
 

@@ -73,8 +73,13 @@ export class Admission {
     const mounts = [];
     for (const mount of container.mounts) {
       const { image, type } = mount;
-      const isSame = image?.digest === "" && earlierImageMount(mount, before) !== undefined;
-      const found = type !== Mount_Type.IMAGE || isSame ? undefined : await this.#pin(mountedImageOf(mount));
+      const earlier = earlierImageMount(mount, before)?.image;
+      const isSame = earlier !== undefined && (image?.digest === "" || image?.digest === earlier.digest);
+      // Project files name their stack, which the deployer's rules check and the nodes enforce.
+      const found =
+        type !== Mount_Type.IMAGE || isSame || image?.files !== undefined
+          ? undefined
+          : await this.#pin(mountedImageOf(mount));
       mounts.push(image && found ? { ...mount, image: { ...image, digest: found.digest, local: found.local } } : mount);
     }
     return withMounts(pin === undefined ? spec : withPinnedImage(spec, pin), mounts);

@@ -22,8 +22,8 @@ const localImage = maskOf<LocalImage>()(["node", "createdAtMs"], {});
 
 const files = each(maskOf<FileReference>()(["id", "name", "version", "target", "uid", "gid", "mode"], {}));
 
-/** The digest of project files reveals nothing, because their image includes a random value. */
-const mountedImage = maskOf<MountedImage>()(["subpath", "digest"], {
+const mountedImage = maskOf<MountedImage>()(["subpath"], {
+  digest: (digest, image) => (image.files === undefined ? digest : HIDDEN),
   local: localImage,
   files: maskOf<ProjectFiles>()(["path", "privateCopy", "stack"], { content: hiddenText }),
 });

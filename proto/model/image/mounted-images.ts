@@ -27,7 +27,7 @@ export function imagesOf(container: ContainerSpec): readonly ServiceImage[] {
 }
 
 export function registriesOf(container: ContainerSpec): ReadonlySet<string> {
-  return new Set(imagesOf(container).flatMap(({ image }) => registryOfImage(image) ?? []));
+  return new Set(imagesOf(container).flatMap(({ files, image }) => (files ? [] : (registryOfImage(image) ?? []))));
 }
 
 /** How `before` mounts the same image name, preferably on the same target. */

@@ -1,14 +1,14 @@
 // Matches the images that services reference against a node's images, by the same rules as when a task starts.
 
 import type { HeldImage, NeededImage } from "../../gen/blobs.ts";
-import type { ContainerSpec } from "../../gen/specs.ts";
+import type { ServiceImage } from "./mounted-images.ts";
 import { tagOfImage } from "./reference.ts";
 import { imageDigestOf } from "./service-image.ts";
 
 export interface ImageNeed {
   /** The service's name. */
   readonly service: string;
-  readonly container: Pick<ContainerSpec, "image" | "imageDigest" | "localImage">;
+  readonly container: ServiceImage;
   readonly stack?: string | undefined;
   readonly forRollback: boolean;
 }

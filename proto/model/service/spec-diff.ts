@@ -7,6 +7,7 @@ import {
   CronSchedule_Concurrency,
   DisconnectPolicy_Action,
   EndpointSpec_Mode,
+  type Mount,
   Mount_Type,
   NamespaceMode,
   Placement_Strategy,
@@ -26,6 +27,7 @@ import { describeSeccomp } from "../task/seccomp.ts";
 import { backupSchedulesOf, printBackupSchedule } from "../volume/backup-schedule.ts";
 import { modeOf } from "./mode.ts";
 import { normalizeServiceSpec } from "../objects.ts";
+import { FILES_ENTRY, PLANNED_DIGEST } from "../image/project-files.ts";
 
 interface Pair {
   readonly before: unknown;
@@ -92,6 +94,7 @@ function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly
   const files = {
     secrets: describeFileReferences(container, "secret"),
     configs: describeFileReferences(container, "config"),
+    mounts: container.mounts.map(withReadableFiles),
   };
   const image = { ...container, ...files, image: nameOf(container), imageDigest: "", localImage: undefined };
   const task = { ...normalized.task, container: image, placement: { ...placement, imagePlatforms: [] } };
@@ -105,6 +108,16 @@ function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly
     mode: modeOf(normalized),
     [normalized.mode.$case]: normalized.mode.value,
   };
+}
+
+/** Shows project files by their path, which is the source, and a short version. */
+function withReadableFiles(mount: Mount): object {
+  const { digest = "", files, subpath = "" } = mount.image ?? {};
+  if (files === undefined) return { ...mount, volumeSeed: mount.volumeSeed?.files?.path };
+  const { privateCopy } = files;
+  const version = digest === PLANNED_DIGEST ? "new" : digest.replace("sha256:", "").slice(0, 12);
+  const below = subpath.slice(FILES_ENTRY.length + 1);
+  return { ...mount, type: "files", image: undefined, subpath: below, privateCopy, version };
 }
 
 /** Drops fields that are empty, false or zero. */

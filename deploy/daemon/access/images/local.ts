@@ -6,10 +6,11 @@ import { type Image, LocalService } from "../../../../proto/gen/local.ts";
 import { tagOfImage } from "../../../../proto/model/image/reference.ts";
 import { requireGrant } from "../../../../proto/model/users/grants.ts";
 import { imageDenied, imageGrant, isOwnTag } from "../../../../proto/model/users/images.ts";
-import { denied } from "../../../../proto/model/users/permissions.ts";
+import { denied, requireStack } from "../../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
 import { intercept, rpcName } from "../../../../proto/rpc/intercept.ts";
 import type { Handlers } from "../../../../proto/rpc/methods.ts";
+import { onEachRequest } from "../../../../proto/rpc/each-request.ts";
 import { withImageEvents } from "../../images/image-events.ts";
 import type { GateDeps } from "../deps.ts";
 
@@ -27,6 +28,12 @@ export function restrictLocalImages(deps: Deps, user: NormalizedUser): Handlers<
   return {
     ...others,
     ...withImageEvents({ ...others, ...reads(deps, images), ...writes(deps, images) }, deps.components.engine.events),
+    storeFiles: (requests, context) => {
+      const checked = onEachRequest(requests, ({ part }) => {
+        if (part?.$case === "header") requireStack(user, part.value.files?.stack);
+      });
+      return deps.local.storeFiles(checked, context);
+    },
     // This one publishes its own events.
     removeImage: async (request, context) => {
       const tag = tagOfImage(request.ref);

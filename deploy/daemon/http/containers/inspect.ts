@@ -10,6 +10,7 @@ import {
 } from "../../../../agent/index.ts";
 import { unlessCode } from "../../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
+import { isPrivateCopy } from "../../../../proto/model/image/project-files.ts";
 import { type RequestedConfig, requestedConfigOf } from "../../../docker/json/container/requested.ts";
 import { hostConfigJson, listOrNull } from "../../../docker/json/container/host-config.ts";
 import { cleanTarget } from "../../../docker/json/container/read-mounts.ts";
@@ -124,7 +125,7 @@ export function mountsJson(
       ...(mount.type === Mount_Type.IMAGE ? { Name: mount.source, Source: "" } : { Source: path }),
       Destination: mount.target,
       Mode: modes.get(mount.target) ?? "",
-      RW: !mount.readOnly && mount.type !== Mount_Type.IMAGE,
+      RW: mount.type === Mount_Type.IMAGE ? isPrivateCopy(mount) : !mount.readOnly,
       Propagation:
         mount.type === Mount_Type.BIND || mount.type === Mount_Type.IMAGE ? mount.bindPropagation || "rprivate" : "",
     }));

@@ -97,6 +97,7 @@ const REQUESTS: Record<string, Call[]> = {
   ],
   "an encrypted network": network({ options: { encrypted: "" } }),
   "a default log driver": cluster({ defaultLog: { driver: "journald" } }),
+  "a mount of project files": mount({ image: { files: { path: "./conf" } } }),
   "an image mount, a tmpfs option or bind-recursive=writable": mount({ bindReadOnlyNonRecursive: true }),
   "a deployer's volume": mount({ volumeStack: "shop" }),
   "a constraint that no node can meet": service({ task: { placement: { constraints: ["color==red"] } } }),

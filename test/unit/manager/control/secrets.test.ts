@@ -156,6 +156,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   listTasks: { filters: [] },
   getTask: { ref: "task" },
   sendImage: { digest: `sha256:${"0".repeat(64)}`, name: "web:1", nodeRefs: ["node"] },
+  replicateFiles: { digest: `sha256:${"0".repeat(64)}`, stack: "shop", dryRun: true },
   why: { ref: "task" },
   setRedis: { url: "redis://:secret-redisSetting-url@redis.test", remove: false },
   setRegistryLogin: { login: RegistryLogin.create({ registry: "docker.io", username: "u", password: "p" }) },

@@ -1,0 +1,49 @@
+// Copies newly stored project files to a majority of the managers, so that they survive whatever the cluster's state
+// survives. The image copier serves the other managers later.
+
+import { preconditionError } from "../../proto/base/errors.ts";
+import { Group } from "../../proto/base/task-group.ts";
+import type { ReplicateFilesRequest } from "../../proto/gen/control.ts";
+import { NodeRole } from "../../proto/gen/specs.ts";
+import { FILES_REPOSITORY } from "../../proto/model/image/project-files.ts";
+import { nodeName } from "../../proto/model/node.ts";
+import { type TransferDeps, awaitReports, haveAllReported, transferImage } from "./transfer.ts";
+
+/** Returns whether a running manager has them. Throws FailedPrecondition if too many copies fail. */
+export async function replicateFiles(
+  deps: TransferDeps,
+  { digest, dryRun, stack }: ReplicateFilesRequest,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const isFound = (): boolean => deps.sources.locations.filesStackOf(digest) === stack;
+  // The report of an upload may still be under way, and a new leader has no reports at first.
+  await awaitReports(deps, signal, () => isFound() || (dryRun && haveAllReported(deps)));
+  const found = isFound();
+  if (found && !dryRun) await copyToMajority(deps, digest, signal);
+  return found;
+}
+
+async function copyToMajority(deps: TransferDeps, digest: string, signal: AbortSignal): Promise<void> {
+  const { sources, store } = deps;
+  const managers = store
+    .view()
+    .nodes.all()
+    .filter(({ role }) => role === NodeRole.MANAGER);
+  const holders = new Set(sources.locations.readyNodesWith(digest, "whole").map(({ id }) => id));
+  const others = managers.filter(({ id }) => !holders.has(id));
+  let missing = Math.floor(managers.length / 2) + 1 - (managers.length - others.length);
+  if (missing <= 0) return;
+  const image = { digest, name: `${FILES_REPOSITORY}@${digest}`, isReplica: true };
+  const failures: string[] = [];
+  const copies = new Group(signal);
+  for (const node of others)
+    copies.spawn(async (until) => {
+      await awaitReports(deps, until, () => sources.takesPart(node.id));
+      const error = await transferImage(deps, { image, node }, until);
+      if (error !== "") failures.push(`${nodeName(node)}: ${error}`);
+      else if (--missing === 0) copies.stop();
+    });
+  await copies.join();
+  signal.throwIfAborted();
+  if (missing > 0) throw preconditionError(`a majority of the managers must have a copy (${failures.join("; ")})`);
+}
