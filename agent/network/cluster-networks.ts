@@ -210,6 +210,12 @@ export class ClusterNetworks {
     const { containerId, network } = request;
     const namespace = await this.#namespaceOf(network, signal);
     if (namespace !== "own") return { namespace, addresses: [], ports: [], hasNames: false };
+    if (network.needsEndpoint === true && network.networks.length > 0)
+      await this.#waiters.until(
+        () => this.#table.endpoints.get(network.taskId),
+        "waiting for the task's DNS names",
+        signal,
+      );
     const bridged = isBridged(network, this.#table.networks)
       ? await this.#options.bridge.reserve({ taskId: containerId, ports: network.ports })
       : { addresses: [], ports: [] };

@@ -17,6 +17,8 @@ export interface NetworkRequest {
   readonly dnsServers: readonly string[];
   /** Whether routers connect to it. */
   readonly isRouted?: boolean;
+  /** Whether its DNS answers depend on its own entry in the network table, which can arrive after the task. */
+  readonly needsEndpoint?: boolean;
   /** Set for a standalone container, absent for a task. */
   readonly standalone?: StandaloneNetworkRequest;
 }

@@ -51,6 +51,7 @@ export function networkRequestOf({
   return {
     taskId: id,
     ...(routeTargets && { isRouted: true }),
+    ...(spec.discovery && { needsEndpoint: true }),
     networks,
     ports,
     dnsServers: spec.container.dnsServers,

@@ -42,6 +42,11 @@ export function spanOf({ subnet: text, ipRange, gateway }: IpamConfig): Span {
   };
 }
 
+/** The addresses that can be static, which include those outside the IP range. */
+export function subnetSpanOf(config: IpamConfig): Span {
+  return spanOf({ ...config, ipRange: config.subnet });
+}
+
 /** Returns the address at this offset in CIDR notation. */
 export function addressAt({ subnet }: Span, offset: number): string {
   return printCidr({ ...subnet, address: subnet.address + BigInt(offset) });

@@ -9,7 +9,8 @@ import type {
   NormalizedTask,
 } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
-import { spanOf } from "../addresses/span.ts";
+import { hasEnded } from "../../proto/model/service/stack.ts";
+import { spanOf, subnetSpanOf } from "../addresses/span.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { ShardedMap } from "../store/sharded-map.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -41,9 +42,12 @@ export class AddressBook {
   #unread: Iterator<Holder> | undefined;
   readonly #released = new Set<string>();
   #ingressId = "";
+  #planned: readonly Held[] = [];
+  #isPlanStale = false;
 
   observe(event: StoreEvent): void {
-    if (event.kind === "network") this.#staleNetworks.add(event.object.id);
+    if (event.kind === "deployment") this.#isPlanStale = true;
+    else if (event.kind === "network") this.#staleNetworks.add(event.object.id);
     else if (event.kind === "service" || event.kind === "node" || event.kind === "attachment")
       this.#stale.add(event.object.id);
     else if (event.kind === "task") {
@@ -55,9 +59,10 @@ export class AddressBook {
   sync(tx: ReadTx): boolean {
     if (this.#unread === undefined) {
       for (const { id } of tx.networks.all()) this.#staleNetworks.add(id);
-      this.#unread = chained<Holder>([tx.tasks.all(), tx.services.all(), tx.nodes.all(), tx.attachments.all()]);
+      this.#unread = chained<Holder>([tx.services.all(), tx.tasks.all(), tx.nodes.all(), tx.attachments.all()]);
     }
     for (const id of this.#staleNetworks) this.#readNetwork(tx, id);
+    if (this.#isPlanStale || this.#staleNetworks.size > 0) this.#readPlanned(tx);
     this.#staleNetworks.clear();
     let looks = 0;
     for (let next = this.#unread.next(); next.done !== true; next = this.#unread.next()) {
@@ -81,7 +86,7 @@ export class AddressBook {
   }
 
   hasChanges(): boolean {
-    return this.#stale.size > 0;
+    return this.#stale.size > 0 || this.#isPlanStale;
   }
 
   /** Records a network that was just created. */
@@ -108,8 +113,25 @@ export class AddressBook {
     else if (!this.#sets.has(id))
       this.#sets.set(
         id,
-        network.ipam.map((config) => new AddressSet(spanOf(config))),
+        network.ipam.map((config) => new AddressSet(spanOf(config), subnetSpanOf(config))),
       );
+  }
+
+  /** Sets aside the static addresses of the services that deployments have yet to write, or may have to restore. */
+  #readPlanned(tx: ReadTx): void {
+    this.#isPlanStale = false;
+    for (const { networkId, set } of this.#planned) {
+      set.planned.clear();
+      this.#released.add(networkId);
+    }
+    const attachments = tx.deployments
+      .all()
+      .flatMap((deployment) => (hasEnded(deployment) ? [] : tx.deploymentSteps.byDeployment(deployment.id)))
+      .flatMap(({ objectId, service, specBefore }) => [service, specBefore ?? tx.services.get(objectId)?.spec])
+      .flatMap((spec) => spec?.task?.networks ?? [])
+      .map(({ addresses, target }) => ({ addresses, networkId: tx.networks.byName(target)[0]?.id ?? target }));
+    this.#planned = this.#heldAt(attachments);
+    for (const { offset, set } of this.#planned) set.planned.add(offset);
   }
 
   #read(tx: ReadTx, id: string): void {
@@ -156,7 +178,7 @@ export class AddressBook {
     return attachments.flatMap(({ addresses, networkId }) =>
       addresses.flatMap((address) => {
         for (const set of this.setsOf(networkId)) {
-          const offset = set.offsetOf(address);
+          const offset = set.staticOffsetOf(address);
           if (offset !== undefined) return [{ networkId, set, offset, kept: false }];
         }
         return [];

@@ -1,7 +1,6 @@
 // Allocates the addresses of one subnet in round-robin order. A released address is reused last, so that a slot can get
 // its old address back and stale connections do not reach another task.
 
-import { assert } from "../../proto/base/assert.ts";
 import { type Span, addressAt, offsetOf } from "../addresses/span.ts";
 
 const WORD = 32;
@@ -9,6 +8,9 @@ const FULL = 0xffff_ffff;
 
 export class AddressSet {
   readonly span: Span;
+  /** Offsets that a deployment in progress will reserve. They are not allocated automatically. */
+  readonly planned: Set<number> = new Set();
+  readonly #subnetSpan: Span;
   /** Keyed by offset. */
   readonly #owners = new Map<number, string>();
   /** Offsets reserved for the tasks of a service, with the service ID. */
@@ -20,7 +22,8 @@ export class AddressSet {
   readonly #bits: Uint32Array;
   #next: number;
 
-  constructor(span: Span) {
+  constructor(span: Span, subnetSpan: Span = span) {
+    this.#subnetSpan = subnetSpan;
     this.span = span;
     this.#bits = new Uint32Array(Math.ceil((span.last - span.first + 1) / WORD));
     this.#next = span.first;
@@ -34,6 +37,11 @@ export class AddressSet {
   /** Returns undefined if the address is not allocatable. */
   offsetOf(address: string): number | undefined {
     return offsetOf(this.span, address);
+  }
+
+  /** Like `offsetOf`, but also outside the IP range. */
+  staticOffsetOf(address: string): number | undefined {
+    return this.offsetOf(address) ?? offsetOf(this.#subnetSpan, address);
   }
 
   /** In CIDR notation. */
@@ -55,6 +63,8 @@ export class AddressSet {
     if (this.#owners.has(offset)) return;
     this.#owners.set(offset, owner);
     this.#mark(offset);
+    // The neighbors of a static address are the likeliest to become static too.
+    if (this.#kept.has(offset) || !this.#isInSpan(offset)) return;
     this.#next = offset === this.span.last ? this.span.first : offset + 1;
   }
 
@@ -87,19 +97,23 @@ export class AddressSet {
       const at = offset - first;
       const word = this.#bits[at >>> 5] ?? FULL;
       if (word === FULL) offset += WORD - 1 - (at % WORD);
-      else if ((word & (1 << (at % WORD))) === 0) return offset;
+      else if ((word & (1 << (at % WORD))) === 0 && !this.planned.has(offset)) return offset;
     }
     return undefined;
   }
 
+  #isInSpan(offset: number): boolean {
+    return offset >= this.span.first && offset <= this.span.last;
+  }
+
   #mark(offset: number): void {
+    if (!this.#isInSpan(offset)) return;
     const at = offset - this.span.first;
-    assert(at >= 0 && offset <= this.span.last, "an allocated address is within its subnet");
     this.#bits[at >>> 5] = ((this.#bits[at >>> 5] ?? 0) | (1 << (at % WORD))) >>> 0;
   }
 
   #unmark(offset: number): void {
-    if (this.#owners.has(offset) || this.#kept.has(offset)) return;
+    if (this.#owners.has(offset) || this.#kept.has(offset) || !this.#isInSpan(offset)) return;
     const at = offset - this.span.first;
     this.#bits[at >>> 5] = ((this.#bits[at >>> 5] ?? 0) & ~(1 << (at % WORD))) >>> 0;
   }

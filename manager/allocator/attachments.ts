@@ -39,6 +39,8 @@ function outcomeFor(
       const offset = set.offsetOf(address);
       if (offset === undefined)
         return { error: `address ${address} is not an assignable address of network ${network.spec.name}` };
+      if (set.planned.has(offset))
+        return { error: `Address already in use: a stack that is being deployed has ${address}` };
       const holder = set.ownerOf(offset) ?? set.keptFor(offset);
       if (holder !== undefined)
         return {

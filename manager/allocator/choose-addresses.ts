@@ -74,8 +74,8 @@ function withoutAttachment(task: NormalizedTask, networkId: string): NormalizedT
 
 /** Matches the requested address in any notation. */
 function isAt(set: AddressSet, request: string | undefined): (address: string) => boolean {
-  const offset = request === undefined ? undefined : set.offsetOf(request);
-  return (address) => offset !== undefined && set.offsetOf(address) === offset;
+  const offset = request === undefined ? undefined : set.staticOffsetOf(request);
+  return (address) => offset !== undefined && set.staticOffsetOf(address) === offset;
 }
 
 /** Whether the task should stop and its node is down. Its successor may then take the slot's static address. */
@@ -144,7 +144,7 @@ function claimAddress(
   },
 ): Outcome<string> {
   const { address, besides, network, task } = request;
-  const offset = set.offsetOf(address);
+  const offset = set.staticOffsetOf(address);
   const waits = (why: string, waitsFor = network.id): Outcome<string> => ({
     kind: "waits",
     error: `address ${address} of slot ${task.slot} on network ${network.spec.name} ${why}`,
@@ -163,7 +163,7 @@ export function chooseAddress(set: AddressSet, network: NormalizedNetwork, last:
   for (const address of last) {
     const offset = set.offsetOf(address);
     if (offset === undefined || set.ownerOf(offset) !== undefined || set.keptFor(offset) !== undefined) continue;
-    return { kind: "found", value: set.addressAt(offset) };
+    if (!set.planned.has(offset)) return { kind: "found", value: set.addressAt(offset) };
   }
   const offset = set.next();
   return offset === undefined ? exhausted(set, network) : { kind: "found", value: set.addressAt(offset) };

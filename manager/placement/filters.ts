@@ -17,6 +17,7 @@ import { USERNS_PRIVATE } from "../../proto/model/task/userns.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { VOLUME_SUPPORT } from "../../proto/model/volume/features.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
+import { PORT_ADDRESS } from "../../proto/model/network/features.ts";
 import { type Arrivals, withArrivals } from "./arrivals.ts";
 import { rejectedByEncryption } from "./encryption.ts";
 import type { NodeLoad } from "./node-load.ts";
@@ -102,7 +103,11 @@ function leavesRoom(arrivals: Arrivals, others: readonly Filter[]): Filter {
 
 /** On a node without tasks, these decide whether it could ever run the task. */
 export function capabilityFilters(task: NormalizedTask, needs: Omit<NodeNeeds, "service">): readonly Filter[] {
-  const level = Math.max(levelForTask(task.spec), task.routeTargets === undefined ? 1 : ROUTES.level);
+  const level = Math.max(
+    levelForTask(task.spec),
+    task.routeTargets === undefined ? 1 : ROUTES.level,
+    task.ports.some(({ hostIp }) => hostIp !== undefined) ? PORT_ADDRESS.level : 1,
+  );
   const filters = [formatLevelFilter(level), ...nodeFilters(needs), btrfs(task), volumeDrivers(task), resources(task)];
   return filters.flatMap((filter) => filter ?? []);
 }

@@ -5,7 +5,7 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import type { GenericResource, PortConfig } from "../../proto/gen/specs.ts";
 import { type Affinity, affinityMatches, parseAffinity } from "../../proto/model/service/affinity.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
-import { isFixedPort } from "../../proto/model/network/port.ts";
+import { isFixedPort, portsCollide } from "../../proto/model/network/port.ts";
 import { TaskState, isTerminal, isFailed, wantsToRun } from "../../proto/model/task/state.ts";
 import { GenericLoad } from "./generic-load.ts";
 
@@ -145,7 +145,8 @@ export class NodeLoad {
   /** Returns the ID of the task that holds this fixed host port, if any. */
   holderOf(port: PortConfig): string | undefined {
     if (!isFixedPort(port)) return undefined;
-    for (const id of this.#ports.get(portKey(port)) ?? []) return id;
+    for (const id of this.#ports.get(portKey(port)) ?? [])
+      if (this.task(id)?.ports.some((held) => portsCollide(held, port)) !== false) return id;
     return undefined;
   }
 

@@ -4,10 +4,11 @@
 import { STANDBYS } from "../../proto/model/features.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isFixedPort, printPort } from "../../proto/model/network/port.ts";
+import { isFixedPort, portsCollide } from "../../proto/model/network/port.ts";
 import { isMoveCause, movesStopFirst } from "../../proto/model/service/move-plan.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan } from "../../proto/model/service/update-plan.ts";
+import { stripPrefixLength } from "../../proto/base/ip.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isAvailable } from "./filters.ts";
@@ -98,7 +99,14 @@ export function sharesExclusiveResource(task: NormalizedTask, other: NormalizedT
 /** IDs of the networks on which both tasks have their slot's static address. The standby is prepared without these. */
 export function sharedAddressNetworks(task: NormalizedTask, predecessor: NormalizedTask): readonly string[] {
   const held = staticNetworks(predecessor);
-  return held.length === 0 ? held : staticNetworks(task).filter((id) => held.includes(id));
+  // The predecessor may have got the address automatically, before it became static.
+  const isStatic = (address: string): boolean =>
+    task.spec.networks.some(({ addresses }) => addresses.includes(stripPrefixLength(address)));
+  return staticNetworks(task).filter(
+    (id) =>
+      held.includes(id) ||
+      predecessor.networks.some(({ addresses, networkId }) => networkId === id && addresses.some(isStatic)),
+  );
 }
 
 /** Whether the task was allocated without its static address. It must never start. */
@@ -115,6 +123,6 @@ export function staticNetworks({ slot, spec }: Pick<NormalizedTask, "slot" | "sp
 }
 
 function sharesHostPort(a: NormalizedTask, b: NormalizedTask): boolean {
-  const held = b.ports.filter(isFixedPort).map(printPort);
-  return a.ports.some((port) => isFixedPort(port) && held.includes(printPort(port)));
+  const held = b.ports.filter(isFixedPort);
+  return a.ports.some((port) => isFixedPort(port) && held.some((other) => portsCollide(port, other)));
 }

@@ -4,7 +4,7 @@
 import { AUTOLOCK_FEATURES } from "./autolock/features.ts";
 import { CA_FEATURES } from "./ca-rotation.ts";
 import { type Feature, FeatureFinder } from "./feature-finder.ts";
-import { TUNNEL_FEATURES } from "./network/features.ts";
+import { DISCOVERY, PORT_ADDRESS, TUNNEL_FEATURES } from "./network/features.ts";
 import { VOLUME_FEATURES } from "./volume/features.ts";
 import { ROUTE_FEATURES } from "./routes/features.ts";
 import { NEWER_VALUES } from "./service/newer-values.ts";
@@ -373,6 +373,8 @@ export const FEATURES: readonly Feature[] = [
   ...VOLUME_FEATURES,
   NETWORK_ISOLATION,
   ...TUNNEL_FEATURES,
+  DISCOVERY,
+  PORT_ADDRESS,
   HOST_ANSWERS,
   LOCAL_IMAGE,
   STANDBYS,

@@ -18,11 +18,12 @@ import { type StandaloneBridgeUsers, STANDALONE_VETH_PREFIX } from "./standalone
 import { findSubnet } from "./find-subnet.ts";
 import { isIpv6Enabled } from "./host-v6.ts";
 import { BridgeKernel, type DesiredBridge } from "./kernel.ts";
-import { LoopbackRelay } from "./loopback-relay.ts";
+import { LoopbackRelay, relayPort } from "./loopback-relay.ts";
 import type { AddressPair } from "../mesh/plan.ts";
 import { PortClaims } from "./port-claims.ts";
 import { ReservationFile, type Reserved } from "./reservations.ts";
-import { type PortElement, type Subnets, portElements } from "./rules.ts";
+import { type PortElement, portElements } from "./port-maps.ts";
+import type { Subnets } from "./rules.ts";
 import { addressAt, gatewayOf, nextAddress, offsetOf } from "./subnet.ts";
 import { CANDIDATES_V6, isFreeV6, routesV6Of } from "./subnet-v6.ts";
 
@@ -56,7 +57,10 @@ export class DefaultBridge {
   readonly #file: ReservationFile;
   /** Shared with the node's other network components. It stops when this network stops. */
   readonly worker: NetworkWorker = new NetworkWorker();
-  readonly claims: PortClaims = new PortClaims({ worker: this.worker });
+  readonly claims: PortClaims = new PortClaims({
+    worker: this.worker,
+    relay: (port, taskId) => relayPort(port, () => this.#reserved.get(taskId)?.address, this.#options.clock),
+  });
   readonly counters: PortCounters;
   /** The bridge starts before every other network and stops after them, so it maintains forwarding for all. */
   readonly #forwarding: HostForwarding;
@@ -211,7 +215,7 @@ export class DefaultBridge {
     this.#attached.delete(taskId);
     await this.#followPorts();
     await this.#kernel.withdraw(elements);
-    await this.redirectFlows(reserved.ports.map((port) => ({ port, addresses: [] })));
+    await this.redirectFlows(reserved.ports.map((port) => ({ port, hostIp: port.hostIp, addresses: [] })));
     await this.#kernel.unplug(vethName(taskId));
     await this.#kernel.unbind(this.#addressOf(reserved));
     for (const port of reserved.ports) await this.claims.release(port, taskId);
@@ -349,8 +353,9 @@ export class DefaultBridge {
   #portsOf(taskId: string): readonly ContainerPort[] {
     const reserved = this.#reserved.get(taskId);
     if (reserved === undefined) return [];
-    const addresses = [reserved.address, reserved.addressV6 ?? []].flat();
-    return reserved.ports.map((port) => ({ port, addresses }));
+    const { v4, v6 = [] } = this.#addressOf(reserved);
+    const addresses = [v4, v6].flat();
+    return reserved.ports.map((port) => ({ port, hostIp: port.hostIp, addresses }));
   }
 
   #wanted(subnet: IpRange): DesiredBridge {
@@ -370,17 +375,19 @@ export class DefaultBridge {
   }
 
   #elementsOf(taskId: string): readonly PortElement[] {
-    const reserved = this.#reserved.get(taskId);
-    if (reserved === undefined) return [];
-    return reserved.ports.flatMap((port) => portElements(port, this.#addressOf(reserved)));
+    return this.#portsOf(taskId).flatMap(portElements);
   }
 
   /** Updates the port counters and the [::1] relay. */
   async #followPorts(): Promise<void> {
     const ports = [...this.#attached].flatMap((containerId) =>
-      (this.#reserved.get(containerId)?.ports ?? []).map((port) => countedPort(port, { containerId })),
+      (this.#reserved.get(containerId)?.ports ?? []).map((port) => ({
+        ...countedPort(port, { containerId }),
+        hostIp: port.hostIp,
+      })),
     );
-    await Promise.all([this.counters.count("host", ports), this.#relay.serve(ports)]);
+    const relayed = ports.filter(({ hostIp }) => hostIp === undefined);
+    await Promise.all([this.counters.count("host", ports), this.#relay.serve(relayed)]);
   }
 
   #started(): IpRange {

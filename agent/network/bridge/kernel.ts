@@ -17,20 +17,17 @@ import { bindingMessages, neighbourText, taskNeighbours } from "./neighbours.ts"
 import { type AddressPair, macOf } from "../mesh/plan.ts";
 import {
   type Family,
-  PORTS,
-  type PortElement,
   type Subnets,
   TABLES,
   TASK_GROUP,
-  addPorts,
   dropTables,
   familiesOf,
-  removePorts,
   tableMessages,
   tableRules,
 } from "./rules.ts";
 import { type Message, ruleText, sameTexts } from "../rule-helpers.ts";
 import { readSysctl, writeSysctl } from "../sysctl.ts";
+import { MAPS, type PortElement, portMessages } from "./port-maps.ts";
 
 const MTU = 1_500;
 const LOOPBACK_INDEX = 1;
@@ -88,7 +85,10 @@ export class BridgeKernel {
       ...families.flatMap(([family]) => [
         { protocol: "route" as const, messages: [rtnetlink.dumpAddresses(FAMILY[family])] },
         { protocol: "nftables" as const, messages: [nftables.dumpRules(TABLES[family])] },
-        { protocol: "nftables" as const, messages: [nftablesSets.dumpElements(PORTS[family])] },
+        ...MAPS.map((set) => ({
+          protocol: "nftables" as const,
+          messages: [nftablesSets.dumpElements({ ...TABLES[family], set })],
+        })),
       ]),
       { protocol: "route", messages: [rtnetlinkNeighbours.dumpNeighbours(0)] },
     ]);
@@ -107,7 +107,7 @@ export class BridgeKernel {
     const plugged = links.filter((link) => veths.has(link.name));
     if (plugged.some((link) => !this.#isConnected(link))) found.push("a container's veth");
     for (const [at, [family, subnet]] of families.entries()) {
-      const [addresses = [], rules = [], ports = []] = lists.slice(1 + 3 * at);
+      const [addresses = [], rules = [], onOne = [], onAll = []] = lists.slice(1 + 4 * at);
       const known = rtnetlink.addressesOf(addresses).filter((each) => each.index === bridge?.index);
       const own = bridgeAddresses(subnet);
       if (!own.every(({ address }) => known.some((each) => each.address === address)))
@@ -116,7 +116,7 @@ export class BridgeKernel {
       if (!sameTexts(nftables.rulesOf(rules).map(ruleText), wantedRules.map(ruleText)))
         found.push(`the rules, ${family}`);
       const wantedPorts = elements.filter((element) => element.family === family);
-      if (!sameTexts(nftablesSets.elementsOf(ports).map(elementText), wantedPorts.map(elementText)))
+      if (!sameTexts(nftablesSets.elementsOf([...onOne, ...onAll]).map(elementText), wantedPorts.map(elementText)))
         found.push(`the published ports, ${family}`);
     }
     const bound = new Set(rtnetlinkNeighbours.neighboursOf(lists.at(-1) ?? []).map(neighbourText));
@@ -197,14 +197,14 @@ export class BridgeKernel {
   }
 
   async publish(elements: readonly PortElement[]): Promise<void> {
-    if (elements.length > 0) await this.#nft(addPorts(elements));
+    if (elements.length > 0) await this.#nft(portMessages(TABLES, "add", elements));
   }
 
   /** Ignores missing elements and still removes the others. */
   async withdraw(elements: readonly PortElement[]): Promise<void> {
     if (elements.length === 0) return;
     try {
-      await this.#nft(removePorts(elements));
+      await this.#nft(portMessages(TABLES, "delete", elements));
     } catch (error) {
       if (!hasErrno(error, "ENOENT")) throw error;
       if (elements.length > 1) for (const element of elements) await this.withdraw([element]);

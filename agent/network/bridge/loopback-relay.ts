@@ -6,6 +6,7 @@ import { type Server, type Socket, connect, createServer } from "node:net";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errnoOf } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
+import { type PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import { type MeshPort, portKey } from "../mesh/plan.ts";
 
 const HERE = "::1";
@@ -93,6 +94,12 @@ export class LoopbackRelay {
       });
     }
   }
+}
+
+/** Relays a TCP or UDP port on an IPv6 address of the host to the container's IPv4 address. */
+export function relayPort(port: PortConfig, there: RelayEnds["there"], clock: Clock): Promise<Listener> {
+  const ends = { here: port.hostIp ?? HERE, port: port.publishedPort, there, targetPort: port.targetPort };
+  return port.protocol === PortConfig_Protocol.UDP ? relayUdp(ends, clock) : relayTcp(ends);
 }
 
 export function relayTcp({ here, port, targetPort, there }: RelayEnds): Promise<Listener> {

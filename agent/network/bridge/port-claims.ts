@@ -15,15 +15,19 @@ import {
   preconditionError,
 } from "../../../proto/base/errors.ts";
 import { type PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
-import { PROTOCOL_NUMBER, printPort } from "../../../proto/model/network/port.ts";
+import { PROTOCOL_NUMBER, printPort, addressPrefix } from "../../../proto/model/network/port.ts";
+import type { Listener } from "./loopback-relay.ts";
 import { NO_SCTP, supportsSctpNat } from "./sctp.ts";
 
 const EVERYWHERE = "0.0.0.0";
 /** The range for dynamically assigned ports. */
 export const DYNAMIC_PORTS = { first: 32_768, last: 60_999 } as const;
 
-/** `hostIp` is an IPv4 address. If absent, the port is bound on all addresses. */
-export type HostPort = PortConfig & { readonly hostIp?: string };
+interface PortClaimsOptions {
+  readonly worker: NetworkWorker;
+  /** Holds a port on an IPv6 address, and serves the clients that DNAT cannot, such as those on ::1. */
+  readonly relay?: (port: PortConfig, owner: string) => Promise<Listener>;
+}
 
 interface Holder {
   close(closed: () => void): void;
@@ -39,19 +43,19 @@ interface Claim {
 }
 
 export class PortClaims {
-  readonly #worker: NetworkWorker;
+  readonly #options: PortClaimsOptions;
   readonly #claims: Map<string, Claim> = new Map();
   #nextPort: number = DYNAMIC_PORTS.first;
 
-  constructor(options: { readonly worker: NetworkWorker }) {
-    this.#worker = options.worker;
+  constructor(options: PortClaimsOptions) {
+    this.#options = options;
   }
 
-  ownerOf(port: HostPort): string | undefined {
+  ownerOf(port: PortConfig): string | undefined {
     return this.#claims.get(nameOf(port))?.owner;
   }
 
-  isTaken(port: HostPort): boolean {
+  isTaken(port: PortConfig): boolean {
     return this.#claims.has(nameOf(port));
   }
 
@@ -59,7 +63,7 @@ export class PortClaims {
    * Claims the port, or a free one for port 0, and returns it. Throws like `hold`, and also ResourceExhausted if no
    * port is free and FailedPrecondition if the kernel cannot DNAT the protocol.
    */
-  async take(port: HostPort, owner: string): Promise<PortConfig> {
+  async take(port: PortConfig, owner: string): Promise<PortConfig> {
     if (port.protocol === PortConfig_Protocol.SCTP && !supportsSctpNat()) throw preconditionError(NO_SCTP);
     if (port.publishedPort !== 0) {
       await this.hold(port, owner);
@@ -74,14 +78,14 @@ export class PortClaims {
         await this.hold(chosen, owner);
         return chosen;
       } catch (error) {
-        if (!isSwarmError(error, "FailedPrecondition")) throw error;
+        if (!isSwarmError(error, "FailedPrecondition") || errnoOf(error.cause) === "EADDRNOTAVAIL") throw error;
       }
     }
     throw exhausted(`no free port in the range ${DYNAMIC_PORTS.first}-${DYNAMIC_PORTS.last} on this node`);
   }
 
   /** Claims the port. Throws FailedPrecondition if a container (named in the error) or another process has it. */
-  async hold(port: HostPort, owner: string): Promise<void> {
+  async hold(port: PortConfig, owner: string): Promise<void> {
     const name = nameOf(port);
     const other = this.#claims.get(name);
     if (other !== undefined) {
@@ -93,7 +97,7 @@ export class PortClaims {
     const claim: Claim = { owner, socket: undefined };
     this.#claims.set(name, claim);
     try {
-      claim.socket = await this.#open(port);
+      claim.socket = await this.#open(port, owner);
     } catch (error) {
       this.#claims.delete(name);
       const errno = errnoOf(error);
@@ -109,7 +113,7 @@ export class PortClaims {
   }
 
   /** Claims the port for a running container, even if it cannot be bound. Returns the reason if binding failed. */
-  async keep(port: HostPort, owner: string): Promise<string | undefined> {
+  async keep(port: PortConfig, owner: string): Promise<string | undefined> {
     try {
       await this.hold(port, owner);
       return undefined;
@@ -121,7 +125,7 @@ export class PortClaims {
   }
 
   /** Does nothing unless `owner` owns the port. */
-  async release(port: HostPort, owner: string): Promise<void> {
+  async release(port: PortConfig, owner: string): Promise<void> {
     const claim = this.#claims.get(nameOf(port));
     if (claim?.owner !== owner) return;
     this.#claims.delete(nameOf(port));
@@ -134,14 +138,16 @@ export class PortClaims {
     await Promise.all(claims.map(closed));
   }
 
-  async #open(port: HostPort): Promise<Holder | undefined> {
+  async #open(port: PortConfig, owner: string): Promise<Holder | undefined> {
+    const relay = port.hostIp?.includes(":") === true ? await this.#options.relay?.(port, owner) : undefined;
+    if (relay !== undefined) return { close: (done) => void relay.close().then(done) };
     switch (port.protocol) {
       case PortConfig_Protocol.TCP:
         return holdTcp(port);
       case PortConfig_Protocol.UDP:
         return holdUdp(port);
       case PortConfig_Protocol.SCTP: {
-        const fd = await this.#worker.holdPort({ protocol: PROTOCOL_NUMBER.sctp, port: port.publishedPort });
+        const fd = await this.#options.worker.holdPort({ protocol: PROTOCOL_NUMBER.sctp, port: port.publishedPort });
         if (fd === undefined) return undefined;
         return {
           close: (done) => {
@@ -154,15 +160,15 @@ export class PortClaims {
   }
 }
 
-function nameOf({ hostIp = EVERYWHERE, ...port }: HostPort): string {
-  return hostIp === EVERYWHERE ? printPort(port) : `${hostIp}:${printPort(port)}`;
+function nameOf({ hostIp = EVERYWHERE, ...port }: PortConfig): string {
+  return hostIp === EVERYWHERE ? printPort(port) : addressPrefix({ hostIp }) + printPort(port);
 }
 
 async function closed({ socket }: Claim): Promise<void> {
   if (socket !== undefined) await new Promise<void>((resolve) => socket.close(() => resolve()));
 }
 
-function holdTcp(port: HostPort): Promise<Server> {
+function holdTcp(port: PortConfig): Promise<Server> {
   return new Promise((resolve, reject) => {
     // A client only gets here if the DNAT rule is missing. A reset is better than leaving it waiting.
     const server = createServer((client) => client.resetAndDestroy());
@@ -174,7 +180,7 @@ function holdTcp(port: HostPort): Promise<Server> {
   });
 }
 
-function holdUdp(port: HostPort): Promise<UdpSocket> {
+function holdUdp(port: PortConfig): Promise<UdpSocket> {
   return new Promise((resolve, reject) => {
     const socket = createSocket("udp4");
     socket.once("error", (error) => socket.close(() => reject(error)));

@@ -60,7 +60,10 @@ export class ReservationFile {
     this.#next = undefined;
     if (state === undefined) return;
     const path = join(this.#dir, FILE);
-    const saved = { ...state, reserved: Object.fromEntries(state.reserved) };
+    const saved = {
+      ...state,
+      reserved: Object.fromEntries([...state.reserved].map(([id, each]) => [id, encode(each)])),
+    };
     try {
       await mkdir(this.#dir, { recursive: true, mode: 0o700 });
       await writeAtomic(path, JSON.stringify(saved), { sync: false, mode: 0o666 });
@@ -71,18 +74,27 @@ export class ReservationFile {
   }
 }
 
+interface SavedReservation extends Omit<Reserved, "ports"> {
+  readonly ports: readonly Partial<PortConfig>[];
+  /** The ports on one address. After a downgrade, the daemon would open anything in `ports` on all addresses. */
+  readonly boundPorts?: readonly Partial<PortConfig>[];
+}
+
+function encode(reserved: Reserved): SavedReservation {
+  const lists = Object.groupBy(reserved.ports, ({ hostIp }) => (hostIp === undefined ? "ports" : "boundPorts"));
+  return { ...reserved, ports: [], ...lists };
+}
+
 function decode(saved: {
   readonly subnet?: string;
   /** A daemon without IPv6 on the bridge wrote neither this field nor IPv6 addresses. */
   readonly subnetV6?: string;
   readonly lastOffset?: number;
-  readonly reserved?: Readonly<
-    Record<string, Omit<Reserved, "ports"> & { readonly ports: readonly Partial<PortConfig>[] }>
-  >;
+  readonly reserved?: Readonly<Record<string, SavedReservation>>;
 }): SavedNetwork {
   const reserved = Object.entries(saved.reserved ?? {}).map(
-    ([id, { ports, ...addresses }]) =>
-      [id, { ...addresses, ports: ports.map((port) => PortConfig.fromPartial(port)) }] as const,
+    ([id, { ports, boundPorts = [], ...addresses }]) =>
+      [id, { ...addresses, ports: [...ports, ...boundPorts].map((port) => PortConfig.fromPartial(port)) }] as const,
   );
   for (const [id, { address, addressV6 = address }] of reserved)
     if ([address, addressV6].some((text) => parseAddress(text) === undefined))

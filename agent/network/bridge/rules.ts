@@ -1,9 +1,7 @@
-// Builds the netlink messages for the default bridge's nftables tables, one per address family: a map with one element
-// per published port, masquerading for outbound traffic, and accept rules for the host's firewall. Pure.
+// Builds the netlink messages for the default bridge's nftables tables, one per address family: the published
+// ports, masquerading for outbound traffic, and accept rules for the host's firewall. Pure.
 
-import { type MapElement, expressions, interfaceName, nftables, nftablesSets } from "../../../native/index.ts";
-import type { PortConfig } from "../../../proto/gen/specs.ts";
-import { protocolName } from "../../../proto/model/network/port.ts";
+import { expressions, interfaceName, nftables } from "../../../native/index.ts";
 import { bridgeAddresses } from "./addresses.ts";
 import type { AddressPair } from "../mesh/plan.ts";
 import {
@@ -14,24 +12,19 @@ import {
   R,
   SOURCE,
   TO_OWN_ADDRESS,
-  TO_OWN_PORT,
   TRANSLATED,
   type TableName,
   type TableRule,
   UNSOLICITED,
   WRONG_INTERFACE,
   asMessage,
-  dnatExemptions,
-  dnatTargetBytes,
   dropTable,
-  elementKey,
   isAddress,
-  lengthOf,
   matchInterface,
-  nat,
   outside,
   within,
 } from "../rule-helpers.ts";
+import { LOOPBACK, type PortElement, portMaps, portMessages, portRules } from "./port-maps.ts";
 
 export type Family = keyof AddressPair;
 
@@ -40,23 +33,15 @@ export const TABLES: Readonly<Record<Family, TableName>> = {
   v4: { family: nftables.FAMILY.IPV4, table: TABLE },
   v6: { family: nftables.FAMILY.IPV6, table: TABLE },
 };
-export const PORTS: Readonly<Record<Family, nftablesSets.SetName>> = {
-  v4: { ...TABLES.v4, set: "ports" },
-  v6: { ...TABLES.v6, set: "ports" },
-};
 /** The comment that identifies our rules in the host's chains. */
 export const MARK = "tsswarm: containers of this node";
 
 /** The device group of the host ends of tasks' veths, which tells them from those of standalone containers. */
 export const TASK_GROUP = 7_877;
 
-const { TYPE } = nftablesSets;
-const KEY_TYPE = (TYPE.PROTOCOL << 6) | TYPE.SERVICE;
-const DATA_TYPE = { v4: (TYPE.IPV4 << 6) | TYPE.SERVICE, v6: (TYPE.IPV6 << 6) | TYPE.SERVICE } as const;
 export const MASQUERADE_COMMENT = "the way out";
-export const LOOPBACK = "127.0.0.0/8";
 
-const { compare, lookup, masquerade, meta, verdict } = expressions;
+const { compare, masquerade, meta, verdict } = expressions;
 const { COMPARE, META, VERDICT } = expressions;
 
 type Chain = "guard" | "forward" | "prerouting" | "output" | "postrouting";
@@ -95,7 +80,6 @@ export function tableRules(options: TableOptions): readonly TableRule<Chain>[] {
   const toBridge = [meta(META.OIFNAME, R.A), compare(R.A, name)];
   const notToBridge = [meta(META.OIFNAME, R.A), compare(R.A, name, COMPARE.NEQ)];
   const isV4 = family === "v4";
-  const toPort = [...TO_OWN_PORT, ...toMappedPort(family, PORTS[family].set)];
   // A source outside the subnet is genuine if the host routes it to this bridge, as it does link-local addresses.
   const forged = [...fromBridge, ...outside(subnet, SOURCE), ...WRONG_INTERFACE];
   const guard = (comment: string, match: readonly Expression[]): TableRule<Chain> => ({
@@ -117,8 +101,7 @@ export function tableRules(options: TableOptions): readonly TableRule<Chain>[] {
       comment: "into a container: published ports and answers only",
       expressions: [...toBridge, ...notFromBridge, ...UNSOLICITED, verdict(VERDICT.DROP)],
     },
-    { chain: "prerouting", comment: "published ports", expressions: toPort },
-    { chain: "output", comment: "published ports, from this node", expressions: toPort },
+    ...portRules(family),
     {
       chain: "postrouting",
       comment: MASQUERADE_COMMENT,
@@ -140,19 +123,7 @@ export function tableRules(options: TableOptions): readonly TableRule<Chain>[] {
           expressions: [...toBridge, ...within(LOOPBACK, SOURCE), ...TRANSLATED, masquerade()],
         },
       ]
-    : [...dnatExemptions<Chain>({ incoming: "prerouting", own: "output" }), ...common];
-}
-
-/** DNATs a packet to the map's value for the key in the registers. */
-export function toMappedPort(family: Family, map: string): readonly Expression[] {
-  return [lookup({ name: map, from: R.A, to: R.A }), nat("destination", family, family === "v4" ? R.B : R.E)];
-}
-
-export function portMap(family: Family): Parameters<typeof nftablesSets.addMap>[1] {
-  return {
-    key: { type: KEY_TYPE, length: 8 },
-    data: { type: DATA_TYPE[family], length: lengthOf(family) + 4 },
-  };
+    : common;
 }
 
 /** Returns one transaction that recreates both tables with these ports. */
@@ -164,7 +135,7 @@ export function tableMessages(
   return [
     ...dropTables(),
     ...familiesOf(subnets).flatMap(([family, subnet]) => familyTable({ bridge, family, subnet })),
-    ...addPorts(elements),
+    ...portMessages(TABLES, "add", elements),
   ];
 }
 
@@ -188,44 +159,10 @@ function familyTable(options: TableOptions): readonly Message[] {
   const table = TABLES[family];
   return [
     nftables.addTable(table),
-    nftablesSets.addMap(PORTS[family], portMap(family)),
+    ...portMaps(table, family),
     ...Object.entries(CHAINS).map(([chain, base]) => nftables.addBaseChain({ ...table, chain }, base)),
     ...tableRules(options).map(asMessage(table)),
   ];
-}
-
-export function addPorts(elements: readonly PortElement[]): readonly Message[] {
-  return byFamily(elements).flatMap(([family, part]) => nftablesSets.addElements(PORTS[family], part));
-}
-
-/** A missing element fails the transaction. */
-export function removePorts(elements: readonly PortElement[]): readonly Message[] {
-  return byFamily(elements).flatMap(([family, part]) =>
-    nftablesSets.deleteKeys(
-      PORTS[family],
-      part.map(({ key }) => key),
-    ),
-  );
-}
-
-function byFamily(elements: readonly PortElement[]): readonly (readonly [Family, readonly PortElement[]])[] {
-  return [...Map.groupBy(elements, ({ family }) => family)];
-}
-
-/** An element of one family's port map. */
-export interface PortElement extends MapElement {
-  readonly family: Family;
-}
-
-/** Returns the map elements that publish a port, one per container address. */
-export function portElements(port: PortConfig, { v4, v6 }: AddressPair): readonly PortElement[] {
-  const key = elementKey({ protocol: protocolName(port.protocol), port: port.publishedPort });
-  const element = (family: Family, address: string): PortElement => ({
-    family,
-    key,
-    data: dnatTargetBytes({ address, port: port.targetPort }),
-  });
-  return v6 === undefined ? [element("v4", v4)] : [element("v4", v4), element("v6", v6)];
 }
 
 /**

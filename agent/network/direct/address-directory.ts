@@ -26,6 +26,8 @@ const GONE: AddressTarget = { kind: "gone" };
 interface TaskAddresses {
   readonly addresses: readonly string[];
   readonly serving: boolean;
+  /** It gets connections while no task of its service is serving. */
+  readonly isFallback: boolean;
 }
 
 interface NetworkIndex {
@@ -134,7 +136,7 @@ export class AddressDirectory {
     if (tasks.has(after.taskId)) return;
     known.attachments.set(after.serviceId, tasks);
     const addresses = textsOf(pair);
-    tasks.set(after.taskId, { addresses, serving: after.serving });
+    tasks.set(after.taskId, { addresses, serving: after.serving, isFallback: after.discovery?.started === true });
     for (const address of addresses) this.#arrive(known, address);
   }
 
@@ -180,7 +182,8 @@ export class AddressDirectory {
     const virtual = known.virtualOf.get(serviceId);
     if (virtual === undefined) return;
     const attachments = [...(known.attachments.get(serviceId)?.values() ?? [])];
-    const serving = attachments.flatMap((each) => (each.serving ? each.addresses : []));
+    const isServed = attachments.some((each) => each.serving);
+    const serving = attachments.flatMap((each) => ((isServed ? each.serving : each.isFallback) ? each.addresses : []));
     for (const address of virtual) {
       const backends = serving.filter((each) => each.includes(":") === address.includes(":")).sort();
       const before = known.virtual.get(address)?.backends;

@@ -71,6 +71,13 @@ export class NameIndex {
     );
   }
 
+  /** Returns the name that one of the task's links stands for, or else `name` itself. */
+  linkTarget(name: string, { taskId }: Pick<EndpointEntry, "taskId">): string {
+    const links = this.#table?.endpoints.get(taskId)?.discovery?.links ?? {};
+    const alias = name.toLowerCase().replace(/\.$/, "");
+    return (Object.hasOwn(links, alias) ? links[alias] : undefined) ?? name;
+  }
+
   /** Returns the name for an address, qualified with its network's name. */
   reverse(address: string, networks: readonly NamedNetwork[]): string | undefined {
     const names = this.#namesAt([address]);
@@ -129,7 +136,8 @@ function keysOfService(service: ServiceEntry | undefined): readonly string[] | u
 
 function keysOfTask(endpoint: EndpointEntry | undefined): readonly string[] | undefined {
   if (endpoint === undefined) return undefined;
-  const names = [...fixedNames(endpoint), slotName(endpoint), endpoint.hostname].filter((name) => name !== "");
+  const hostnames = endpoint.discovery?.hostnames.map(({ name }) => name) ?? [endpoint.hostname];
+  const names = [...fixedNames(endpoint), slotName(endpoint), ...hostnames].filter((name) => name !== "");
   return [
     ...names.map((name) => name.toLowerCase()),
     ...endpoint.addresses.map(({ address }) => stripPrefixLength(address)),

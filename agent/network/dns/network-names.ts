@@ -24,8 +24,13 @@ interface Host {
   readonly served: Served;
 }
 
+interface StoredRecord extends NameRecord {
+  /** The tasks at `addresses` get their own address instead, together with those of `peers`. */
+  readonly selves?: { readonly addresses: readonly string[]; readonly peers: readonly string[] };
+}
+
 interface Entry {
-  readonly records: NameRecord[];
+  readonly records: StoredRecord[];
   /** Tasks with this hostname. They are used only while no record has an address. */
   readonly hosts: Host[];
 }
@@ -37,7 +42,7 @@ export class NetworkNames {
   readonly #entries = new Map<string, Entry>();
 
   /** Creates the name even if the record has no addresses. */
-  add(kind: NameKind, name: string, record: NameRecord): void {
+  add(kind: NameKind, name: string, record: StoredRecord): void {
     this.#entry(kind, name).records.push(record);
   }
 
@@ -53,7 +58,7 @@ export class NetworkNames {
   get(kind: NameKind, name: string, own: readonly string[]): NameRecord | undefined {
     const entry = this.#entries.get(`${kind} ${name}`);
     if (entry === undefined) return undefined;
-    const record = merged(entry.records);
+    const record = merged(entry.records.map((each) => seenFrom(own, each)));
     if (record.addresses.length > 0 || entry.hosts.length === 0) return record;
     const hosts = entry.hosts.map((host): Host => (own.includes(host.address) ? { ...host, served: "asker" } : host));
     const served = bestOf(hosts)?.served ?? "none";
@@ -69,13 +74,21 @@ export class NetworkNames {
   }
 }
 
+function seenFrom(own: readonly string[], record: StoredRecord): NameRecord {
+  const self = own.filter((address) => record.selves?.addresses.includes(address) === true);
+  if (self.length === 0) return record;
+  return { addresses: [...new Set([...self, ...(record.selves?.peers ?? [])])], lasting: false, served: "asker" };
+}
+
 /**
  * Merges the records of a shared alias, skipping services without a serving task if another has one. The result is not
  * cacheable, because the set of services can change.
  */
 function merged(records: readonly NameRecord[]): NameRecord {
-  const serving = records.filter(({ served }) => served !== "none");
-  const chosen = serving.length > 0 ? serving : records;
+  const started = records.filter(({ served }) => served !== "none");
+  const serving = started.filter(({ served }) => served !== "starting");
+  const isServed = serving.some(({ served }) => served !== "asker");
+  const chosen = isServed ? serving : started.length > 0 ? started : records;
   return {
     addresses: chosen.flatMap(({ addresses }) => addresses),
     lasting: records.length === 1 && chosen.every(({ lasting }) => lasting),

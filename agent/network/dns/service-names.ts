@@ -43,11 +43,18 @@ function addOnNetwork(collector: NetworkNames, id: string, { service, endpoints,
   for (const name of new Set(namesOf(service))) {
     const named = endpoints.filter(({ routes }) => routes === undefined || namesOf(routes).includes(name));
     const serving = named.filter((endpoint) => endpoint.serving).flatMap(addressesOf);
-    const served = serving.length === 0 ? "none" : share;
+    const early = serving.length > 0 ? [] : named.filter(({ discovery }) => discovery?.started === true);
+    const served = serving.length > 0 ? share : early.length > 0 ? "starting" : "none";
     // A routed program may look for its peers before it listens.
-    const started = [...serving, ...named.filter(({ awaitsPorts }) => awaitsPorts === true).flatMap(addressesOf)];
+    const unready = new Set([...early, ...named.filter(({ awaitsPorts }) => awaitsPorts === true)]);
+    const started = [...serving, ...[...unready].flatMap(addressesOf)];
     const addresses = isVirtual ? virtual : serving.length > 0 ? serving : started;
-    collector.add("service", name, { addresses, lasting: isVirtual && !isLeaving, served });
+    // A program cannot listen on a virtual IP, and a health check must not be answered by another task.
+    const selves = {
+      addresses: named.filter(({ discovery }) => discovery !== undefined).flatMap(addressesOf),
+      peers: isVirtual ? [] : addresses,
+    };
+    collector.add("service", name, { addresses, lasting: isVirtual && !isLeaving, served, selves });
     collector.add("service", `tasks.${name}`, { addresses: started, lasting: false, served });
     // Without a virtual IP, tasks whose hostname is the service name must find each other before any of them is
     // healthy.

@@ -23,7 +23,7 @@ export interface Delivery {
 export interface ContainerPort {
   readonly port: PortConfig;
   /** "0.0.0.0" and "::" mean all addresses of that family. If absent, all addresses of the node. */
-  readonly hostIp?: string;
+  readonly hostIp?: string | undefined;
   /** The container's addresses. Empty if the port is no longer published. */
   readonly addresses: readonly string[];
 }

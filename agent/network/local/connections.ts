@@ -25,5 +25,8 @@ export function taskConnections(containerId: string, task: TaskNetworkState): Co
     const mac = addresses[0] === undefined ? "" : macOf(stripPrefixLength(addresses[0]));
     return endpointOf({ id: idOf(containerId, network.id), network, scope, addresses, mac, names: [] });
   });
-  return { endpoints, ports: task.ports.map((port) => PublishedPort.create({ port, hostIp: "0.0.0.0" })) };
+  return {
+    endpoints,
+    ports: task.ports.map((port) => PublishedPort.create({ port, hostIp: port.hostIp ?? "0.0.0.0" })),
+  };
 }

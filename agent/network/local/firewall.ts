@@ -10,16 +10,9 @@ import { isFamilySupported } from "../device/container-interface.ts";
 import type { ContainerPort } from "../flows/port-flows.ts";
 import type { NamespaceClient } from "../mesh/namespace-client.ts";
 import { ruleText, sameTexts } from "../rule-helpers.ts";
+import { MAPS, type PortElement, portElements, portMessages } from "../bridge/port-maps.ts";
 import type { BoundPort } from "./host-ports.ts";
-import {
-  type PortMapping,
-  LOCAL_TABLES,
-  MAPS,
-  portMappingMessages,
-  portMappingsOf,
-  localRules,
-  localTable,
-} from "./rules.ts";
+import { LOCAL_TABLES, localRules, localTable } from "./rules.ts";
 
 const FAMILIES: readonly Family[] = isFamilySupported("::") ? ["v4", "v6"] : ["v4"];
 
@@ -56,7 +49,7 @@ export class Firewall {
   async write(networks: readonly NetworkEntry[]): Promise<void> {
     this.#networks = networks;
     const tables = FAMILIES.flatMap((family) => localTable(family, networks));
-    await this.#space.nft("host", [...tables, ...portMappingMessages("add", this.#mappings())]);
+    await this.#space.nft("host", [...tables, ...portMessages(LOCAL_TABLES, "add", this.#mappings())]);
     await this.#counters.repair();
     await this.#count();
     await this.#redirectFlows([...this.#published.values()].flatMap(containerPorts));
@@ -68,8 +61,8 @@ export class Firewall {
     else this.#published.set(containerId, { addresses, ports });
     if (before.join() === addresses.join()) return;
     try {
-      const old = portMappingMessages("delete", portMappingsOf(ports, before));
-      await this.#space.nft("host", [...old, ...portMappingMessages("add", portMappingsOf(ports, addresses))]);
+      const old = portMessages(LOCAL_TABLES, "delete", elementsOf({ addresses: before, ports }));
+      await this.#space.nft("host", [...old, ...portMessages(LOCAL_TABLES, "add", elementsOf({ addresses, ports }))]);
     } catch (error) {
       if (!isSwarmError(error)) throw error;
       // The table was modified externally.
@@ -104,11 +97,15 @@ export class Firewall {
     );
   }
 
-  #mappings(): readonly PortMapping[] {
-    return [...this.#published.values()].flatMap(({ addresses, ports }) => portMappingsOf(ports, addresses));
+  #mappings(): readonly PortElement[] {
+    return [...this.#published.values()].flatMap(elementsOf);
   }
 }
 
 function containerPorts({ addresses, ports }: Published): readonly ContainerPort[] {
   return ports.map(({ hostIp, port }) => ({ port, hostIp, addresses }));
+}
+
+function elementsOf(published: Published): readonly PortElement[] {
+  return containerPorts(published).flatMap(portElements);
 }

@@ -9,7 +9,7 @@ import { PublishedPort } from "../../../proto/gen/containers.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
 import type { ReservedPort } from "../../../proto/model/network/reserved-ports.ts";
 import { protocolName } from "../../../proto/model/network/port.ts";
-import { relayTcp, relayUdp } from "../bridge/loopback-relay.ts";
+import { relayPort } from "../bridge/loopback-relay.ts";
 import { DYNAMIC_PORTS, type PortClaims } from "../bridge/port-claims.ts";
 import { canonical } from "./ipam.ts";
 
@@ -27,10 +27,6 @@ export interface HostPortsOptions {
 }
 
 const PORT_MAX = 65_535;
-
-export function isEverywhere(hostIp: string): boolean {
-  return hostIp === "0.0.0.0" || hostIp === "::";
-}
 
 export class HostPorts {
   readonly #options: HostPortsOptions;
@@ -128,13 +124,7 @@ export class HostPorts {
       return () => claims.release({ ...port, hostIp }, containerId);
     }
     if (port.protocol === PortConfig_Protocol.SCTP) throw invalid("SCTP ports can only be published on IPv4");
-    const ends = {
-      here: hostIp,
-      port: port.publishedPort,
-      there: () => addressOf(containerId),
-      targetPort: port.targetPort,
-    };
-    const relay = await (port.protocol === PortConfig_Protocol.UDP ? relayUdp(ends, clock) : relayTcp(ends));
+    const relay = await relayPort({ ...port, hostIp }, () => addressOf(containerId), clock);
     return () => relay.close();
   }
 }

@@ -34,6 +34,10 @@ export type Service = Mapping<
       "x-tsswarm": Extension;
       build: Build;
       provider: unknown;
+      container_name: string;
+      hostname: string;
+      links: Texts;
+      external_links: Texts;
       privileged: boolean;
       devices: readonly unknown[];
       pid: string | null;

@@ -44,6 +44,7 @@ import { modeJson } from "./mode.ts";
 import { seccompJson } from "./swarm/seccomp.ts";
 import { routeJson } from "./route.ts";
 
+/** HostIp is a tsswarm extension. */
 export function portJson(port: PortConfig): Json {
   return compact({
     Name: port.name,
@@ -51,6 +52,7 @@ export function portJson(port: PortConfig): Json {
     TargetPort: port.targetPort,
     PublishedPort: port.publishedPort,
     PublishMode: port.publishMode === PortConfig_PublishMode.HOST ? "host" : "ingress",
+    HostIp: port.hostIp,
   });
 }
 

@@ -15,7 +15,7 @@ import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { USERNS_PRIVATE, usernsConflictText } from "../../../proto/model/task/userns.ts";
 import { reservedPortsOf } from "../../addresses/reserved-ports.ts";
-import { offsetOf, spanOf } from "../../addresses/span.ts";
+import { offsetOf, spanOf, subnetSpanOf } from "../../addresses/span.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkOptions } from "../routes/options.ts";
 import { checkDnsNames } from "../validate/name-conflicts.ts";
@@ -39,7 +39,7 @@ export function withNetworkIds(view: ReadTx, spec: NormalizedServiceSpec): Norma
     const { id } = network;
     checkAttachment(network, spec, path);
     attachment.addresses.forEach((address, at) =>
-      checkAddress(network, { path: `${path}.addresses[${at}]`, value: address }),
+      checkAddress(network, { path: `${path}.addresses[${at}]`, value: address }, spec),
     );
     const first = byId.get(id);
     if (first !== undefined && attachment.addresses.length > 0)
@@ -143,7 +143,11 @@ function checkNoIngressPorts({ ports }: EndpointSpec, name: string): void {
   );
 }
 
-function checkAddress(network: NormalizedNetwork, field: { readonly path: string; readonly value: string }): void {
+function checkAddress(
+  network: NormalizedNetwork,
+  field: { readonly path: string; readonly value: string },
+  { task }: NormalizedServiceSpec,
+): void {
   const found = parseAddress(field.value);
   const { name } = network.spec;
   const subnets = network.ipam.map(({ subnet }) => subnet);
@@ -152,6 +156,8 @@ function checkAddress(network: NormalizedNetwork, field: { readonly path: string
   if (found === undefined || config === undefined)
     throw invalidField(field, `it must be an address of network ${name} (${subnets.join(", ")})`);
   if (offsetOf(spanOf(config), field.value) !== undefined) return;
+  // Compose files keep their static addresses outside the IP range. Older leaders cannot assign those.
+  if (task.discovery !== undefined && offsetOf(subnetSpanOf(config), field.value) !== undefined) return;
   const range = parseCidr(config.ipRange);
   const where =
     range === undefined

@@ -20,6 +20,7 @@ import { sameButPlacement } from "../../../proto/model/task/version.ts";
 import { sameRouteTargets } from "../../../proto/model/routes/targets.ts";
 import { asMessage } from "../../../proto/model/note.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { withKeptNetworking } from "../../../proto/model/network/kept-settings.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
@@ -115,7 +116,7 @@ function withDroppedSettings(
   { knowsUserns, spec }: UpdateRequest,
   before: NormalizedServiceSpec,
 ): NormalizedServiceSpec | undefined {
-  const requested = spec && withScheduleSettingsOf(before, normalizeServiceSpec(spec));
+  const requested = spec && withScheduleSettingsOf(before, withKeptNetworking(normalizeServiceSpec(spec), before));
   if (requested === undefined || knowsUserns === true) return requested;
   // Clients before 0.3.0 drop the mode, which would run the tasks as the host's root.
   const { task } = requested;

@@ -19,6 +19,7 @@ import type { Draft } from "./draft.ts";
 import { stepFileKind } from "./secrets.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import { addServiceWarnings, planServices } from "./plan-services.ts";
+import { checkNetworking } from "./plan-networking.ts";
 
 /** Throws for the first invalid object, naming it. */
 export async function planStack(draft: Draft, stack: StackSpec, options: { readonly prune: boolean }): Promise<void> {
@@ -51,6 +52,12 @@ export async function planStack(draft: Draft, stack: StackSpec, options: { reado
   await draft.rehearse();
   await planServices(draft, stack.services, options);
   await draft.rehearse();
+  const names = stack.services.map(({ spec }) => spec?.name ?? "");
+  await draft.map(
+    names,
+    (name) => `service ${name}`,
+    (name) => checkNetworking(draft, name),
+  );
   await addServiceWarnings(draft, stack.services);
 }
 

@@ -117,13 +117,15 @@ function checkSuccessor(
 
 /** The stack's own objects are already in the view, so anything missing is external. */
 function checkExternal(view: ReadTx, { task }: NormalizedServiceSpec): void {
-  const missing = (title: string): SwarmError =>
-    notFound(`${title} is declared as external, but could not be found: create it before the stack is deployed`);
+  const missing = (title: string, how = ""): SwarmError =>
+    notFound(`${title} is declared as external, but could not be found: create it before the stack is deployed${how}`);
   for (const { target } of task.networks) {
     try {
       findNetwork(view, target);
     } catch (error) {
-      throw isSwarmError(error, "NotFound") ? missing(`network "${target}"`) : error;
+      throw isSwarmError(error, "NotFound")
+        ? missing(`network "${target}"`, `, with "tsswarm network create -d overlay ${target}"`)
+        : error;
     }
   }
   for (const noun of FILE_KIND_NAMES)

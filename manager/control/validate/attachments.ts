@@ -17,6 +17,8 @@ export function checkAttachments(
   attachments: Field<readonly NetworkAttachmentConfig[]>,
   spec: NormalizedServiceSpec,
 ): void {
+  const links = { path: "task.discovery.links", value: spec.task.discovery?.links ?? {} };
+  checkMap(links, { max: ALIASES_MAX, valueMax: ALIAS_LENGTH_MAX });
   checkList(attachments, NETWORKS_MAX, ({ path, value: attachment }) => {
     if (attachment.target === "") throw fieldError(`${path}.target`, "a network name, ID or ID prefix is required");
     if (attachment.target.length > REF_LENGTH_MAX)

@@ -16,10 +16,17 @@ import {
   VolumePolicy,
 } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { FEW_PORTS_MAX, PORTS_MAX, isIngressPort, printPort } from "../../../proto/model/network/port.ts";
+import {
+  FEW_PORTS_MAX,
+  PORTS_MAX,
+  isIngressPort,
+  printPort,
+  addressPrefix,
+} from "../../../proto/model/network/port.ts";
 import { toSnakeCase } from "../../../proto/model/service/spec-diff.ts";
 import { approximateBytes } from "../../store/size.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
+import { parseAddress, printAddress } from "../../../proto/base/ip.ts";
 import { checkBackupSchedules } from "./backups.ts";
 import { checkMode } from "./mode.ts";
 import { checkSpecLabels, checkName } from "./names.ts";
@@ -89,9 +96,10 @@ export function validateServiceSpec(spec: NormalizedServiceSpec): void {
 function checkPorts(ports: Field<readonly PortConfig[]>): void {
   checkList(ports, PORTS_MAX, checkPort);
   const published = ports.value.filter((port) => port.publishedPort !== 0);
+  const everywhere = new Set(published.filter(({ hostIp }) => hostIp === undefined).map(printPort));
   checkUnique(
     { path: ports.path, value: published },
-    printPort,
+    (port) => (everywhere.has(printPort(port)) ? "" : addressPrefix(port)) + printPort(port),
     (key) => `duplicate published port provided: ${key} is published twice`,
   );
 }
@@ -102,6 +110,16 @@ function checkPort({ path, value: port }: Field<PortConfig>): void {
   checkEnum({ path: `${path}.publish_mode`, value: port.publishMode }, PortConfig_PublishMode);
   checkNumber({ path: `${path}.target_port`, value: port.targetPort }, { min: 1, max: 65_535 });
   checkNumber({ path: `${path}.published_port`, value: port.publishedPort }, { min: 0, max: 65_535 });
+  if (port.hostIp !== undefined) checkHostIp({ path: `${path}.host_ip`, value: port.hostIp }, port);
+}
+
+function checkHostIp(field: Field<string>, port: PortConfig): void {
+  const ip = parseAddress(field.value);
+  if (ip === undefined || ip.address === 0n || printAddress(ip) !== field.value)
+    throw invalidField(field, "it must be one IP address in its shortest form, such as 127.0.0.1 or ::1");
+  if (isIngressPort(port)) throw invalidField(field, "a port on one address needs mode=host");
+  if (ip.bits === 128 && port.protocol === PortConfig_Protocol.SCTP)
+    throw invalidField(field, "an SCTP port needs an IPv4 address");
 }
 
 function checkEndpointMode({ endpoint }: NormalizedServiceSpec): void {

@@ -2,6 +2,7 @@
 
 import { unlessInvalid } from "../../../proto/base/errors.ts";
 import type {
+  EndpointDiscovery,
   EndpointEntry,
   NetworkAlias,
   NetworkEntry,
@@ -26,6 +27,7 @@ import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { clusterAttachments } from "../../../proto/model/task/networks.ts";
 import { awaitsPorts, servesOpenPorts } from "../../../proto/model/routes/closed-ports.ts";
+import { composeNameOf, hasHostnamesOn } from "../../../proto/model/network/discovery.ts";
 
 /** The IANA port for VXLAN. */
 const DATA_PATH_PORT = 4_789;
@@ -171,13 +173,14 @@ export function endpointEntry(
   const answers = task.status.state === TaskState.RUNNING || announced || servesOpenPorts(task);
   const runs = answers && wantsToRun(task.desiredState);
   const starting = !runs && !withdrawn && isThere && task.desiredState === TaskState.RUNNING;
+  const hostname = node === undefined ? "" : hostnameOn(task, node);
   return {
     taskId: task.id,
     serviceId: task.serviceId,
     nodeId: task.nodeId,
     slot: task.slot,
     name: `${taskName(task)}.${task.id}`,
-    hostname: node === undefined ? "" : hostnameOn(task, node),
+    hostname,
     addresses: task.networks.flatMap(({ networkId, addresses }) =>
       addresses.map((address) => ({ networkId, address })),
     ),
@@ -190,6 +193,21 @@ export function endpointEntry(
         : undefined,
     starting,
     ...(starting && awaitsPorts(task) && { awaitsPorts: true }),
+    ...(task.spec.discovery && { hostname: "", discovery: discoveryOf(task, { hostname, starting }) }),
+  };
+}
+
+function discoveryOf(
+  task: NormalizedTask,
+  { hostname, starting }: Pick<EndpointEntry, "hostname" | "starting">,
+): EndpointDiscovery {
+  const service = { name: task.serviceName, labels: task.serviceLabels };
+  const aliases = [...new Set([hostname, composeNameOf(service, task.slot)])].filter((name) => name !== "");
+  const named = clusterAttachments(task.spec).filter((attachment) => hasHostnamesOn(attachment, service));
+  return {
+    links: task.spec.discovery?.links ?? {},
+    hostnames: aliasesOf(named.map((attachment) => ({ ...attachment, aliases }))),
+    started: starting && task.status.state >= TaskState.STARTING,
   };
 }
 

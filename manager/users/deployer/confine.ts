@@ -9,6 +9,7 @@ import { isGranted } from "../../../proto/model/users/grants.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
+import { serviceKeyOf } from "../../../proto/model/network/discovery.ts";
 import { earlierVolumeMounts } from "../../control/services/mounts.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { NOT_ON_MANAGERS, avoidsManagers } from "./limits.ts";
@@ -42,13 +43,20 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
   const constraints = needsConstraint ? [...placement.constraints, NOT_ON_MANAGERS] : placement.constraints;
   const warnings: string[] = [];
   // Stack files make a service's key an alias on every network. On a shared one, "db" could be another stack's.
-  const key = spec.name.slice(`${stackOf(spec) ?? ""}_`.length);
+  // `tsswarm up` does the same with its container_name.
+  const isAutomatic = (alias: string): boolean =>
+    alias === serviceKeyOf(spec) || (spec.task.discovery !== undefined && !alias.startsWith(`${stackOf(spec) ?? ""}_`));
   const networks = spec.task.networks.map((attachment) => {
     const network = view.networks.get(attachment.target) ?? view.networks.byName(attachment.target)[0];
     if (network === undefined || ownsStack(user, stackOf(network.spec))) return attachment;
-    if (!attachment.aliases.includes(key) || dnsNamesOn(before, network.id).includes(key)) return attachment;
-    warnings.push(`on the shared network ${network.spec.name}, its DNS name is ${spec.name}, without the alias ${key}`);
-    return { ...attachment, aliases: attachment.aliases.filter((alias) => alias !== key) };
+    const dropped = attachment.aliases.filter(
+      (alias) => isAutomatic(alias) && !dnsNamesOn(before, network.id).includes(alias),
+    );
+    for (const alias of new Set(dropped))
+      warnings.push(
+        `on the shared network ${network.spec.name}, its DNS name is ${spec.name}, without the alias ${alias}`,
+      );
+    return { ...attachment, aliases: attachment.aliases.filter((alias) => !dropped.includes(alias)) };
   });
   const usernsMode = container.usernsMode || (user.spec.limits.requireUserns ? USERNS_PRIVATE : "");
   if (usernsMode !== container.usernsMode && before !== undefined && before.task.container.usernsMode !== usernsMode)

@@ -21,6 +21,7 @@ import { printPools } from "../../../proto/model/network/pools.ts";
 import { isIngressPort, protocolName } from "../../../proto/model/network/port.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { DEFAULT_BRIDGE, isOnNetwork } from "../../../proto/model/task/networks.ts";
+import { hasHostnamesOn } from "../../../proto/model/network/discovery.ts";
 import { poolsOf } from "../../addresses/subnets.ts";
 import { DYNAMIC } from "../../allocator/ports.ts";
 import { withServiceName } from "./names.ts";
@@ -110,12 +111,15 @@ export function checkAttachment(attachment: NetworkAttachmentConfig, scope: Serv
 export function dnsNamesOn(spec: NormalizedServiceSpec | undefined, networkId: string): readonly string[] {
   const attachment = spec?.task.networks.find(({ target }) => target === networkId);
   if (spec === undefined || attachment === undefined) return [];
+  if (spec.task.discovery !== undefined && !hasHostnamesOn(attachment, spec)) return attachment.aliases;
   return [...attachment.aliases, spec.task.container.hostname].filter((name) => name !== "");
 }
 
 const PORT_RULES: Rules<PortConfig> = {
   name: "any",
   targetPort: "any",
+  // A port on one address needs the same grant as on all.
+  hostIp: "any",
   // `checkPort` checks these three together.
   protocol: "any",
   publishedPort: "any",

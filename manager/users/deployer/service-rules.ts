@@ -74,6 +74,8 @@ export const TASK_RULES: Rules<TaskSpec> = {
     follows: each(checkFollowed),
     imagePlatforms: "any",
   }),
+  // A link resolves only what the task could resolve anyway.
+  discovery: "any",
   forceUpdate: "any",
   networks: each(checkAttachment),
 };

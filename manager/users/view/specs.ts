@@ -17,7 +17,7 @@ import { acmeConfig, autoscalePolicy, routeConfig, routerConfig } from "./routes
 export const platform: Mask<Specs.Platform> = maskOf<Specs.Platform>()(["architecture", "os"], {});
 
 export const ports: Mask<readonly Specs.PortConfig[]> = each(
-  maskOf<Specs.PortConfig>()(["name", "protocol", "targetPort", "publishedPort", "publishMode"], {}),
+  maskOf<Specs.PortConfig>()(["name", "protocol", "targetPort", "publishedPort", "publishMode", "hostIp"], {}),
 );
 
 export const genericResources: Mask<readonly Specs.GenericResource[]> = each(
@@ -31,6 +31,7 @@ export const resources: Mask<Specs.Resources> = maskOf<Specs.Resources>()(
 
 export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUpdate"], {
   container: containerSpec,
+  discovery: maskOf<Specs.Discovery>()(["links"], {}),
   limits: resources,
   reservations: resources,
   restart: maskOf<Specs.RestartPolicy>()(["condition", "delayMs", "maxAttempts", "windowMs", "maxDelayMs"], {}),

@@ -1,4 +1,4 @@
-// The stored features of encrypted networks. proto/model/features.ts lists them with the others.
+// The stored features of networks and ports. proto/model/features.ts lists them with the others.
 
 import type { Feature } from "../feature-finder.ts";
 import { ENCRYPTED_OPTION } from "./driver.ts";
@@ -34,3 +34,21 @@ const ENCRYPTED_NETWORKS = ["Network.spec", "DeploymentStep.network"].map((spec)
 }));
 
 export const TUNNEL_FEATURES: readonly Feature[] = [TUNNEL_SUPPORT, ENCRYPTION, ...ENCRYPTED_NETWORKS];
+
+export const DISCOVERY: Feature = {
+  level: 4,
+  what: "service discovery as in Compose",
+  fields: ["TaskSpec.discovery?", "ServiceSpec.task.discovery?"],
+  otherwise: "refuse",
+  onNodes: true,
+};
+
+/** Older nodes would publish the port on all addresses, so the scheduler avoids them. */
+export const PORT_ADDRESS: Feature = {
+  level: 4,
+  what: "publishing a port on one address",
+  fields: ["ServiceSpec.endpoint", "Service.endpoint", "Task", "Task.status", "Task.kept.service"].map(
+    (at) => `${at}.ports.hostIp?`,
+  ),
+  otherwise: "refuse",
+};

@@ -43,3 +43,21 @@ export function isIngressPort({ publishMode }: Pick<PortConfig, "publishMode">):
 export function isFixedPort(port: PortConfig): boolean {
   return port.publishMode === PortConfig_PublishMode.HOST && port.publishedPort !== 0;
 }
+
+/** "127.0.0.1:" or "[::1]:", and empty for a port on all addresses. */
+export function addressPrefix({ hostIp }: Pick<PortConfig, "hostIp">): string {
+  if (hostIp === undefined) return "";
+  return hostIp.includes(":") ? `[${hostIp}]:` : `${hostIp}:`;
+}
+
+/** Whether one node cannot publish both. */
+export function portsCollide(a: PortConfig, b: PortConfig): boolean {
+  if (a.publishedPort === 0 || a.publishedPort !== b.publishedPort || a.protocol !== b.protocol) return false;
+  return a.hostIp === undefined || b.hostIp === undefined || a.hostIp === b.hostIp;
+}
+
+/** The addresses that a node must have to publish the ports. Every node has the loopback addresses. */
+export function requiredAddresses(ports: readonly Pick<PortConfig, "hostIp">[]): readonly string[] {
+  const addresses = new Set(ports.flatMap(({ hostIp }) => hostIp ?? []));
+  return [...addresses].filter((address) => address !== "::1" && !address.startsWith("127."));
+}

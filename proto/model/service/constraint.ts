@@ -21,7 +21,7 @@ export interface Constraint {
   readonly text: string;
   readonly subject:
     | NodeProperty
-    | { readonly kind: "address"; readonly range: IpRange }
+    | { readonly kind: "address"; readonly range: IpRange; readonly isAny: boolean }
     // As in Docker, no node meets such a constraint, whatever its operator.
     | { readonly kind: "unknown"; readonly reason: string };
   readonly equal: boolean;
@@ -41,6 +41,8 @@ const ATTRIBUTES: readonly Attribute[] = [
 const NODE_LABEL = "node.labels.";
 const ENGINE_LABEL = "engine.labels.";
 const ADDRESS = "node.ip";
+/** Matches any address of the host, whereas node.ip is the one that it connects from. */
+export const ANY_ADDRESS = "node.address";
 const SHOWN_MAX = 80;
 
 /** Throws InvalidArgument for a malformed expression. */
@@ -54,7 +56,7 @@ export function parseConstraint(text: string): Constraint {
   const constraint = { text: text.trim(), equal: operator === "==", value };
   return {
     ...constraint,
-    subject: key.toLowerCase() === ADDRESS ? addressOf(value) : (subjectOf(key) ?? unknownKey(key)),
+    subject: addressOf({ key: key.toLowerCase(), value }) ?? subjectOf(key) ?? unknownKey(key),
   };
 }
 
@@ -65,10 +67,18 @@ export function meetsConstraints(node: NormalizedNode, constraints: readonly Con
 
 export function meetsConstraint(node: NormalizedNode, { subject, equal, value }: Constraint): boolean {
   if (subject.kind === "unknown") return false;
-  if (subject.kind === "address") return isInRange(node.status.addr, subject.range) === equal;
+  if (subject.kind === "address")
+    return nodeAddresses(node, subject).some((address) => isInRange(address, subject.range)) === equal;
   const sameName =
     subject.kind === "attribute" && subject.name === "node.platform.arch" ? normalizeArchitecture : inLowerCase;
   return (sameName(nodePropertyValue(node, subject)) === sameName(value)) === equal;
+}
+
+function nodeAddresses(
+  { description, status }: NormalizedNode,
+  { isAny }: { readonly isAny: boolean },
+): readonly string[] {
+  return (isAny ? description.tunnel?.ownAddrs : undefined) ?? [status.addr];
 }
 
 function inLowerCase(text: string): string {
@@ -83,7 +93,7 @@ export function parseSpread(text: string): NodeProperty | undefined {
 /** The node's value for the constraint's key, for messages. */
 export function constraintValue(node: NormalizedNode, { subject }: Pick<Constraint, "subject">): string {
   if (subject.kind === "unknown") return "";
-  return subject.kind === "address" ? node.status.addr : nodePropertyValue(node, subject);
+  return subject.kind === "address" ? nodeAddresses(node, subject).join(", ") : nodePropertyValue(node, subject);
 }
 
 function subjectOf(key: string): NodeProperty | undefined {
@@ -102,9 +112,10 @@ function unknownKey(key: string): Constraint["subject"] {
   return { kind: "unknown", reason: `unknown key ${key.slice(0, SHOWN_MAX)}; valid keys are ${valid}` };
 }
 
-function addressOf(value: string): Constraint["subject"] {
+function addressOf({ key, value }: Readonly<Record<"key" | "value", string>>): Constraint["subject"] | undefined {
+  if (key !== ADDRESS && key !== ANY_ADDRESS) return undefined;
   const range = parseIpRange(value);
-  if (range !== undefined) return { kind: "address", range };
+  if (range !== undefined) return { kind: "address", range, isAny: key === ANY_ADDRESS };
   const shown = JSON.stringify(value.slice(0, SHOWN_MAX));
   return { kind: "unknown", reason: `${shown} is not an IP address or a subnet such as 10.0.0.0/8` };
 }

@@ -104,8 +104,16 @@ function checkAddresses(view: ReadTx): void {
   const ipamOf = (id: string): readonly IpamConfig[] => view.networks.get(id)?.ipam ?? [];
   const ingress = networks.find(({ spec }) => spec.ingress)?.id ?? "";
   const owners = new Map<string, string>();
-  const claim = (owner: string, at: { readonly networkId: string; readonly address: string }): void => {
-    const found = ipamOf(at.networkId).filter((config) => isAllocatable(config, at.address));
+  const claim = (
+    owner: string,
+    at: { readonly networkId: string; readonly address: string },
+    isStatic = false,
+  ): void => {
+    const found = ipamOf(at.networkId).filter(
+      (config) =>
+        isAllocatable(config, at.address) ||
+        (isStatic && isAllocatable({ ...config, ipRange: config.subnet }, at.address)),
+    );
     assert.equal(found.length, 1, `address ${at.address} of ${owner} is one of its network`);
     const key = `${at.networkId}/${at.address}`;
     if (owners.has(key)) assert.fail(`address ${at.address} is given to ${owners.get(key) ?? ""} and to ${owner}`);
@@ -118,7 +126,12 @@ function checkAddresses(view: ReadTx): void {
   for (const task of view.tasks.all()) {
     if (isTerminal(task.status.state) || (neverAssigned(task) && !wantsToRun(task.desiredState))) continue;
     for (const { addresses, networkId } of task.networks)
-      for (const address of addresses) claim(`task ${task.id}`, { networkId, address });
+      for (const address of addresses)
+        claim(
+          `task ${task.id}`,
+          { networkId, address },
+          task.spec.networks.some((each) => each.addresses.some((fixed) => address.startsWith(`${fixed}/`))),
+        );
     // A task that is being stopped on a lost node may have lost its address to its replacement.
     if (task.status.state === TaskState.NEW || !wantsToRun(task.desiredState)) continue;
     for (const { addresses, target } of task.spec.networks) {
@@ -194,11 +207,11 @@ function checkRoom(view: ReadTx, nodeId: string, tasks: readonly NormalizedTask[
     `the memory of node ${nodeId} is not oversold`,
   );
   checkGeneric(view, nodeId, tasks);
-  const ports = tasks.flatMap((task) =>
-    task.ports
-      .filter((port) => port.publishMode === PortConfig_PublishMode.HOST && port.publishedPort !== 0)
-      .map((port) => `${port.publishedPort}/${port.protocol}`),
+  const fixed = tasks.flatMap((task) =>
+    task.ports.filter((port) => port.publishMode === PortConfig_PublishMode.HOST && port.publishedPort !== 0),
   );
+  const everywhere = new Set(fixed.filter(({ hostIp }) => hostIp === undefined).map(printPort));
+  const ports = fixed.map((port) => `${everywhere.has(printPort(port)) ? "*" : port.hostIp}:${printPort(port)}`);
   assert.equal(new Set(ports).size, ports.length, `no port of node ${nodeId} is given away twice: ${ports.join(" ")}`);
   for (const serviceId of new Set(tasks.map((task) => task.serviceId))) {
     const most = view.services.get(serviceId)?.spec.task.placement.maxReplicasPerNode ?? 0;

@@ -3,7 +3,7 @@
 import { invalid } from "../../../../proto/base/errors.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import type { Mount, PortConfig, Ulimit } from "../../../../proto/gen/specs.ts";
-import { protocolName } from "../../../../proto/model/network/port.ts";
+import { protocolName, addressPrefix } from "../../../../proto/model/network/port.ts";
 import { parseUlimit } from "../../../../proto/model/task/ulimit.ts";
 import { envOf } from "../../options.ts";
 import type { ListFlag } from "./types.ts";
@@ -43,7 +43,8 @@ export const PORTS: ListFlag<PortConfig> = {
   parse: parsePublish,
   get: (spec) => spec.endpoint.ports,
   set: (spec, ports) => ({ ...spec, endpoint: { ...spec.endpoint, ports } }),
-  key: (port) => `${port.publishedPort}:${port.targetPort}/${protocolName(port.protocol)}/${port.publishMode}`,
+  key: (port) =>
+    `${addressPrefix(port)}${port.publishedPort}:${port.targetPort}/${protocolName(port.protocol)}/${port.publishMode}`,
   // Matches the target port, whatever the published port is, as in Docker.
   select: (ports, text) => {
     const at = (key: "targetPort" | "publishedPort"): readonly PortConfig[] =>

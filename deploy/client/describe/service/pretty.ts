@@ -11,7 +11,7 @@ import { UpdateStatus_State } from "../../../../proto/gen/objects.ts";
 import { type ClusterSpec, PortConfig_PublishMode, type UpdateConfig } from "../../../../proto/gen/specs.ts";
 import { type EffectivePolicy, effectivePolicy } from "../../../../proto/model/service/effective-policy.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
-import { effectivePorts, protocolName } from "../../../../proto/model/network/port.ts";
+import { effectivePorts, protocolName, addressPrefix } from "../../../../proto/model/network/port.ts";
 import { isGlobal, isJob } from "../../../../proto/model/service/mode.ts";
 import { storageKindOf } from "../../../../proto/model/volume/storage.ts";
 import {
@@ -90,7 +90,7 @@ function endpointSections(service: NormalizedService): readonly Section[] {
   const { endpoint } = service.spec;
   const ports = effectivePorts(service).map(
     (port) =>
-      `PublishedPort = ${port.publishedPort}, Protocol = ${protocolName(port.protocol)}, TargetPort = ${port.targetPort}, PublishMode = ${port.publishMode === PortConfig_PublishMode.HOST ? "host" : "ingress"}`,
+      `PublishedPort = ${addressPrefix(port)}${port.publishedPort}, Protocol = ${protocolName(port.protocol)}, TargetPort = ${port.targetPort}, PublishMode = ${port.publishMode === PortConfig_PublishMode.HOST ? "host" : "ingress"}`,
   );
   return ordered(
     fieldLines(ENDPOINT, endpoint, {

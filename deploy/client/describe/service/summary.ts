@@ -4,7 +4,7 @@ import { type PortConfig, PortConfig_PublishMode } from "../../../../proto/gen/s
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import type { TaskCounts } from "../../../../proto/model/service/counts.ts";
 import { completionsOf, isJob } from "../../../../proto/model/service/mode.ts";
-import { protocolName } from "../../../../proto/model/network/port.ts";
+import { protocolName, addressPrefix } from "../../../../proto/model/network/port.ts";
 import type { TaskTurnover } from "../../../../proto/gen/past.ts";
 import { signalName } from "../../../../proto/base/signals.ts";
 import { Capsule } from "../../../../proto/gen/streams.ts";
@@ -25,7 +25,7 @@ export function replicasText(
 export function portText(port: PortConfig): string {
   const host = port.publishMode === PortConfig_PublishMode.HOST;
   const published = port.publishedPort === 0 ? "*" : String(port.publishedPort);
-  return `${host ? "" : "*:"}${published}->${port.targetPort}/${protocolName(port.protocol)}${host ? " (host)" : ""}`;
+  return `${host ? addressPrefix(port) : "*:"}${published}->${port.targetPort}/${protocolName(port.protocol)}${host ? " (host)" : ""}`;
 }
 
 export function tasksText({ created, failed, runningAfter, runningBefore }: TaskTurnover): string {

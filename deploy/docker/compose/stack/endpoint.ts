@@ -1,4 +1,4 @@
-// Converts a service's ports to an endpoint spec. A port restricted to one address is rejected, whereas Docker would
+// Converts a service's ports to an endpoint spec. `stack deploy` rejects a port on one address, whereas Docker would
 // warn and publish it on all addresses.
 
 import { ENDPOINT } from "../../../../proto/fields/service.ts";
@@ -8,7 +8,7 @@ import {
   PortConfig_Protocol,
   PortConfig_PublishMode,
 } from "../../../../proto/gen/specs.ts";
-import { locationOf, errorAt, sortedBy } from "../location.ts";
+import { locationOf, sortedBy } from "../location.ts";
 import { hasHostIp } from "../schema/ports.ts";
 import type { Port, Service } from "../types.ts";
 import { messageOf } from "./field-values.ts";
@@ -26,17 +26,18 @@ export function endpointOf(service: Service, scope: StackScope): EndpointSpec {
   });
 }
 
-function portOf(port: Port, { notes }: StackScope): PortConfig {
+function portOf(port: Port, { notes, obstacles, reading }: StackScope): PortConfig {
   const { published = 0, target = 0 } = port;
-  if (hasHostIp(port))
-    throw errorAt(
+  if (hasHostIp(port) && !reading.isUp)
+    obstacles.add(
       locationOf(port),
-      `port ${target} cannot be published only on ${port.host_ip ?? ""}: remove the address to publish it on all node addresses, or remove the port to keep it private`,
+      `port ${target} cannot be published only on ${port.host_ip ?? ""}: deploy with "tsswarm up" to open it there on the task's node, remove the address to publish it on all node addresses, or remove the port to keep it private`,
     );
   if (typeof published === "string")
     notes.add(locationOf(port), `only the first port of the range ${published} is published`);
   return createMessage(PortConfig, {
     name: port.name,
+    hostIp: hasHostIp(port) ? port.host_ip : undefined,
     targetPort: target,
     publishedPort: Number.parseInt(String(published), 10),
     protocol: choice(port, "protocol", PROTOCOLS),

@@ -2,7 +2,7 @@
 // created, a service without networks joins "default", and its key in the file is its alias on each network.
 
 import { NetworkAttachmentConfig, NetworkSpec } from "../../../../proto/gen/specs.ts";
-import { OVERLAY_DRIVER, PREDEFINED_NETWORKS } from "../../../../proto/model/network/driver.ts";
+import { BRIDGE_DRIVER, OVERLAY_DRIVER, PREDEFINED_NETWORKS } from "../../../../proto/model/network/driver.ts";
 import { ipamOptionsOf, missingProtection } from "../../../../proto/model/network/options.ts";
 import { type Named, mapNamed, own, locationOf, errorAt, sortedBy } from "../location.ts";
 import { networksOf } from "../schema/model.ts";
@@ -10,6 +10,8 @@ import type { Attachment, Network, Service } from "../types.ts";
 import { type StackScope, fullName, warnIgnored, isSet, createMessage, stackLabels } from "./scope.ts";
 
 const NO_SETTING = "service network attachments do not support this setting";
+/** A host in a URL, after an option or before a port. A bare word would also match the user in `pg_isready -U postgres`. */
+const HOST_IN_COMMAND = /(?:\/\/|\/dev\/tcp\/|@|\s-h ?|host[= ])([\w.-]+)|[\s"'=]([\w.-]+)(?=[: ]\d)/g;
 
 /** The specs of the networks that the stack creates. `used` holds the full names of those that its services use. */
 export function networkSpecs(used: ReadonlySet<string>, scope: StackScope): readonly NetworkSpec[] {
@@ -24,6 +26,11 @@ export function networkSpecs(used: ReadonlySet<string>, scope: StackScope): read
 function networkSpec(name: string, network: Network, scope: StackScope): NetworkSpec {
   const { ipam = {}, driver_opts: written = {} } = network;
   const driver = (network.driver ?? "") || OVERLAY_DRIVER;
+  if (driver === BRIDGE_DRIVER)
+    scope.notes.add(
+      locationOf(network, "driver"),
+      'a bridge network connects only the tasks on the same node: deploy with "tsswarm up", or use driver: overlay',
+    );
   // The managers check this too, but do not know the line.
   const options = mapNamed(written, (value, key) => {
     const missing = missingProtection(driver, [key, value]);
@@ -66,12 +73,26 @@ export function attachmentsOf(member: Member, scope: StackScope): readonly Netwo
     const aliases = [...(attachment.aliases ?? []), ...(PREDEFINED_NETWORKS.includes(target) ? [] : [member.key])];
     return createMessage(NetworkAttachmentConfig, {
       target,
-      aliases,
+      aliases: scope.reading.isUp ? [...new Set(aliases)] : aliases,
       driverOptions: mapNamed(attachment.driver_opts ?? {}, (value) => value),
       addresses: addressesOf(attachment, member, scope),
     });
   });
+  if (!scope.reading.isUp)
+    warnOwnName(service, [fullName(scope, member.key), ...attachments.flatMap(({ aliases }) => aliases)], scope);
   return sortedBy(attachments, ({ target }) => target);
+}
+
+function warnOwnName({ healthcheck = {}, hostname }: Service, names: readonly string[], { notes }: StackScope): void {
+  const command = healthcheck.disable === true ? "" : (healthcheck.test ?? []).join(" ");
+  const hosts = [...command.toLowerCase().matchAll(HOST_IN_COMMAND)].map((match) => match[1] ?? match[2]);
+  // The hostname is in /etc/hosts.
+  const name = names.find((each) => each !== hostname && hosts.includes(each.toLowerCase()));
+  if (name !== undefined)
+    notes.add(
+      locationOf(healthcheck, "test"),
+      `the health check calls ${name}, a name that reaches the task only once it is healthy: deploy with "tsswarm up", or call localhost`,
+    );
 }
 
 /**

@@ -13,6 +13,8 @@ import { Notes, Obstacles } from "../notes.ts";
 import { sortedBy } from "../location.ts";
 import { checkReferences } from "../project/references.ts";
 import type { Service } from "../types.ts";
+import { discoveryOf } from "../up/names.ts";
+import { withClusterNetworks } from "../up/networks.ts";
 import { withBackups } from "./backups.ts";
 import { type ServiceBuild, asBuilt, buildsOf, checkNoBuilds } from "./builds.ts";
 import { containerOf } from "./container.ts";
@@ -46,8 +48,9 @@ export function stackOf(
   name: string,
   { build = false, allow = [] }: { readonly build?: boolean; readonly allow?: readonly Allowance[] } = {},
 ): ConvertedStack {
-  const { model } = project;
-  const scope = { ...project, stack: name, notes: new Notes(), obstacles: new Obstacles(), allowed: allow };
+  const written = { ...project, stack: name, notes: new Notes(), obstacles: new Obstacles(), allowed: allow };
+  const model = project.reading.isUp ? withClusterNetworks(written) : project.model;
+  const scope = { ...written, model };
   checkStackSize({ objects: Object.keys(model.services ?? {}).length });
   if (project.reading.files.isPasted === true) checkNoBuilds(scope);
   checkReferences(model);
@@ -97,6 +100,7 @@ function serviceSpec(
     mode,
     task: messageOf(TASK, service, {
       container,
+      discovery: scope.reading.isUp ? discoveryOf(service, scope) : undefined,
       ...resourcesOf(service),
       restart: restartOf(service, isAwaited),
       placement: placementOf(service, mode.$case.startsWith("global")),

@@ -21,7 +21,6 @@ const IGNORED: Readonly<Record<string, string>> = {
   cgroup: NAMESPACE,
   cgroup_parent: NOT_FOR_SERVICES,
   cgroupns_mode: NAMESPACE,
-  container_name: "containers are named after their tasks; use a network alias for another host name",
   cpu_count: CPU,
   cpu_percent: CPU,
   cpu_period: CPU,
@@ -35,10 +34,8 @@ const IGNORED: Readonly<Record<string, string>> = {
   device_cgroup_rules: "list the devices in devices",
   domainname: "set the sysctl kernel.domainname",
   expose: "services on the same network can reach each other on every port",
-  external_links: LINKS,
   gpus: GPUS,
   isolation: "it is only for Windows",
-  links: LINKS,
   mac_address: NOT_FOR_SERVICES,
   models: NOT_FOR_SERVICES,
   oom_kill_disable: "use oom_score_adj",
@@ -52,6 +49,12 @@ const IGNORED: Readonly<Record<string, string>> = {
   storage_opt: NOT_FOR_SERVICES,
   use_api_socket: "bind mount /var/run/docker.sock instead",
   uts: NAMESPACE,
+};
+
+const IGNORED_UNLESS_UP: Readonly<Record<string, string>> = {
+  container_name: 'containers are named after their tasks; use a network alias for another host name, or "tsswarm up"',
+  external_links: LINKS,
+  links: LINKS,
 };
 
 /** Runtimes that isolate no more than tsswarm's own. */
@@ -81,6 +84,7 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
       scope.obstacles.add(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
     else scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
   }
+  if (!scope.reading.isUp) warnIgnored(scope, service, IGNORED_UNLESS_UP);
   warnIgnored(scope, service, { ...IGNORED, runtime: "tsswarm uses its own runtime" });
   warnIgnored(scope, service.deploy?.resources?.reservations, { devices: GPUS });
 }

@@ -8,13 +8,7 @@ import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
 
 import { ReservationFile, type SavedNetwork } from "../../../../agent/network/bridge/reservations.ts";
-import {
-  PASS_RULES,
-  addPorts,
-  passMessages,
-  portElements,
-  tableRules,
-} from "../../../../agent/network/bridge/rules.ts";
+import { PASS_RULES, TABLES, passMessages, tableRules } from "../../../../agent/network/bridge/rules.ts";
 import {
   addressAt,
   gatewayOf,
@@ -29,6 +23,7 @@ import { encodeMessage } from "../../../../native/network/netlink-bytes.ts";
 import { netmaskOf, overlaps, printAddress, printCidr, toIpRange } from "../../../../proto/base/ip.ts";
 import { createLogger } from "../../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../../proto/gen/specs.ts";
+import { portElements, portMessages } from "../../../../agent/network/bridge/port-maps.ts";
 
 const PORT = PortConfig.fromPartial({ publishedPort: 8_080, targetPort: 80 });
 
@@ -128,7 +123,7 @@ test("an address round-trips through its number", () => {
 
 test("a published port is one element per family, mapping protocol and port to address and port", () => {
   const elements = (port: PortConfig, v6?: string): readonly string[] =>
-    portElements(port, v6 === undefined ? { v4: "172.30.0.2" } : { v4: "172.30.0.2", v6 }).map(
+    portElements({ port, addresses: ["172.30.0.2", v6 ?? []].flat() }).map(
       ({ family, key, data }) => `${family} ${Buffer.from(key).toString("hex")} ${Buffer.from(data).toString("hex")}`,
     );
   assert.deepEqual(elements(PORT), ["v4 060000001f900000 ac1e000200500000"]);
@@ -141,12 +136,12 @@ test("a published port is one element per family, mapping protocol and port to a
 
 test("thousands of published ports fit into messages", () => {
   const elements = Array.from({ length: 5_500 }, (_, index) =>
-    portElements({ ...PORT, publishedPort: index + 1 }, { v4: "172.30.0.2", v6: "fd00:254:1::2" }),
+    portElements({ port: { ...PORT, publishedPort: index + 1 }, addresses: ["172.30.0.2", "fd00:254:1::2"] }),
   );
-  const messages = addPorts(elements.flat());
+  const messages = portMessages(TABLES, "add", elements.flat());
   assert.equal(messages.length, 12);
   for (const message of messages) assert.ok(encodeMessage(message, 1).length < 65_536);
-  assert.deepEqual(addPorts([]), []);
+  assert.deepEqual(portMessages(TABLES, "add", []), []);
 });
 
 test("the table's rules mention no container, and each has a comment with its purpose", () => {

@@ -118,6 +118,8 @@ const REQUESTS: Record<string, Call[]> = {
   "--ipc": container({ ipcMode: "host" }),
   "a seccomp profile for a service": container({ seccomp: "unconfined" }),
   "--userns": container({ usernsMode: "host" }),
+  "service discovery as in Compose": service({ task: { discovery: { links: {} } } }),
+  "publishing a port on one address": service({ endpoint: { ports: [{ hostIp: "127.0.0.1" }] } }),
   "--acme-dns-job": cluster({ acme: { dns: { job: "dns" } } }),
   "a route": route({}),
   "this route option": route({ options: { exact: true } }),

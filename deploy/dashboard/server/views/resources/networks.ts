@@ -3,7 +3,7 @@
 import { isSwarmError, notFound } from "../../../../../proto/base/errors.ts";
 import { isDirect } from "../../../../../proto/model/network/driver.ts";
 import { hasEncryptedOption } from "../../../../../proto/model/network/encryption.ts";
-import { effectivePorts, isIngressPort, protocolName } from "../../../../../proto/model/network/port.ts";
+import { effectivePorts, isIngressPort, protocolName, addressPrefix } from "../../../../../proto/model/network/port.ts";
 import { addressesOn, usesNetwork } from "../../../../../proto/model/network/users.ts";
 import { nodeNameOf } from "../../../../../proto/model/node.ts";
 import { activeServices } from "../find.ts";
@@ -34,7 +34,7 @@ export function portRows(snapshot: Snapshot): readonly PortRow[] {
     .sort((a, b) => a.port.publishedPort - b.port.publishedPort)
     .map(({ port, service }) => ({
       service,
-      published: `${port.publishedPort || "any"}/${protocolName(port.protocol)}`,
+      published: `${addressPrefix(port)}${port.publishedPort || "any"}/${protocolName(port.protocol)}`,
       target: port.targetPort,
       isIngress: isIngressPort(port),
     }));

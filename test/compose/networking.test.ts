@@ -1,0 +1,114 @@
+// One project on a bridge network across nodes: names before a task is healthy, a DNS server at a static address, and
+// ports on one address through a daemon restart and an update by Docker's API.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { test } from "node:test";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { ROOT } from "../support/source-tree.ts";
+import { untilPasses } from "../support/time/until-passes.ts";
+import { Project } from "./support/project.ts";
+
+const lab = await openTestLab({ name: "names", workers: 1 });
+const W1 = lab.address("w1");
+const project = new Project(lab, "mail", {
+  "compose.yml": `
+x-base: &base { image: "tsswarm/demo:1", restart: always, stop_grace_period: 0s }
+services:
+  broker:
+    <<: *base
+    entrypoint: [sh, -c, "echo broker > /tmp/index.html && exec httpd -f -h /tmp -p broker:80"]
+    container_name: Mail.Broker
+    external_links: ["web:peer"]
+    dns: [10.213.7.2]
+    healthcheck: { test: "wget -qO- http://broker/ && wget -qO- http://peer/", interval: 1s, timeout: 2s, retries: 30 }
+    deploy: { placement: { constraints: [node.hostname==m1] } }
+  web:
+    <<: *base
+    networks: { default: { ipv4_address: 10.213.7.2 } }
+    healthcheck: { test: "wget -qO- http://Mail.Broker/", interval: 1s, timeout: 2s, retries: 30 }
+    ports: ["127.0.0.2:8080:80", "[::1]:8081:80", "${W1}:8082:80", "127.0.0.1:8082:80", "127.0.0.1::80", "127.0.0.1:53:53/udp", "[::1]:53:53/udp"]
+networks:
+  default: { driver: bridge, ipam: { config: [{ subnet: 10.213.7.0/24 }] } }`,
+});
+
+const DNS_SERVER = `
+const { decode, encode } = require("dns-packet");
+const socket = require("dgram").createSocket("udp4", (bytes, { port, address }) => {
+  const query = decode(bytes);
+  const answers = [{ type: "A", name: query.questions[0].name, data: "192.0.2.7" }];
+  socket.send(encode({ ...query, type: "response", answers }), port, address);
+}).bind(53, () => console.log("ready"));`;
+
+async function assertPorts(): Promise<void> {
+  const open: string[] = [];
+  for (const node of ["m1", "w1"])
+    for (const host of ["127.0.0.1", "127.0.0.2", "[::1]", W1, lab.address("m1")])
+      for (const port of [8080, 8081, 8082])
+        if ((await lab.http(node, `http://${host}:${port}/`)) !== undefined) open.push(`${node} ${host}:${port}`);
+  assert.deepEqual(open, [`m1 ${W1}:8082`, "w1 127.0.0.1:8082", "w1 127.0.0.2:8080", "w1 [::1]:8081", `w1 ${W1}:8082`]);
+}
+
+test("health checks reach their own service and each other, and a second up changes nothing", async () => {
+  await project.run("up");
+  assert.equal(await project.exec("web", "wget -qO- http://mail-broker-1/"), "broker\n");
+  const before = await project.taskIds("broker", "web");
+  await project.run("up");
+  assert.deepEqual(await project.taskIds("broker", "web"), before);
+});
+
+test("a DNS server answers at its static address and on its loopback UDP ports", async (t) => {
+  const [web] = await lab.untilRunning("mail_web", 1);
+  const server = spawn(
+    "nsenter",
+    [`--net=/proc/${web?.status.container?.pid}/ns/net`, process.execPath, "-e", DNS_SERVER],
+    { cwd: ROOT },
+  );
+  t.after(() => server.kill());
+  await once(server.stdout, "data", { signal: AbortSignal.timeout(30_000) });
+  assert.match(await project.exec("broker", "nslookup -type=a mx.test."), /192\.0\.2\.7/);
+  for (const host of ["127.0.0.1", "::1", W1]) {
+    const { stdout } = await lab.on("w1", ["busybox", "nslookup", "-type=a", "-timeout=2", "mx.test.", host]);
+    assert.equal(stdout.includes("192.0.2.7"), host !== W1, host);
+  }
+});
+
+test("a port is open on its address and nowhere else", async () => {
+  await assertPorts();
+  const listed = await lab.run("service", "ps", "--format", "{{.Ports}}", "mail_web");
+  assert.ok(await lab.http("w1", `http://${/127\.0\.0\.1:\d{5}/.exec(listed)?.[0] ?? assert.fail(listed)}/`));
+  const gateway = "$(ip route | awk '/^default/ { print $3 }')";
+  assert.match(await project.exec("web", `wget -qO- http://${gateway}:8080/ 2>&1 || true`), /refused/);
+  const route = `table local 127.0.0.2 via ${W1}`;
+  const asNeighbor = `echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet && ip route add ${route} &&
+    { curl -s --max-time 1 http://127.0.0.2:8080/; echo "exit $?"; ip route del ${route}; }`;
+  assert.equal((await lab.on("m1", ["sh", "-c", asNeighbor])).stdout, "exit 28\n");
+});
+
+test("a daemon restart and an update through Docker's API keep the addresses", async () => {
+  await lab.kill("w1");
+  assert.ok(await lab.http("w1", "http://127.0.0.2:8080/"));
+  await lab.start("w1");
+  await untilPasses(assertPorts);
+  const api = async (path: string, ...flags: string[]): Promise<string> => {
+    const { socket } = labNodePaths(lab.lab.name, "m1");
+    const ran = await lab.on("m1", [
+      "curl",
+      "-s",
+      "--fail-with-body",
+      "--unix-socket",
+      socket,
+      ...flags,
+      `http://localhost/services/mail_web${path}`,
+    ]);
+    assert.equal(ran.code, 0, ran.stdout);
+    return ran.stdout;
+  };
+  const { Spec, Version } = JSON.parse(await api(""), (key, value: unknown) => (key === "HostIp" ? undefined : value));
+  Spec.EndpointSpec.Ports.push({ TargetPort: 80, PublishedPort: 8090, PublishMode: "host" });
+  await api(`/update?version=${Version.Index}`, "--json", JSON.stringify(Spec));
+  await untilPasses(async () => assert.ok(await lab.http("m1", `http://${W1}:8090/`)));
+  await untilPasses(assertPorts);
+});
