@@ -23,16 +23,25 @@ export function withEffectiveMounts(
     : container.mounts.map((mount) => ({ ...mount, bindMapped: false }));
   return withMounts(
     requested,
-    mounts.map((mount) => withSharing(withVolumeStack(withEarlierDigest(mount, before), before), before)),
+    mounts.map((mount) => withSharing(withVolumeStack(mount, before), before)),
   );
 }
 
-/** Pushing the image, or deploying from another manager, must not replace tasks that mount the same digest. */
-function withEarlierDigest(mount: Mount, before: NormalizedServiceSpec | undefined): Mount {
-  const { image } = mount;
-  const earlier = earlierImageMount(mount, before)?.image;
-  if (image === undefined || earlier === undefined || !["", earlier.digest].includes(image.digest)) return mount;
-  return { ...mount, image: { ...earlier, subpath: image.subpath, files: image.files ?? earlier.files } };
+/**
+ * Pushing the image, or deploying from another manager, must not replace tasks that mount the same digest. Docker's API
+ * and older clients send only the path of project files, which is not valid by itself.
+ */
+export function withEarlierImages(
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): NormalizedServiceSpec {
+  const mounts = spec.task.container.mounts.map((mount) => {
+    const { image } = mount;
+    const earlier = earlierImageMount(mount, before)?.image;
+    if (image === undefined || earlier === undefined || !["", earlier.digest].includes(image.digest)) return mount;
+    return { ...mount, image: { ...earlier, subpath: image.subpath, files: image.files ?? earlier.files } };
+  });
+  return withMounts(spec, mounts);
 }
 
 /** How `before` mounts the same named volume. */

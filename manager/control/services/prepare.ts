@@ -26,7 +26,7 @@ import { allowListWarnings } from "./allow-warnings.ts";
 import { autoscaleWarnings } from "./autoscale.ts";
 import { withEffectiveDigest } from "./image.ts";
 import { logWarnings } from "./log-warnings.ts";
-import { withEarlierSeeds, withEffectiveMounts } from "./mounts.ts";
+import { withEarlierImages, withEarlierSeeds, withEffectiveMounts } from "./mounts.ts";
 import { checkConflicts, networkWarnings } from "./networks.ts";
 import { noEffectWarnings } from "./no-effect.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
@@ -47,7 +47,7 @@ export function preparedSpec(
   { before, isResolved = true, store }: PrepareOptions,
 ): NormalizedServiceSpec {
   if (request.spec === undefined) throw fieldError("spec", "a service needs a spec");
-  const kept = withKeptSettings(normalizeServiceSpec(request.spec), before);
+  const kept = withEarlierImages(withKeptSettings(normalizeServiceSpec(request.spec), before), before);
   // An invalid policy must not pass for the empty one, which removes autoscaling.
   validateServiceSpec({ ...kept, autoscale: request.spec.autoscale });
   checkImageVolumes(request.imageVolumes);

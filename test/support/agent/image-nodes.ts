@@ -204,7 +204,7 @@ export class ImageNode {
     const provider = new ImageProvider({
       images: {
         find: (ref) => Promise.resolve(this.#images.has(ref) ? { id: ref, digest, from: "registry" } : undefined),
-        resolve: (id) => Promise.resolve({ id, config: {}, layers: [] } as never),
+        resolve: (id) => Promise.resolve({ id, config: { config: {} }, layers: [] } as never),
         pull: ({ origins }, until) => this.#take(image, origins, until),
       },
       registries: {

@@ -46,7 +46,7 @@ class Ground {
     this.provider = new ImageProvider({
       images: {
         find: (ref) => Promise.resolve(this.here.get(ref)),
-        resolve: (id) => Promise.resolve({ id, config: {}, layers: [] } as never),
+        resolve: (id) => Promise.resolve({ id, config: { config: {} }, layers: [] } as never),
         pull: (request, signal) => this.#pull(request, signal),
       },
       registries: { resolve: (_, login, signal) => this.#root(login, signal), origin: () => this.#origin() },

@@ -7,7 +7,7 @@ import type { TaskStreams } from "../../../../manager/control/streams/exec.ts";
 import { newStep } from "../../../../manager/control/stack/deployments.ts";
 import { updateService } from "../../../../manager/control/services/update-service.ts";
 import { ImageSources } from "../../../../manager/dispatcher/images/sources.ts";
-import { ImageCopier } from "../../../../manager/leader/image-copier.ts";
+import { ImageCopier, type ImageCopierOptions } from "../../../../manager/leader/image-copier.ts";
 import { neededAmong } from "../../../../manager/store/image-needs.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
@@ -15,11 +15,12 @@ import { systemRandom } from "../../../../proto/base/random.ts";
 import { type InventoryImage, InventoryTag, TellImagesRequest } from "../../../../proto/gen/blobs.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
-import { NodeRole } from "../../../../proto/gen/specs.ts";
+import { Mount, Mount_Type, NodeRole } from "../../../../proto/gen/specs.ts";
 import { Deployment } from "../../../../proto/gen/stacks.ts";
 import { DeploymentState, withMeta } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
+import { FILES_REPOSITORY } from "../../../../proto/model/image/project-files.ts";
 import {
   addCluster,
   addNode,
@@ -29,6 +30,9 @@ import {
   webSpec,
 } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { replicateFiles } from "../../../../manager/images/project-files.ts";
+import { sendImage } from "../../../../manager/control/images/send-image.ts";
+import { checkRollbackImage } from "../../../../manager/control/services/image.ts";
 
 const [OLD = "", NEW = ""] = ["a", "b"].map((hex) => `sha256:${hex.repeat(64)}`);
 const signal = new AbortController().signal;
@@ -39,6 +43,12 @@ const pulled = (digest: string, from = "docker.io/library/web"): InventoryImage 
   publishedIn: [from],
   isLocal: false,
 });
+const FILES: InventoryImage = { ...built(`sha256:${"f".repeat(64)}`), filesStack: "shop" };
+
+function withFiles(stack = "shop"): ReturnType<typeof webSpec> {
+  const image = { digest: FILES.digest, files: { path: "./conf", stack } };
+  return webSpec({ mounts: [Mount.create({ type: Mount_Type.IMAGE, source: "./conf", target: "/conf", image })] });
+}
 
 function as(nodeId: string): CallContext {
   return { caller: { kind: "node", role: "worker", clusterId: "c1", addr: "10.0.0.9:5000", nodeId }, signal };
@@ -51,14 +61,15 @@ class Leader {
   /** Nodes that were sent an image, in order. */
   readonly sent: string[] = [];
   failing: readonly string[] = [];
-  readonly #copier = new ImageCopier({
+  readonly deps: ImageCopierOptions = {
     store: this.store,
     sources: this.sources,
     clock: this.clock,
     random: systemRandom,
     logger: silentLogger,
     streams: { connect: (target, request) => this.#receive(target, request) },
-  });
+  };
+  readonly #copier = new ImageCopier(this.deps);
 
   constructor(t: TestContext) {
     const over = new AbortController();
@@ -108,14 +119,18 @@ class Leader {
   ): ReturnType<TaskStreams["connect"]> {
     assert.ok(open.kind?.$case === "image");
     const { digest } = open.kind.value;
-    assert.deepEqual(open.kind.value, { digest, name: `docker.io/library/web@${digest}`, isReplica: true });
+    assert.deepEqual(open.kind.value, {
+      digest,
+      name: `${digest === FILES.digest ? FILES_REPOSITORY : "docker.io/library/web"}@${digest}`,
+      isReplica: true,
+    });
     assert.ok((await this.sources.handlers.mayRead({ digest, nodeId }, as(nodeId))).allowed);
     this.sent.push(nodeId);
     if (this.failing.includes(nodeId)) {
       yield { frame: { $case: "error", value: { code: "ResourceExhausted", message: "the disk is full" } } };
       return;
     }
-    await this.report(nodeId, received(digest));
+    await this.report(nodeId, digest === FILES.digest ? FILES : received(digest));
     yield { frame: { $case: "exit", value: { code: 0 } } };
   }
 }
@@ -301,4 +316,58 @@ test("managers learn each other's tags, and workers are excluded", async (t) => 
   await report("m1", []);
   assert.deepEqual(await digests("m2"), []);
   await assert.rejects(report("m1", [{ ...tag, tag: "x".repeat(513) }]), { code: "InvalidArgument" });
+});
+
+test("project files go to every manager, and to a worker only for a task of their stack", async (t) => {
+  const leader = new Leader(t);
+  const { digest } = FILES;
+  await leader.join("m1", "w1", "w2");
+  await leader.report("m1", FILES);
+  await addService(leader.store, "s1", { spec: withFiles() });
+  assert.deepEqual(await leader.sentWithin(30), []);
+  await leader.join("m2", "m3");
+  assert.deepEqual(await leader.sentWithin(30), ["m2", "m3"]);
+  for (const [nodeId, stack] of Object.entries({ w1: "shop", w2: "bank" })) {
+    await addTask(leader.store, stack, {
+      nodeId,
+      serviceId: "s1",
+      spec: withFiles(stack).task,
+      desiredState: TaskState.RUNNING,
+    });
+    assert.equal((await leader.sources.handlers.mayRead({ digest, nodeId }, as("m1"))).allowed, stack === "shop");
+  }
+  const push = sendImage(
+    { ...leader.deps, imageRights: leader.sources },
+    { digest, name: "a", nodeRefs: [] },
+    as("m1"),
+  );
+  await assert.rejects(Array.fromAsync(push), /only to the nodes of its tasks/);
+});
+
+test("new project files count as stored once a majority of the managers has them", async (t) => {
+  const leader = new Leader(t);
+  const replicate = (stack: string, dryRun: boolean): Promise<boolean> =>
+    replicateFiles(leader.deps, { digest: FILES.digest, stack, dryRun }, signal);
+  await leader.join("m1", "m2", "m3", "w1");
+  await leader.report("w1", FILES);
+  assert.equal(await replicate("shop", true), false);
+  await leader.report("m1", FILES);
+  assert.deepEqual([await replicate("shop", true), await replicate("bank", true), leader.sent], [true, false, []]);
+  leader.failing = ["m2", "m3"];
+  await assert.rejects(replicate("shop", false), /majority.*m2: the disk is full/);
+  leader.failing = ["m2"];
+  assert.equal(await replicate("shop", false), true);
+  await leader.down("m1");
+  assert.equal(await replicate("shop", true), true);
+});
+
+test("a rollback to project files that no node has is rejected", async (t) => {
+  const leader = new Leader(t);
+  const { locations } = leader.sources;
+  const check = (): void =>
+    checkRollbackImage({ whyImageIsLost: (image) => locations.whyLost(image) }, { from: webSpec(), to: withFiles() });
+  await leader.join("m1");
+  assert.throws(check, /that version of \.\/conf: no running node has it/);
+  await leader.report("m1", FILES);
+  check();
 });

@@ -1,0 +1,183 @@
+// Project files from the client's disk to a node's image store, on to another node, and until they are removed.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import * as fs from "node:fs";
+import { createServer } from "node:net";
+import { test } from "node:test";
+import type { ClusterNeeds } from "../../agent/image/cleanup/service-images.ts";
+import type { Origin } from "../../agent/image/content.ts";
+import { ImageProvider, type RequestedImage } from "../../agent/image/provide.ts";
+import type { ImageStore } from "../../agent/image/store/image-store.ts";
+import { type ScannedFiles, scanFiles } from "../../deploy/client/operations/up/scan-files.ts";
+import { systemClock } from "../../proto/base/clock.ts";
+import { silentLogger } from "../../proto/base/log.ts";
+import { MountedImage } from "../../proto/gen/specs.ts";
+import { mountedImageOf } from "../../proto/model/image/mounted-images.ts";
+import { FILES_BYTES_MAX } from "../../proto/model/image/project-files.ts";
+import { type Files, writeFiles } from "../compose/support/files.ts";
+import { openStore, scratch, signal, statuses } from "./support/image-archives.ts";
+
+/** Returns a directory in a new project. */
+function conf(files: Files = { key: "secret" }): string {
+  const dir = `${scratch()}/conf`;
+  writeFiles(dir, files);
+  return dir;
+}
+
+function upload(store: ImageStore, scanned: ScannedFiles, stack = "shop"): Promise<string> {
+  return store.files.store({ stack, archiveHash: scanned.archiveHash }, scanned.archive(), signal);
+}
+
+async function unpacked(scanned: ScannedFiles): Promise<string> {
+  const { store } = await openStore();
+  return `${(await store.resolve(await upload(store, scanned))).layers[0]}/files`;
+}
+
+function list(dir: string, format: string): readonly string[] {
+  const text = execFileSync("find", [dir, "!", "-type", "s", "-printf", `${format}\\0`], { encoding: "latin1" });
+  return text.split("\0").slice(0, -1).sort();
+}
+
+test("a linked directory arrives with its names, modes, owners, times and links, but without sockets", async () => {
+  const dir = conf({
+    "./": { mode: 0o750, owner: 501 },
+    run: { text: "#!/bin/sh", mode: 0o4755 },
+    key: { text: "k".repeat(300_000), mode: 0o600, owner: 3_000_000 },
+    "empty/": { mode: 0o1777 },
+    [`a b\n/é\\${"x".repeat(200)}`]: "",
+    outside: { link: "../missing" },
+    loop: { link: "." },
+    "../link": { link: "conf" },
+  });
+  fs.writeFileSync(Buffer.from(`${dir}/\xff`, "latin1"), "not UTF-8");
+  fs.linkSync(`${dir}/key`, `${dir}/same`);
+  fs.utimesSync(`${dir}/run`, 1e9, 1e9);
+  execFileSync("mkfifo", [`${dir}/pipe`]);
+  await using server = createServer().listen(`${dir}/socket`);
+  await once(server, "listening");
+  const scanned = await scanFiles(`${dir}/../link`);
+  assert.partialDeepStrictEqual(scanned, { kind: "directory", bytes: 300_018, skipped: [`${dir}/socket`] });
+  const [copy, format] = [await unpacked(scanned), "%P %y %m %U:%G %Ts %n %l"];
+  assert.deepEqual(list(copy, format), list(dir, format));
+  assert.equal(fs.readFileSync(`${copy}/same`, "utf8"), "k".repeat(300_000));
+  for (const name of ["pipe", "socket"]) await assert.rejects(scanFiles(`${dir}/${name}`), /only on its own host/);
+});
+
+test("the content ignores times and who checked the project out, and nothing else", async () => {
+  const after = async (script: string): Promise<string> => {
+    const cwd = conf({ a: "1", l: { link: "a" } });
+    execFileSync("sh", ["-ec", script], { cwd });
+    return (await scanFiles(cwd)).content;
+  };
+  const same = ["true", "touch -d 2001-01-01 a .", "chown -R 501:20 ..; chmod -R g+w ."];
+  const different = ["true", "printf 2 >a", "chmod +x a", "chown 9 a", "chgrp 9 a", "mv a b", "mkdir d", "ln -sf b l"];
+  assert.equal(new Set(await Promise.all(same.map(after))).size, 1);
+  assert.equal(new Set(await Promise.all(different.map(after))).size, different.length);
+});
+
+test("an excluded path leaves an empty mount point", async () => {
+  const dir = conf({ "data/rows": "1", file: "2", l: { link: "data" } });
+  const scanned = await scanFiles(dir, { exclude: ["data", "file", "a/b", "l/x", "../y"].map((to) => `${dir}/${to}`) });
+  assert.equal(scanned.bytes, 0);
+  assert.deepEqual(list(await unpacked(scanned), "%y %P"), ["d ", "d a", "d a/b", "d data", "f file", "l l"]);
+});
+
+test("files from macOS belong to root, and any user may write to those that are not private", async () => {
+  const [shared, own] = [0o644, 0o600].map((mode) => ({ mode, owner: 501 }));
+  const dir = conf({ "./": { mode: 0o755, owner: 501 }, db: { ...shared }, "my.cnf": { ...shared }, key: { ...own } });
+  Object.defineProperty(process, "platform", { value: "darwin" });
+  const scanned = await scanFiles(dir, { isWritable: true }).finally(() =>
+    Object.defineProperty(process, "platform", { value: "linux" }),
+  );
+  assert.deepEqual(scanned.rootOnly, [`${dir}/key`]);
+  assert.deepEqual(list(await unpacked(scanned), "%m %U %P"), ["600 0 key", "644 0 my.cnf", "666 0 db", "777 0 "]);
+});
+
+test("missing, reserved, unreadable and oversized files are rejected before anything is sent", async () => {
+  const dir = conf({ "../": { mode: 0o755 }, key: { text: "k", mode: 0o600 } });
+  await assert.rejects(scanFiles(`${dir}/none`), { code: "NotFound" });
+  await assert.rejects(scanFiles(conf({ ".wh.a": "" })), /rename .*conf\/\.wh\.a/);
+  process.seteuid?.(501);
+  await assert.rejects(scanFiles(dir), /conf\/key.*make it readable/).finally(() => process.seteuid?.(0));
+  fs.truncateSync(`${dir}/key`, FILES_BYTES_MAX + 1);
+  await assert.rejects(scanFiles(dir), /larger than 10 ?GiB/);
+});
+
+test("files that change after the scan, or have too many entries, are not stored", async () => {
+  const { store } = await openStore();
+  for (const [script, error] of [
+    ["echo more >>key", /key changed while it was being read/],
+    [": >key", /key was truncated/],
+    ["rm key", /key.*stop the program/],
+    ["cp -p key ../old; printf SECRET >key; touch -r ../old key", /changed while they were being sent/],
+  ] as const) {
+    const cwd = conf();
+    const scanned = await scanFiles(cwd);
+    execFileSync("sh", ["-ec", script], { cwd });
+    await assert.rejects(upload(store, scanned), error);
+  }
+  const options = { reference: "", message: "", config: {}, entriesMax: 1 };
+  await assert.rejects(statuses(store.importTar(options, (await scanFiles(conf())).archive(), signal)), /1 entries/);
+  assert.deepEqual(await store.list(), []);
+});
+
+test("a stack's repeated upload is the same image, and another stack's shares no layer with it", async () => {
+  const [{ store }, scanned] = [await openStore(), await scanFiles(conf())];
+  assert.equal(await upload(store, scanned), await upload(store, scanned));
+  await upload(store, scanned, "bank");
+  assert.equal(new Set((await store.list()).flatMap(({ layers }) => layers)).size, 2);
+});
+
+test("a node of another architecture gets them from peers only, and only as their stack's files", async () => {
+  const [{ store }, other] = [await openStore(), await openStore(undefined, { architecture: "arm64" })];
+  const digest = await upload(store, await scanFiles(conf()));
+  const origins: Origin[] = [];
+  const noRegistry = (): never => assert.fail("a registry was used");
+  const provider = new ImageProvider({
+    images: other.store,
+    registries: { resolve: noRegistry, origin: noRegistry },
+    loginsFor: noRegistry,
+    peers: { begin: () => () => undefined, origins: () => Promise.resolve(origins), whyNoSource: () => "" },
+    clock: systemClock,
+    logger: silentLogger,
+  });
+  const provide = (wanted: RequestedImage) => provider.provide(wanted, () => undefined, signal);
+  const filesOf = (stack: string): RequestedImage =>
+    mountedImageOf({ source: "./conf", image: MountedImage.create({ digest, files: { path: "./conf", stack } }) });
+  await assert.rejects(provide(filesOf("shop")), { code: "Unavailable", message: /\.\/conf are unavailable/ });
+  origins.push({
+    name: "m1",
+    repository: undefined,
+    manifest: (wanted) => store.manifest(wanted),
+    blob: (blob, ...rest) => store.blob(blob.digest, ...rest),
+  });
+  const { id, layers } = await provide(filesOf("shop"));
+  assert.equal(fs.readFileSync(`${layers[0]}/files/key`, "utf8"), "secret");
+  await assert.rejects(provide(filesOf("bank")), /not stored for stack bank/);
+  for (const image of [id, id.slice(7, 9), `web@${digest}`])
+    await assert.rejects(provide({ image }), /holds a stack's/);
+});
+
+test("they are removed an hour after the last need, and never while no manager responds", async () => {
+  let [nowMs, state] = [Date.now(), "unneeded"];
+  const need = { service: "web", image: "web", digest: "", forRollback: true };
+  const needed: ClusterNeeds = (held) =>
+    Promise.resolve(
+      state === "unknown" ? state : held.flatMap(({ id }) => (state === "needed" ? { ...need, id } : [])),
+    );
+  const { dir, store } = await openStore(undefined, { needed, clock: { ...systemClock, now: () => nowMs } });
+  await upload(store, await scanFiles(conf()));
+  const countAfter = async (minutes: number, next: string): Promise<number> => {
+    [nowMs, state] = [nowMs + minutes * 60_000, next];
+    await store.clean(signal);
+    return (await store.list()).length;
+  };
+  assert.equal(await countAfter(59, "unneeded"), 1);
+  assert.equal(await countAfter(600, "unknown"), 1);
+  assert.equal(await countAfter(600, "needed"), 1);
+  assert.equal(await countAfter(59, "unneeded"), 1);
+  assert.equal(await countAfter(1, "unneeded"), 0);
+  assert.throws(() => execFileSync("grep", ["-rq", "secret", dir]), { status: 1 });
+});
