@@ -42,6 +42,7 @@ export async function createContainer(options: CreateContainerOptions, signal: A
   const { id, idMap, network, spec } = options.request;
   let record: ContainerRecord = {
     taskId: network.taskId,
+    joinedTaskId: options.request.joins?.network?.taskId,
     made: false,
     imageId: image.id,
     mountedImageIds: image.mounted?.map((each) => each.id),
@@ -59,7 +60,11 @@ export async function createContainer(options: CreateContainerOptions, signal: A
   const check = healthCheckOf(image.config.config, spec.healthcheck);
   if (check !== undefined) await writeHealth(dir, { check, startedAtMs: 0 });
   const reservation = await deps.network.reserve({ containerId: id, network }, signal);
-  await note({ addresses: reservation.addresses, ports: reservation.ports });
+  await note({
+    addresses: reservation.addresses,
+    ports: reservation.ports,
+    hasOnlyLoopback: reservation.namespace === "none",
+  });
   const held = await withVolumes(options.request, { image, volumes: deps.volumes }, signal);
   const mounts = withLayers(await withDockerPaths(held.spec.mounts, deps), { dir, image });
   const request = { ...held, spec: { ...held.spec, mounts } };

@@ -24,6 +24,10 @@ export interface ContainerRecord {
   readonly stopSignal: number;
   /** In CIDR notation. */
   readonly addresses: readonly string[];
+  /** Without this, a container that has no addresses is on the host's network. */
+  readonly hasOnlyLoopback?: boolean;
+  /** For a sidecar, the task whose network namespace it is in. */
+  readonly joinedTaskId?: string | undefined;
   /** Host ports actually bound. */
   readonly ports: readonly PortConfig[];
 }

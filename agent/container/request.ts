@@ -50,5 +50,7 @@ export interface JoinedContainer {
   readonly pid: number;
   /** Its directory. */
   readonly dir: string;
+  /** Set for a sidecar's target. */
+  readonly taskId?: string;
   readonly idMap?: IdMap | undefined;
 }

@@ -55,6 +55,7 @@ export class ContainerUnit {
   #holdsResources = true;
   /** Creation failed, or the container was removed. */
   #failed = false;
+  #hasExited = false;
 
   constructor(options: UnitOptions) {
     const { existing, id, deps, record } = options;
@@ -77,6 +78,11 @@ export class ContainerUnit {
   /** The PID of the first process, or 0 if there never was one. */
   get pid(): number {
     return this.#pid;
+  }
+
+  /** Unlike the phase, this changes as soon as the process exits, before the resources are released. */
+  get isAlive(): boolean {
+    return this.#existing.kind === "running" && !this.#hasExited;
   }
 
   /** True if the container will not be created again. */
@@ -166,6 +172,7 @@ export class ContainerUnit {
   /** Releases the resources. If that fails, the exit is still reported and removal retries the cleanup. */
   async release(after: ContainerPhase): Promise<void> {
     const { onEnd, deps, title } = this.#options;
+    this.#hasExited = true;
     try {
       await this.#releaseResources();
     } catch (error) {
@@ -213,6 +220,7 @@ export class ContainerUnit {
       await mkdir(this.dir, { recursive: true, mode: 0o700 });
     }
     this.#holdsResources = true;
+    this.#hasExited = false;
     this.#failed = false;
     try {
       const { container, check } = await createContainer(

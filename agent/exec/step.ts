@@ -4,7 +4,7 @@
 
 import { AssertionError, never } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { errorText, isSwarmError, hasReason } from "../../proto/base/errors.ts";
 import { because, codeOnly } from "../../proto/base/reason.ts";
 import type { TaskStatus } from "../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
@@ -139,6 +139,8 @@ function failed(options: StepOptions, error: unknown): Outcome {
   const text = errorText(error).slice(0, ERROR_LENGTH_MAX);
   // A task that failed to stop may still be running, so it must not be reported as ended.
   if (!wantsToRun(desiredState)) return { kind: "retry", error: text };
+  if (hasReason(error, "network-lost"))
+    return withStatus(options, { state: TaskState.SHUTDOWN, message: text, error: "", why: because("network-lost") });
   const temporary = status.state < TaskState.STARTING && isSwarmError(error, "Unavailable", "DeadlineExceeded");
   if (temporary && options.mayRetry) return { kind: "retry", error: text };
   const state = status.state < TaskState.STARTING ? TaskState.REJECTED : TaskState.FAILED;

@@ -19,6 +19,8 @@ export interface NetworkRequest {
   readonly isRouted?: boolean;
   /** Whether its DNS answers depend on its own entry in the network table, which can arrive after the task. */
   readonly needsEndpoint?: boolean;
+  /** A sidecar gets no interface, not even on the default bridge. */
+  readonly isSidecar?: boolean;
   /** Set for a standalone container, absent for a task. */
   readonly standalone?: StandaloneNetworkRequest;
 }

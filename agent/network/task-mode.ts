@@ -11,6 +11,7 @@ import type { NetworkRequest, Reservation, TaskNetworkState } from "./request.ts
 type Known = ReadonlyMap<string, NetworkEntry>;
 
 export function namespaceOf(request: NetworkRequest, known: Known): TaskNetworkState["namespace"] {
+  if (request.isSidecar === true) return "none";
   const drivers = entriesOf(request, known).map(({ driver }) => driver);
   if (drivers.includes(HOST_DRIVER)) return "host";
   return drivers.includes(NULL_DRIVER) ? "none" : "own";

@@ -1,8 +1,8 @@
-// Builds the capsule of an exited task: its exit status, its last health check results, and the tail of its log.
+// Saves the capsule of an exited task: its exit status, its last health check results, and the tail of its log.
 
 import { type ExitRecord, readLogs } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import type { ContainerStatus } from "../../proto/gen/objects.ts";
+import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import { Capsule, type LogLine } from "../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
@@ -10,6 +10,14 @@ import { taskName } from "../../proto/model/task/name.ts";
 import { exitError } from "../exec/exit-error.ts";
 import type { HealthRecord } from "../container/health/file.ts";
 import type { HealthResult } from "../container/health/log.ts";
+import { withDeadline } from "../../proto/base/abort.ts";
+import { errorText } from "../../proto/base/errors.ts";
+import { because } from "../../proto/base/reason.ts";
+import { offerCapsule } from "../../proto/model/monitoring/capsules.ts";
+import { REDIS_DRIVER } from "../../proto/model/task/log-driver.ts";
+import type { HealthMonitor } from "../container/health/monitor.ts";
+import { CLEANUP_TIMEOUT_MS, type ContainerUnit } from "../container/unit.ts";
+import type { TaskDeps } from "./deps.ts";
 
 const LOG_BYTES_MAX = 65_536;
 /** Lines to read from the end of the log. With very short lines, this limit is reached before the byte limit. */
@@ -24,6 +32,37 @@ export interface CapsuleSource {
   readonly reason: string;
   readonly logPath: string;
   readonly clock: Clock;
+}
+
+interface ExitedTask extends Pick<CapsuleSource, "exit" | "status" | "task"> {
+  readonly monitor: HealthMonitor | undefined;
+  readonly unit: ContainerUnit;
+}
+
+/** Saves a capsule, so that users can investigate after the container is gone. */
+export async function saveCapsule(deps: TaskDeps, { exit, monitor, status, task, unit }: ExitedTask): Promise<void> {
+  const { redis, capsules, clock, logger, node } = deps;
+  const isUnhealthy = monitor?.health === ContainerStatus_Health.UNHEALTHY;
+  try {
+    await withDeadline({ clock, ms: CLEANUP_TIMEOUT_MS, what: "reading the log tail" }, async (signal) => {
+      const source = {
+        task,
+        exit,
+        status,
+        checks: monitor?.results ?? [],
+        reason: isUnhealthy ? `unhealthy: ${monitor.reason}` : "",
+        logPath: deps.logs.pathOf(unit),
+        clock,
+      };
+      const capsule = { ...(await capsuleOf(source, signal)), why: isUnhealthy ? because("unhealthy") : undefined };
+      const omitsLog = deps.strict?.has("redis-log-tails") === true && task.spec.container.logDriver !== REDIS_DRIVER;
+      const sent = omitsLog ? { ...capsule, log: [] } : capsule;
+      if (redis !== undefined) offerCapsule(redis, { capsule: sent, nodeId: task.nodeId, nodeName: node.hostname });
+      await capsules.put(capsule);
+    });
+  } catch (error) {
+    logger.warn("failed to save a task's capsule", { task: task.id, error: errorText(error) });
+  }
 }
 
 export async function capsuleOf(source: CapsuleSource, signal: AbortSignal): Promise<Capsule> {

@@ -2,7 +2,7 @@
 // stopped, traffic is drained before a stop, and a capsule is saved after the exit. agent/exec/step.ts chooses the next
 // step.
 
-import type { Container, ExitRecord } from "../../native/index.ts";
+import type { Container } from "../../native/index.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
@@ -12,7 +12,6 @@ import type { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { ContainerSpec, PortConfig } from "../../proto/gen/specs.ts";
 import type { Capsule, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
-import { offerCapsule } from "../../proto/model/monitoring/capsules.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { REDIS_DRIVER, logLimits, withLogDefault } from "../../proto/model/task/log-driver.ts";
 import { type ServiceImage, mountedImageOf } from "../../proto/model/image/mounted-images.ts";
@@ -36,7 +35,7 @@ import { healthView } from "../engine/view.ts";
 import type { Controller, ReportPorts } from "../exec/executor.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { untilUnmounted, usesBlockDevice } from "./block-volumes.ts";
-import { capsuleOf, runningCapsule } from "./capsule.ts";
+import { runningCapsule, saveCapsule } from "./capsule.ts";
 import { taskContainerSource } from "./engine-view.ts";
 import type { TaskFiles } from "./secrets/task-files.ts";
 import type { TaskDeps } from "./deps.ts";
@@ -44,6 +43,7 @@ import { PortWatch } from "./port-watch.ts";
 import { withSeeds } from "./seeds.ts";
 import { serveStream } from "./streams.ts";
 import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
+import type { Sidecars } from "./sidecars.ts";
 
 const SIGKILL = 9;
 /** How long a stop waits for traffic to drain. */
@@ -60,6 +60,7 @@ export class ContainerController implements Controller {
   readonly #unit: ContainerUnit;
   readonly #engineView: TaskContainer | undefined;
   readonly #files: TaskFiles;
+  readonly #sidecars: Sidecars;
   /** Undefined without routes. */
   readonly #ports: PortWatch | undefined;
   #task: NormalizedTask;
@@ -78,6 +79,7 @@ export class ContainerController implements Controller {
     readonly task: NormalizedTask;
     readonly found: FoundContainer;
     readonly files: TaskFiles;
+    readonly sidecars: Sidecars;
     /** Limits concurrent creations. */
     readonly making: Semaphore;
     readonly onClose: (controller: ContainerController) => void;
@@ -85,6 +87,7 @@ export class ContainerController implements Controller {
     const { found, making, deps, task } = options;
     this.#deps = deps;
     this.#files = options.files;
+    this.#sidecars = options.sidecars;
     this.#task = task;
     this.#ports = task.routeTargets && new PortWatch(deps, task);
     this.#health = found.health;
@@ -95,9 +98,17 @@ export class ContainerController implements Controller {
       making,
       id: containerIdOf(task.id),
       title: `${taskName(task)} (${task.id})`,
-      onEnd: (exit) => this.#saveCapsule(exit),
+      onEnd: (exit) =>
+        saveCapsule(deps, {
+          task: this.#task,
+          exit,
+          status: this.status().container,
+          monitor: this.#monitor,
+          unit: this.#unit,
+        }),
       onStep: () => {
         this.#engineView?.changed();
+        this.#sidecars.changed();
         this.#shipLog();
       },
     });
@@ -109,6 +120,8 @@ export class ContainerController implements Controller {
       quiesce: (signal) => this.#quiesce(signal),
     });
     if (found.existing.kind === "running") this.#monitor = this.#monitorOf({ adopted: true });
+    const isHealthy = (): boolean => this.#health === undefined || this.#healthNow() === ContainerStatus_Health.HEALTHY;
+    this.#sidecars.add({ task: () => this.#task, unit: this.#unit, isHealthy });
     this.#shipLog();
   }
 
@@ -166,15 +179,16 @@ export class ContainerController implements Controller {
       await this.#create(image, { task: withoutNetworks(this.#task), report, isTrial: true }, signal);
       this.#readyImage = image;
       await this.#unit.discard(signal);
-    } else await this.#create(image, { task: this.#task, report }, signal);
+    } else if (this.#task.spec.networkOf !== undefined) this.#readyImage = image;
+    else await this.#create(image, { task: this.#task, report }, signal);
   }
 
   start(signal: AbortSignal, report: ReportPorts = ignored): Promise<void> {
-    return this.#thenUnmounted(this.#start(report, signal), signal);
+    return this.#run((soon) => this.#start(report, soon), signal);
   }
 
   wait(signal: AbortSignal, report: ReportPorts = ignored): Promise<void> {
-    return this.#thenUnmounted(this.#wait(report, signal), signal);
+    return this.#run((soon) => this.#wait(report, soon), signal);
   }
 
   shutdown(signal: AbortSignal): Promise<void> {
@@ -225,7 +239,17 @@ export class ContainerController implements Controller {
     this.#engineView?.close();
     this.#deps.shipper?.release(this.#unit.dir);
     this.#unit.close();
+    this.#sidecars.remove(this.#task.id);
     this.#onClose(this);
+  }
+
+  #run(step: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
+    const stop = (): Promise<void> => {
+      const { existing } = this.#unit;
+      return existing.kind === "running" ? this.#stopUntilEnded(existing.container, signal) : this.#shutdown(signal);
+    };
+    const { id, spec } = this.#task;
+    return this.#thenUnmounted(spec.networkOf ? this.#sidecars.run(id, { step, stop }, signal) : step(signal), signal);
   }
 
   /**
@@ -248,9 +272,11 @@ export class ContainerController implements Controller {
     { task, report, isTrial = false }: CreateOptions,
     signal: AbortSignal,
   ): Promise<void> {
+    const isJoining = task.spec.networkOf !== undefined && !isTrial;
+    const joins = isJoining ? { network: await this.#sidecars.join(task.id, signal) } : {};
     const check = await this.#files.provide(
       task,
-      { make: (request) => this.#unit.make({ ...request, isTrial }, image, signal), report },
+      { make: (request) => this.#unit.make({ ...request, isTrial, joins }, image, signal), report },
       signal,
     );
     this.#health = check === undefined ? undefined : { check, startedAtMs: 0 };
@@ -260,7 +286,7 @@ export class ContainerController implements Controller {
     const isUnmade = this.#unit.existing.kind === "none" || this.#unit.existing.kind === "half";
     // #readyImage is lost if the daemon restarted after the task was prepared.
     const isDeferred = mayHaveTrial(this.#task) || usesBlockDevice(this.#deps, this.#task);
-    if (isUnmade && (this.#readyImage !== undefined || isDeferred)) {
+    if (isUnmade && (this.#readyImage !== undefined || isDeferred || this.#task.spec.networkOf !== undefined)) {
       const image = this.#readyImage ?? (await this.#image(ignored, signal));
       await this.#create(image, { task: this.#task, report: ignored }, signal);
     }
@@ -272,6 +298,8 @@ export class ContainerController implements Controller {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already started`);
     }
     if (existing.kind === "created") await this.#recordStart();
+    // If the target has exited, its PID may have led into the namespace of another process.
+    this.#sidecars.checkTarget(this.#task.id);
     await this.#unit.start(signal);
     await this.#untilReady(report, signal);
   }
@@ -354,7 +382,10 @@ export class ContainerController implements Controller {
       clock: this.#deps.clock,
       initial:
         this.#task.status.state >= TaskState.RUNNING ? ContainerStatus_Health.HEALTHY : ContainerStatus_Health.STARTING,
-      onChange: () => this.#engineView?.live.healthChanged(),
+      onChange: () => {
+        this.#engineView?.live.healthChanged();
+        this.#sidecars.changed();
+      },
       phase: adopted ? Number.parseInt(this.#unit.id.slice(0, 8), 16) / 2 ** 32 : undefined,
     });
   }
@@ -402,7 +433,7 @@ export class ContainerController implements Controller {
         return;
       } catch (error) {
         if (signal.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
-        this.#deps.logger.warn("an unhealthy container did not stop; retrying", { task: this.#task.id });
+        this.#deps.logger.warn("a container did not stop; retrying", { task: this.#task.id });
       }
     }
   }
@@ -433,6 +464,7 @@ export class ContainerController implements Controller {
   async #stop(container: Container, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
     await this.#quiesce(signal);
+    await this.#sidecars.stopSidecarsOf(this.#task.id, signal);
     const send = async (number: number): Promise<void> => {
       await this.#engineView?.live.thaw();
       if (this.#unit.existing.kind === "running") this.#engineView?.live.publish("kill", { signal: String(number) });
@@ -452,34 +484,6 @@ export class ContainerController implements Controller {
     await send(SIGKILL);
     const what = "waiting for a killed container to exit";
     await withDeadline({ clock, ms: CLEANUP_TIMEOUT_MS, what, parent: signal }, (soon) => this.#unit.ended(soon));
-  }
-
-  /** Saves a capsule, so that users can investigate after the container is gone. */
-  async #saveCapsule(exit: ExitRecord): Promise<void> {
-    const { redis, capsules, clock, logger, node } = this.#deps;
-    const monitor = this.#monitor;
-    const isUnhealthy = monitor?.health === ContainerStatus_Health.UNHEALTHY;
-    try {
-      await withDeadline({ clock, ms: CLEANUP_TIMEOUT_MS, what: "reading the log tail" }, async (signal) => {
-        const source = {
-          task: this.#task,
-          exit,
-          status: this.status().container,
-          checks: this.healthResults,
-          reason: isUnhealthy ? `unhealthy: ${monitor.reason}` : "",
-          logPath: this.#deps.logs.pathOf(this.#unit),
-          clock,
-        };
-        const capsule = { ...(await capsuleOf(source, signal)), why: isUnhealthy ? because("unhealthy") : undefined };
-        const omitsLog = this.#deps.strict?.has("redis-log-tails") === true && this.spec.logDriver !== REDIS_DRIVER;
-        const sent = omitsLog ? { ...capsule, log: [] } : capsule;
-        if (redis !== undefined)
-          offerCapsule(redis, { capsule: sent, nodeId: this.#task.nodeId, nodeName: node.hostname });
-        await capsules.put(capsule);
-      });
-    } catch (error) {
-      logger.warn("failed to save a task's capsule", { task: this.#task.id, error: errorText(error) });
-    }
   }
 }
 

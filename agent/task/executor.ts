@@ -24,6 +24,7 @@ import { CONCURRENT_CREATES_MAX } from "../container/unit.ts";
 import { TaskFiles } from "./secrets/task-files.ts";
 import type { TaskDeps } from "./deps.ts";
 import { networkRequestOf } from "./request.ts";
+import { Sidecars } from "./sidecars.ts";
 
 /** Timeout for removing a leftover container. */
 const REMOVE_MS_MAX = 30_000;
@@ -42,11 +43,13 @@ export class ContainerExecutor implements Executor {
   /** Tasks that were known to the sweep and have no controller yet. Undefined before the sweep. */
   #awaited: Set<string> | undefined;
   readonly #files: TaskFiles;
+  readonly #sidecars: Sidecars;
 
   constructor(options: ContainerExecutorOptions) {
     this.#options = options;
     this.isDiskNearlyFull = options.isDiskNearlyFull;
     this.#files = new TaskFiles(options);
+    this.#sidecars = new Sidecars(options.clock, (taskId) => this.#awaited?.has(taskId) === true);
   }
 
   /** True once all containers of an earlier daemon are adopted. */
@@ -82,6 +85,7 @@ export class ContainerExecutor implements Executor {
       task,
       found,
       files: this.#files,
+      sidecars: this.#sidecars,
       making: this.#making,
       onClose,
     });

@@ -52,6 +52,7 @@ export function networkRequestOf({
     taskId: id,
     ...(routeTargets && { isRouted: true }),
     ...(spec.discovery && { needsEndpoint: true }),
+    ...(spec.networkOf && { isSidecar: true }),
     networks,
     ports,
     dnsServers: spec.container.dnsServers,

@@ -1,6 +1,6 @@
 // Prepares a standby whose host ports may still be held by the task that it replaces. A trial container is created
 // without networks and then removed, which reveals problems with the image, mounts, user or disk space. The real
-// container is created when the task starts.
+// container is created when the task starts. A sidecar has a trial too, because it chooses its target only then.
 
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isFixedPort } from "../../proto/model/network/port.ts";
@@ -11,8 +11,8 @@ export function needsTrial(task: NormalizedTask): boolean {
 }
 
 /** Does not change during the task's life, so it also works after a daemon restart. */
-export function mayHaveTrial({ ports, replaces }: NormalizedTask): boolean {
-  return replaces !== "" && ports.some(isFixedPort);
+export function mayHaveTrial({ ports, replaces, spec }: NormalizedTask): boolean {
+  return replaces !== "" && (ports.some(isFixedPort) || spec.networkOf !== undefined);
 }
 
 export function withoutNetworks(task: NormalizedTask): NormalizedTask {

@@ -6,7 +6,7 @@ import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { RAN_WELL_MIN_MS, firstDelayMs, ranMs } from "../../proto/model/task/early-exit.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
-import { failedToPull, isStoppedByHost } from "../../proto/model/task/status.ts";
+import { failedToPull, isStoppedByNode } from "../../proto/model/task/status.ts";
 
 /** Maximum restart timestamps stored on a task, and therefore counted in a window. */
 const RESTARTED_MAX = 100;
@@ -17,8 +17,8 @@ const JITTER = 0.25;
 /** Whether an exited task may be restarted. It uses the exit time, so the result does not change later. */
 export function mayRestart(task: NormalizedTask, policy: RestartPolicy): boolean {
   // The policy covers processes that exit. A task that never got its image is always retried, and one that was
-  // stopped with its host is always replaced.
-  if (failedToPull(task.status) || isStoppedByHost(task.status)) return true;
+  // stopped by its node is always replaced.
+  if (failedToPull(task.status) || isStoppedByNode(task.status)) return true;
   if (policy.condition === RestartPolicy_Condition.NONE) return false;
   if (policy.condition === RestartPolicy_Condition.ON_FAILURE && task.status.state === TaskState.COMPLETE) return false;
   if (policy.maxAttempts === 0) return true;

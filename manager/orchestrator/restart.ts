@@ -23,7 +23,7 @@ import { WakeTimes } from "../wake-times.ts";
 import { awaitsBootUntil } from "./host-shutdown.ts";
 import { NO_RESTARTS, mustWait, newTask, removeTask, replaceTask } from "./new-task.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
-import { isStoppedByHost } from "../../proto/model/task/status.ts";
+import { isStoppedByNode } from "../../proto/model/task/status.ts";
 import { drainLimitMs } from "../../proto/model/routes/drain.ts";
 import {
   afterRestart,
@@ -153,7 +153,7 @@ export class RestartPass implements Pass {
 
   #ended(tx: WriteTx, pair: { readonly task: NormalizedTask; readonly service: NormalizedService }, run: Run): boolean {
     const { task, service } = pair;
-    if (isStoppedByHost(task.status)) {
+    if (isStoppedByNode(task.status)) {
       // This is a move, so it has no delay and does not use an attempt.
       const { restarts, restartedAtMs } = task;
       const move = { ...run, id: this.#newId(), delayMs: 0, restarts: { restarts, restartedAtMs } };

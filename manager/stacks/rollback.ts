@@ -26,6 +26,7 @@ import {
   resume,
   type StepChange,
 } from "./turn.ts";
+import { withoutTarget } from "./sidecar-steps.ts";
 
 export function advanceRollback(turn: Turn): void {
   for (const step of turn.steps()) undoAtOnce(turn, step);
@@ -77,7 +78,8 @@ function orFail(turn: Turn, step: NormalizedStep, action: () => void): void {
 function restoreInOrder(turn: Turn, services: readonly NormalizedStep[]): boolean {
   const back = new Set<number>();
   for (const step of services) {
-    if (!step.after.every((position) => back.has(position))) continue;
+    const after = withoutTarget(turn, step, ({ state }) => state >= StepState.UNDOING);
+    if (!after.every((position) => back.has(position))) continue;
     if (step.specBefore !== undefined && !isSettled(turn, step)) restore(turn, currentStep(turn, step));
     if (step.specBefore === undefined || isSettled(turn, step)) back.add(step.position);
   }

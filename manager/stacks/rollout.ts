@@ -22,6 +22,7 @@ import { awaitedGiver, unreleasedText } from "./data-handover.ts";
 import { hasStopped } from "./remove.ts";
 import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
 import { type Turn, attempt, currentStep, resume, updateDeployment, updateStep } from "./turn.ts";
+import { isJoinable, withoutTarget } from "./sidecar-steps.ts";
 
 /** `running` means that all tasks are running, but not yet for the monitor period. */
 type Verdict = { readonly kind: "steady" | "running" } | ({ readonly kind: "waiting" | "failed" } & Failure);
@@ -32,13 +33,19 @@ type Created = Map<NormalizedStep, ServiceProgress>;
 export function advanceRollout(turn: Turn): void {
   const { deployment, now } = turn;
   const steps = turn.steps().filter(({ action }) => action !== Action.REMOVE);
-  const awaited = new Set(steps.flatMap(({ action, after }) => (action === Action.KEEP ? [] : after)));
+  const awaited = new Set(
+    steps.flatMap((step) => (step.action === Action.KEEP ? [] : withoutTarget(turn, step, () => true))),
+  );
   const passed = new Set<number>();
   const created: Created = new Map();
   let isSteady = true;
   let late: Failure | undefined;
   for (const step of steps) {
-    if (step.state === StepState.WAITING && !step.after.every((position) => passed.has(position))) continue;
+    if (
+      step.state === StepState.WAITING &&
+      !withoutTarget(turn, step, isJoinable).every((position) => passed.has(position))
+    )
+      continue;
     // An unchanged service that is down blocks only its dependents.
     const isPassedOver = step.action === Action.KEEP && !awaited.has(step.position);
     const verdict: Verdict = isPassedOver ? { kind: "steady" } : advance(turn, currentStep(turn, step), created);

@@ -47,6 +47,8 @@ interface StatusReasons {
   "container-lost": never;
   "closed-ports": never;
   "host-shutdown": never;
+  /** A sidecar was stopped, because the task whose network it shared has stopped or has a successor. */
+  "network-lost": never;
   /** A task is in a restored backup, but no longer on its node. */
   "ended-since-backup": never;
   "node-left": never;

@@ -82,6 +82,7 @@ const TASK_ROWS = {
   discovery: { flag: null, docker: null, compose: "custom", pretty: null },
   forceUpdate: { flag: "custom", docker: "custom", compose: null, pretty: null },
   networks: { flag: "custom", docker: "custom", compose: "custom", pretty: "custom" },
+  networkOf: { flag: null, docker: null, compose: "custom", pretty: null },
 } as const;
 
 const ENDPOINT_ROWS = {

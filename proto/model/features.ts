@@ -204,6 +204,15 @@ const FOLLOWERS: Feature = {
   otherwise: "refuse",
 };
 
+/** Older nodes would give the task a network of its own. */
+const SIDECARS: Feature = {
+  level: 4,
+  what: "sharing another service's network",
+  fields: ["TaskSpec.networkOf?", "ServiceSpec.task.networkOf?"],
+  otherwise: "refuse",
+  onNodes: true,
+};
+
 const WORKING_SPEC: Feature = {
   level: 3,
   what: "the last version of a service that ran",
@@ -380,6 +389,7 @@ export const FEATURES: readonly Feature[] = [
   STANDBYS,
   DRAIN_STANDBYS,
   FOLLOWERS,
+  SIDECARS,
   LOG_CONFIG,
   LOG_DEFAULT,
   TASK_LOG_DEFAULT,

@@ -22,7 +22,7 @@ export type Model = Mapping<{
 export type Include = Mapping<{ path: Texts; env_file: Texts; project_directory: string }>;
 
 export type Service = Mapping<
-  Record<"image" | "restart" | "stop_grace_period", string> &
+  Record<"container_name" | "image" | "restart" | "stop_grace_period", string> &
     Record<
       "network_mode" | "platform" | "runtime" | "cpus" | "mem_limit" | "mem_reservation" | "memswap_limit",
       string
@@ -62,6 +62,10 @@ export type Service = Mapping<
       configs: readonly FileUse[];
       ulimits: Named<Ulimit>;
       volumes: readonly ServiceMount[];
+      /** The next three name other services. up/sidecars.ts derives them from `network_mode` and `volumes_from`. */
+      follows: Texts;
+      networkOf: { readonly key: string; readonly awaitsHealth: boolean };
+      volumesOf: readonly { readonly key: string; readonly readOnly: boolean }[];
     }
 >;
 

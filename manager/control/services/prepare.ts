@@ -30,6 +30,7 @@ import { withEarlierImages, withEarlierSeeds, withEffectiveMounts } from "./moun
 import { checkConflicts, networkWarnings } from "./networks.ts";
 import { noEffectWarnings } from "./no-effect.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
+import { checkSidecars } from "./sidecars.ts";
 
 type SpecRequest = Pick<CreateServiceRequest, "spec" | "imageVolumes">;
 
@@ -66,6 +67,7 @@ export function checkAgainstCluster(
   before?: NormalizedService,
 ): void {
   checkConflicts(view, id, spec);
+  checkSidecars(view, spec, before?.spec);
   checkHostSysctls(view, spec, before?.spec);
   checkVolumeSizes(view, spec, before);
 }

@@ -8,6 +8,7 @@ import { type RollbackDeps, checkRollbackImage } from "./image.ts";
 import { checkConflicts } from "./networks.ts";
 import { resolveReferences } from "./references.ts";
 import { checkScalable } from "../validate/autoscale.ts";
+import { checkSidecars } from "./sidecars.ts";
 
 interface Rollback {
   readonly service: NormalizedService;
@@ -22,6 +23,7 @@ export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }:
   const spec = resolveReferences(tx, to, service.spec);
   checkConflicts(tx, service.id, spec);
   checkScalable(spec);
+  checkSidecars(tx, spec, service.spec);
   checkRollbackImage(deps, { from: service.spec, to: spec });
   return spec;
 }

@@ -36,6 +36,7 @@ import { serviceWithCounts } from "./counts.ts";
 import { checkedScaling } from "./autoscale.ts";
 import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 import { resolveReferences } from "./references.ts";
+import { checkUnlistedSidecars, sidecarsOf } from "./sidecars.ts";
 
 export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;
@@ -79,6 +80,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
       );
     checkAgainstCluster(tx, { id, spec });
     checkNotRenamed(tx, spec);
+    checkUnlistedSidecars(tx, { spec });
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
     tx.services.create(addRevision(tx, normalizeService(Service.create({ id, spec, specVersion: 1 })), revision));
     const service = findService(tx, id);
@@ -120,7 +122,12 @@ export async function removeService(
     tx.services.update({ ...findService(tx, id), pendingDelete: true });
     if (hidesWarning === true) markSilentRemoval(tx, spec.name);
   });
-  const warnings = removalWarnings(spec);
+  const warnings = [
+    ...removalWarnings(spec),
+    ...sidecarsOf(store.view(), spec).map(
+      ({ name }) => `service ${name} stops too, because it shares the network of ${spec.name}`,
+    ),
+  ];
   return warnings.length === 0 ? { id } : { id, warning: warnings.join("\n") };
 }
 

@@ -16,6 +16,7 @@ import { asMessage } from "../../../proto/model/note.ts";
 import { singleWriterMounts, unshareableVolumeError } from "../../../proto/model/volume/sharing.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";
+import { sidecarsOf } from "./sidecars.ts";
 
 const FLAG = "--canary-traffic";
 const SHARE = { min: 0.01, max: 0.99 } as const;
@@ -42,7 +43,10 @@ export function withRequestedCanary(
   const canary = TrafficCanary.create({ share, durationMs, tasks: request.canary ?? 0 });
   const after = withTrafficCanary(change.after, canary, tx.atMs);
   const obstacle =
-    specObstacle({ ...change, after }) ?? baselineObstacle(tx, { ...change, after }) ?? sizeObstacle(after, canary);
+    sidecarsOf(tx, after.spec).map(({ name }) => `service ${name} can share the network of only one task`)[0] ??
+    specObstacle({ ...change, after }) ??
+    baselineObstacle(tx, { ...change, after }) ??
+    sizeObstacle(after, canary);
   if (obstacle !== undefined)
     throw preconditionError(`service ${after.spec.name} cannot have a traffic canary: ${obstacle}`);
   return after;

@@ -40,6 +40,7 @@ import { checkImageVolumes } from "./storage-warnings.ts";
 import { endedCanaryWarnings, withRequestedCanary } from "./traffic-canary.ts";
 import { checkAgainstAutoscaler, checkedScaling, trialStatus, withTrialTask } from "./autoscale.ts";
 import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
+import { checkUnlistedSidecars } from "./sidecars.ts";
 
 const CANARY_MAX = 100_000;
 
@@ -102,6 +103,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
       ...ignored,
       ...endedCanaryWarnings({ before, after: service }),
       ...renameWarnings(tx, { before: before.spec, spec: service.spec }),
+      ...checkUnlistedSidecars(tx, { before: before.spec, spec: service.spec }),
       ...backupWarnings(before.spec, service.spec),
       ...(service.specVersion === before.specVersion ? [] : rollbackWarnings(service)),
       ...warningsOf(tx, service.spec, imageVolumes),
@@ -117,9 +119,12 @@ function withDroppedSettings(
   before: NormalizedServiceSpec,
 ): NormalizedServiceSpec | undefined {
   const requested = spec && withScheduleSettingsOf(before, withKeptNetworking(normalizeServiceSpec(spec), before));
-  if (requested === undefined || knowsUserns === true) return requested;
+  if (requested === undefined) return undefined;
+  const { networkOf = before.task.networkOf, placement } = requested.task;
+  const { follows } = placement.follows.length > 0 ? placement : before.task.placement;
+  const task = { ...requested.task, networkOf, placement: { ...placement, follows } };
+  if (knowsUserns === true) return { ...requested, task };
   // Clients before 0.3.0 drop the mode, which would run the tasks as the host's root.
-  const { task } = requested;
   const usernsMode = task.container.usernsMode || before.task.container.usernsMode;
   return { ...requested, task: { ...task, container: { ...task.container, usernsMode } } };
 }

@@ -24,6 +24,7 @@ import { belongsTo } from "./members.ts";
 import { runsOnce, sortByDependencies } from "./order.ts";
 import { addedWrites, checkOtherWriters, withHandovers } from "./plan-writers.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
+import { checkUnlistedSidecars } from "../services/sidecars.ts";
 
 const kind = StepKind.SERVICE;
 
@@ -72,6 +73,7 @@ export async function planServices(
 
 /** Call this after all steps are simulated, because a warning can involve several services of the stack. */
 export async function addServiceWarnings(draft: Draft, services: readonly StackService[]): Promise<void> {
+  const listed = services.map(({ spec }) => spec?.name ?? "");
   await draft.map(services, titleOf, (requested) => {
     const service = liveServiceNamed(draft.view, requested.spec?.name ?? "");
     if (service === undefined) return;
@@ -80,6 +82,7 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
       ...warningsOf(draft.view, service.spec, requested.imageVolumes),
       ...omittedLogWarnings(requested, service),
       ...backupWarnings(before, service.spec),
+      ...checkUnlistedSidecars(draft.view, { before, spec: service.spec }, listed),
       ...usernsWarnings(before, service.spec),
     ];
     draft.warnings.push(...warnings.map((warning) => `${titleOf(requested)}: ${warning}`));

@@ -8,8 +8,8 @@ import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { APPLY_COMMAND } from "../../../proto/model/restore.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
-import { TaskState, isTerminal, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
-import { isPulling } from "../../../proto/model/task/status.ts";
+import { TaskState, isTerminal, taskStateName, wantsToRun, isServing } from "../../../proto/model/task/state.ts";
+import { isPulling, hasTaskReason } from "../../../proto/model/task/status.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { predecessorOf } from "../../placement/standby.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -28,11 +28,19 @@ export function reasonFor(view: ReadTx, task: NormalizedTask, now: UnixMs): stri
   if (silent !== "") return silent;
   if (waits !== "") return waits;
   if (state === TaskState.RUNNING) return error || (task.volumes?.warning ?? "");
+  const { networkOf } = task.spec;
+  if (networkOf !== undefined && state === TaskState.STARTING && !hasRunningTarget(view, task))
+    return `it shares the network of service ${networkOf.service}, which is not running yet${on(view, task)}`;
   const doing = isPulling(task.status) ? `, ${message}` : "";
   return `it is ${taskStateName(state)}${on(view, task)}${doing}${error === "" ? "" : `: ${error}`}`;
 }
 
+function hasRunningTarget(view: ReadTx, { nodeId, spec }: NormalizedTask): boolean {
+  return view.tasks.byNode(nodeId).some((task) => task.serviceName === spec.networkOf?.service && isServing(task));
+}
+
 function ended({ status }: NormalizedTask): string {
+  if (hasTaskReason(status, "network-lost")) return "it was stopped with the task whose network it shared";
   const { container, error } = status;
   const code = container?.exitCode === undefined ? "" : ` with exit code ${container.exitCode}`;
   const memory = container?.oomKilled === true ? ", killed because it was out of memory" : "";

@@ -9,7 +9,7 @@ import type { NormalizedService, NormalizedTask } from "../../../proto/model/obj
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../../proto/model/task/state.ts";
-import { isPullProgressing, isStoppedByHost, isContainerLost, errorOfTask } from "../../../proto/model/task/status.ts";
+import { isPullProgressing, isStoppedByNode, isContainerLost, errorOfTask } from "../../../proto/model/task/status.ts";
 import { UPDATE_CAUSE, type UpdatePlan, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import type { PortDeadline } from "../../../proto/model/routes/port-deadline.ts";
 import { type Note, compose, quoted, coded } from "../../../proto/model/note.ts";
@@ -31,12 +31,12 @@ export function isCreatedByUpdate(task: NormalizedTask, service: NormalizedServi
 }
 
 /**
- * Whether the current update created the task and its host lost power or shut down. Its replacement continues the
+ * Whether the current update created the task and its node lost power or stopped it. Its replacement continues the
  * update.
  */
 export function isInterrupted(task: NormalizedTask, service: NormalizedService): boolean {
   if (!isUpdateInProgress(service.updateStatus) || !isCreatedByUpdate(task, service)) return false;
-  return isContainerLost(task.status) || isStoppedByHost(task.status);
+  return isContainerLost(task.status) || isStoppedByNode(task.status);
 }
 
 /** Returns the slot's first failure in this update. */
@@ -80,7 +80,7 @@ function isCrashedCanary(task: NormalizedTask, service: NormalizedService): bool
 
 function hasCrashed({ specVersion, status }: NormalizedTask, service: NormalizedService): boolean {
   if (specVersion !== service.specVersion) return false;
-  return EXITED_STATES.includes(status.state) && !isContainerLost(status) && !isStoppedByHost(status);
+  return EXITED_STATES.includes(status.state) && !isContainerLost(status) && !isStoppedByNode(status);
 }
 
 function endedTooSoon(task: NormalizedTask, monitorMs: number): boolean {

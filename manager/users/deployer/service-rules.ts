@@ -13,6 +13,7 @@ import type {
   Resources,
   RestartPolicy,
   ServiceSpec,
+  SharedNetwork,
   TaskSpec,
   UpdateConfig,
 } from "../../../proto/gen/specs.ts";
@@ -25,6 +26,11 @@ import { checkBackupSchedules } from "./backup-schedules.ts";
 import { checkRoutes } from "./route-rules.ts";
 import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
 import { checkTemplates } from "./templates.ts";
+import { isFixedPort } from "../../../proto/model/network/port.ts";
+import { isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { specsOf } from "../../../proto/model/service/working-spec.ts";
+import { isTerminal } from "../../../proto/model/task/state.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
 
 /** limits.ts checks the totals. */
 const resources = fields<Resources>({
@@ -78,6 +84,7 @@ export const TASK_RULES: Rules<TaskSpec> = {
   discovery: "any",
   forceUpdate: "any",
   networks: each(checkAttachment),
+  networkOf: fields<SharedNetwork>({ service: checkJoined, awaitsHealth: "any" }),
 };
 
 export const SERVICE_RULES: Rules<ServiceSpec> = {
@@ -122,6 +129,35 @@ function checkFollowed(name: string, { review }: ServiceScope): void {
 
 function isOwnName(name: string, review: ServiceScope["review"]): boolean {
   return review.user.spec.stacks.some((stack) => review.names.problem({ name, stack }) === undefined);
+}
+
+/**
+ * A sidecar gets its target's networks and ports, and reaches whatever listens on its loopback address. So the user
+ * needs permission for each version of the target that runs or may run again. A new version has its own review.
+ */
+function checkJoined(name: string, scope: ServiceScope): void {
+  const { review } = scope;
+  const target = liveServiceNamed(review.original, name);
+  if (target === undefined) return;
+  const { id, spec, updateStatus } = target;
+  const running = review.view.tasks
+    .byService(id)
+    .filter(({ status }) => !isTerminal(status.state))
+    .map((task) => ({
+      ...spec,
+      task: task.spec,
+      endpoint: { ...spec.endpoint, ports: task.ports.filter(isFixedPort) },
+    }));
+  const stored = isUpdateInProgress(updateStatus) || isPaused(updateStatus) ? specsOf(target) : [spec];
+  review.about(`it shares the network of service ${name}`, () => {
+    if (!review.requireOwned(spec)) return;
+    for (const version of [...stored, ...running]) {
+      const theirs = { ...scope, spec: version, before: version };
+      applyRules(TASK_RULES, { ...version.task, networkOf: undefined }, theirs);
+      each(checkPort)(version.endpoint.ports, theirs);
+      if (version.routes !== undefined) checkRoutes(version.routes, theirs);
+    }
+  });
 }
 
 function checkMode(mode: NonNullable<ServiceSpec["mode"]>, scope: ServiceScope): void {

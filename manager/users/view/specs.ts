@@ -32,6 +32,7 @@ export const resources: Mask<Specs.Resources> = maskOf<Specs.Resources>()(
 export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUpdate"], {
   container: containerSpec,
   discovery: maskOf<Specs.Discovery>()(["links"], {}),
+  networkOf: maskOf<Specs.SharedNetwork>()(["service", "awaitsHealth"], {}),
   limits: resources,
   reservations: resources,
   restart: maskOf<Specs.RestartPolicy>()(["condition", "delayMs", "maxAttempts", "windowMs", "maxDelayMs"], {}),

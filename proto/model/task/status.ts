@@ -12,7 +12,13 @@ import { TaskState, isFailed } from "./state.ts";
 export type Progress = Pick<TaskStatus, "message" | "why">;
 export type ReportProgress = (progress: Progress) => void;
 
-const MESSAGE_REASONS: readonly ReasonCode[] = ["pulling", "pull-progress", "host-shutdown", "ended-since-backup"];
+const MESSAGE_REASONS: readonly ReasonCode[] = [
+  "pulling",
+  "pull-progress",
+  "host-shutdown",
+  "network-lost",
+  "ended-since-backup",
+];
 
 /**
  * From the start of the stop onward. The final state is SHUTDOWN whatever the exit code, so managers of every version
@@ -76,6 +82,11 @@ export function failedToPull(status: TaskStatus): boolean {
 
 export function isStoppedByHost(status: TaskStatus): boolean {
   return status.state === TaskState.SHUTDOWN && hasTaskReason(status, "host-shutdown");
+}
+
+/** The node stopped a task that had not failed, so it is replaced regardless of its restart policy. */
+export function isStoppedByNode(status: TaskStatus): boolean {
+  return status.state === TaskState.SHUTDOWN && hasTaskReason(status, "host-shutdown", "network-lost");
 }
 
 export function isContainerLost(status: TaskStatus): boolean {

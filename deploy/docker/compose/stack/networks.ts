@@ -63,6 +63,7 @@ interface Member {
 
 export function attachmentsOf(member: Member, scope: StackScope): readonly NetworkAttachmentConfig[] {
   const { service } = member;
+  if (service.networkOf !== undefined) return [];
   const alone = networkOfMode(service, scope);
   if (alone !== undefined) return [createMessage(NetworkAttachmentConfig, { target: alone })];
   const attachments = networksOf(service).map((key) => {
@@ -105,7 +106,7 @@ function networkOfMode(service: Service, scope: StackScope): string | undefined 
   if (/^(service|container):/.test(mode))
     throw errorAt(
       locationOf(service, "network_mode"),
-      `network_mode ${mode} is not supported: remove it to give the service its own addresses and external access`,
+      `network_mode ${mode} is not supported: use "tsswarm up", or remove it to give the service its own addresses and external access`,
     );
   warnIgnored(scope, service, {
     network_mode: "use networks, with the external network host for the node's own network",

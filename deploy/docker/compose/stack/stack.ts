@@ -30,6 +30,7 @@ import { type StackScope, fullName, warnIgnored, createMessage, stackLabels } fr
 import { warnUnsupported } from "./unsupported.ts";
 import { withExtension } from "./x-tsswarm.ts";
 import { autoscaleOf } from "./scaling.ts";
+import { withSidecars } from "../up/sidecars.ts";
 
 const IMAGE_LABEL = "com.docker.stack.image";
 
@@ -49,9 +50,11 @@ export function stackOf(
   { build = false, allow = [] }: { readonly build?: boolean; readonly allow?: readonly Allowance[] } = {},
 ): ConvertedStack {
   const written = { ...project, stack: name, notes: new Notes(), obstacles: new Obstacles(), allowed: allow };
-  const model = project.reading.isUp ? withClusterNetworks(written) : project.model;
+  checkStackSize({ objects: Object.keys(project.model.services ?? {}).length });
+  const model = project.reading.isUp
+    ? withClusterNetworks({ ...written, model: withSidecars(written) })
+    : project.model;
   const scope = { ...written, model };
-  checkStackSize({ objects: Object.keys(model.services ?? {}).length });
   if (project.reading.files.isPasted === true) checkNoBuilds(scope);
   checkReferences(model);
   const awaited = awaitedServices(model);
@@ -83,7 +86,7 @@ function serviceSpec(
   { key, service, isAwaited }: { readonly key: string; readonly service: Service; readonly isAwaited: boolean },
   scope: StackScope,
 ): ServiceSpec {
-  const { deploy = {} } = service;
+  const { deploy = {}, follows = [], networkOf } = service;
   const container = containerOf(key, service, scope);
   warnUnsupported(service, scope);
   const mode = modeOf(service, isAwaited);
@@ -103,7 +106,11 @@ function serviceSpec(
       discovery: scope.reading.isUp ? discoveryOf(service, scope) : undefined,
       ...resourcesOf(service),
       restart: restartOf(service, isAwaited),
-      placement: placementOf(service, mode.$case.startsWith("global")),
+      placement: {
+        ...placementOf(service, mode.$case.startsWith("global")),
+        follows: follows.map((other) => fullName(scope, other)),
+      },
+      networkOf: networkOf && { service: fullName(scope, networkOf.key), awaitsHealth: networkOf.awaitsHealth },
       networks: attachmentsOf({ key, service, isReplicated: mode.$case === "replicated" }, scope),
     }),
     // Always set, because an absent value would keep the service's current policy.

@@ -69,7 +69,7 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
   if (isSet(service.volumes_from))
     scope.obstacles.add(
       locationOf(service, "volumes_from"),
-      "volumes_from is not supported: list the volumes in both services",
+      'volumes_from is not supported: use "tsswarm up", or list the volumes in both services',
     );
   if (!PLAIN_RUNTIME.test(runtime))
     scope.obstacles.add(

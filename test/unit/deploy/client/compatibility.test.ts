@@ -129,6 +129,7 @@ const REQUESTS: Record<string, Call[]> = {
   autoscaling: service({ autoscale: { max: 3 } }),
   "the mount option volume-shared": mount({ volumeShared: true }),
   "a volume with a single copy": mount({ volumeSingleCopy: true }),
+  "sharing another service's network": service({ task: { networkOf: { service: "vpn" } } }),
   "a service that follows another": service({ task: { placement: { follows: ["vpn"] } } }),
   "--canary-traffic": calls(["updateService", "planService"], { trafficCanary: {} }),
   autolock: [...cluster({ autolock: true }), ["updateCluster", { rotateUnlockKey: true }]],

@@ -1,0 +1,98 @@
+// The rules for a sidecar, which shares the network namespace of another service, and for that service, its target.
+
+import { preconditionError } from "../../../proto/base/errors.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
+import { HOST_DRIVER } from "../../../proto/model/network/driver.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { routesOf } from "../../../proto/model/routes/routes.ts";
+import { completionsOf, isJob, replicasOf } from "../../../proto/model/service/mode.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { liveServiceNamed, liveServices } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { fieldError } from "../validate/fields.ts";
+
+type Spec = NormalizedServiceSpec;
+
+const FIELD = "task.network_of";
+
+export function sidecarsOf(view: ReadTx, target: Spec): readonly Spec[] {
+  return liveServices(view)
+    .map(({ spec }) => spec)
+    .filter((spec) => spec.task.networkOf?.service === target.name && isSameStack(spec, target));
+}
+
+/** Throws InvalidArgument if the spec is not valid as a sidecar, or as the target of existing ones. */
+export function checkSidecars(view: ReadTx, spec: Spec, before: Spec | undefined): void {
+  checkReplicas(view, spec);
+  for (const sidecar of sidecarsOf(view, before ?? spec)) checkPair(view, { sidecar, target: spec });
+  const name = spec.task.networkOf?.service;
+  if (name === undefined) return;
+  const reject = (rule: string): never => {
+    throw fieldError(FIELD, `service ${spec.name} shares the network of ${name}, ${rule}`);
+  };
+  if (spec.task.networks.length + spec.endpoint.ports.length + routesOf(spec).length > 0)
+    reject(`so it cannot have networks, ports or routes: set them on ${name}`);
+  if (!spec.task.placement.follows.includes(name)) reject("so task.placement.follows must list that service");
+  const target = name === spec.name ? spec : liveServiceNamed(view, name)?.spec;
+  if (target !== undefined) checkPair(view, { sidecar: spec, target });
+  else if (before?.task.networkOf?.service !== name) reject("which does not exist: create it first");
+}
+
+/**
+ * For the sidecars that a request does not list, whose author may have fewer rights than the caller. Throws
+ * FailedPrecondition if a new service would inherit one through its name. Returns warnings for a changed service.
+ */
+export function checkUnlistedSidecars(
+  view: ReadTx,
+  { before, spec }: { readonly before?: Spec | undefined; readonly spec: Spec },
+  listed: readonly string[] = [],
+): readonly string[] {
+  const names = sidecarsOf(view, spec).flatMap(({ name }) => (listed.includes(name) ? [] : [name]));
+  if (before === undefined && names.length > 0)
+    throw preconditionError(
+      `${names.join(", ")} would share the network of the new service ${spec.name}: deploy them together with "tsswarm up", or run "service rm ${names.join(" ")}"`,
+    );
+  const isChanged = (): boolean => !equalValues([before?.task, before?.endpoint], [spec.task, spec.endpoint]);
+  return names.filter(isChanged).map((name) => `service ${name} shares its networks and ports, and restarts with it`);
+}
+
+/** This also covers services that share only volumes. */
+function checkReplicas(view: ReadTx, spec: Spec): void {
+  const { follows } = spec.task.placement;
+  if (follows.length === 0 && isSingle(spec)) return;
+  const other = liveServices(view)
+    .map((service) => service.spec)
+    .filter(
+      (each) =>
+        follows.includes(each.name) || (each.task.placement.follows.includes(spec.name) && isSameStack(each, spec)),
+    )
+    .find((each) => !isSingle(spec) || !isSingle(each));
+  const name = other?.name ?? (isSingle(spec) ? undefined : follows[0]);
+  if (name !== undefined)
+    throw fieldError(
+      "mode",
+      `services ${spec.name} and ${name} run together, so each can have only one replica and no autoscaling: first remove the network_mode or volumes_from that links them`,
+    );
+}
+
+function checkPair(view: ReadTx, { sidecar, target }: Readonly<Record<"sidecar" | "target", Spec>>): void {
+  const rule = isSameStack(sidecar, target) ? brokenTargetRule(view, target) : "must be in the same stack";
+  if (rule === undefined) return;
+  const problem = `service ${sidecar.name} shares the network of ${target.name}, which therefore ${rule}`;
+  throw fieldError(FIELD, `${problem}: first remove ${sidecar.name} or its network_mode`);
+}
+
+function brokenTargetRule(view: ReadTx, target: Spec): string | undefined {
+  const { networkOf, networks } = target.task;
+  if (isJob(target)) return "cannot be a job";
+  const isOnHost = networks.some((each) => view.networks.get(each.target)?.spec.driver === HOST_DRIVER);
+  return isOnHost || networkOf !== undefined ? "needs a network namespace of its own" : undefined;
+}
+
+function isSingle(spec: Spec): boolean {
+  return spec.autoscale === undefined && (replicasOf(spec) ?? completionsOf(spec) ?? Infinity) <= 1;
+}
+
+function isSameStack(a: Spec, b: Spec): boolean {
+  return a.labels[STACK_LABEL] === b.labels[STACK_LABEL];
+}
