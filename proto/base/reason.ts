@@ -5,6 +5,8 @@
 interface ErrorReasons {
   /** A deploy or removal of a stack has ended without success. */
   "deployment-failed": "stack";
+  /** A deploy would change where data is stored, and the user has not agreed to that. */
+  "data-changes": never;
   /** The server's release does not have the call. */
   unimplemented: never;
   "cannot-connect": never;

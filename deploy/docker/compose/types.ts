@@ -9,7 +9,13 @@ export type Mapping<T> = { readonly [K in keyof T]?: T[K] | undefined } & Locate
 
 type Texts = readonly string[];
 
+/** Keys for what the file implies, which are not printed. */
+export const INACTIVE: unique symbol = Symbol("inactive");
+export const RELATIVE: unique symbol = Symbol("relative");
+
 export type Model = Mapping<{
+  /** The services of profiles that are not enabled. */
+  [INACTIVE]: Named<Service>;
   version: string;
   include: readonly Include[];
   services: Named<Service>;
@@ -130,6 +136,8 @@ export type Port = Mapping<{
 }>;
 
 export type ServiceMount = Mapping<{
+  /** A bind whose source was written as a relative path. */
+  [RELATIVE]: boolean;
   type: string;
   source: string;
   target: string;

@@ -37,6 +37,7 @@ import { checkedScaling } from "./autoscale.ts";
 import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 import { resolveReferences } from "./references.ts";
 import { checkUnlistedSidecars, sidecarsOf } from "./sidecars.ts";
+import { checkNotSwitched } from "./data-changes.ts";
 
 export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;
@@ -81,6 +82,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
     checkAgainstCluster(tx, { id, spec });
     checkNotRenamed(tx, spec);
     checkUnlistedSidecars(tx, { spec });
+    checkNotSwitched(tx, { spec });
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
     tx.services.create(addRevision(tx, normalizeService(Service.create({ id, spec, specVersion: 1 })), revision));
     const service = findService(tx, id);

@@ -8,7 +8,14 @@ import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX, anonymousPaths } from "../.
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { shortImageName } from "../../../proto/model/image/service-image.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
-import { isOnFileServer, storageKindOf, isPerSlot, isSingleReplica } from "../../../proto/model/volume/storage.ts";
+import { UP_LABEL } from "../../../proto/model/service/stack.ts";
+import {
+  isOnFileServer,
+  isSystemPath,
+  storageKindOf,
+  isPerSlot,
+  isSingleReplica,
+} from "../../../proto/model/volume/storage.ts";
 import { isShareable, singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkList, checkText } from "../validate/fields.ts";
@@ -48,13 +55,18 @@ function twoWriterWarnings(spec: NormalizedServiceSpec): string[] {
 }
 
 function sharedStorageWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
-  const mounts = spec.task.container.mounts.filter(
-    (mount) => !mount.readOnly && storageKindOf(mount) === "shared" && !isOnFileServer(mount),
-  );
+  // A Compose file was written for one host, so even what it only reads may be missing elsewhere.
+  const isUp = UP_LABEL in spec.labels;
+  const mounts = spec.task.container.mounts
+    .filter((mount) => storageKindOf(mount) === "shared" && !isOnFileServer(mount))
+    .filter(({ readOnly, source }) => (isUp ? !isSystemPath(source) : !readOnly));
   if (mounts.length === 0 || isGlobal(spec) || isPinned(view, spec)) return [];
+  const fix = isUp
+    ? "use a relative path, or pin the service with node.hostname==NODE in deploy.placement.constraints"
+    : "use a named volume without a device, or pin the service with --constraint node.hostname==NODE";
   return [
     `tasks that use ${listed(mounts.map(mountTitle))} can move to any node, and the data does not move with them: ` +
-      "unless every node has the same storage there, use a named volume without a device, or pin the service with --constraint node.hostname==NODE",
+      `unless every node has the same storage there, ${fix}`,
   ];
 }
 

@@ -41,6 +41,7 @@ import { endedCanaryWarnings, withRequestedCanary } from "./traffic-canary.ts";
 import { checkAgainstAutoscaler, checkedScaling, trialStatus, withTrialTask } from "./autoscale.ts";
 import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 import { checkUnlistedSidecars } from "./sidecars.ts";
+import { changedMounts, checkNotSwitched } from "./data-changes.ts";
 
 const CANARY_MAX = 100_000;
 
@@ -89,6 +90,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
           before.spec,
         );
     if (!change.isRollback) checkAgainstCluster(tx, { id: before.id, spec: resolved }, before);
+    if (!change.isRollback) checkNotSwitched(tx, { before: before.spec, spec: resolved });
     const spec = withSupportedDigest(tx, resolved);
     const splitsTraffic = request.trafficCanary !== undefined;
     const after = changedService(tx, before, { ...change, spec, canary, splitsTraffic });
@@ -101,6 +103,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     const service = findService(tx, before.id);
     const warnings = [
       ...ignored,
+      ...changedMounts({ before: before.spec, spec: service.spec }),
       ...endedCanaryWarnings({ before, after: service }),
       ...renameWarnings(tx, { before: before.spec, spec: service.spec }),
       ...checkUnlistedSidecars(tx, { before: before.spec, spec: service.spec }),

@@ -27,12 +27,13 @@ import { without, writesOf } from "../../volumes/shared-data.ts";
 import { authorOf } from "../author.ts";
 import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
 import { checkedCredentials } from "../services/credentials.ts";
+import { checkConfirmed, dataChanges, dataRecordOf, summaryOf } from "../services/data-changes.ts";
 import type { ServiceDeps } from "../services/services.ts";
 import { checkName } from "../validate/names.ts";
 import { checkNumber, checkText } from "../validate/fields.ts";
 import { DEPLOY_TIMEOUT_MS, deploymentOf, failedDeployment, newStep, withFailure } from "./deployments.ts";
 import { Draft } from "./draft.ts";
-import { membersOf } from "./members.ts";
+import { labelled, membersOf } from "./members.ts";
 import { planStack } from "./plan.ts";
 import { nextDeployment, submitDeployment } from "./submit.ts";
 import { checkVolumeDrivers } from "./volume-drivers.ts";
@@ -68,8 +69,11 @@ export async function* deployStack(
     // A deployer may use no plugin, and is told that instead.
     if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
   };
+  const specs = stack.services.map(({ spec }) => labelled(normalizeServiceSpec(spec), stack.name));
+  let changes: readonly string[] = [];
   if (dryRun) {
     await plan();
+    changes = dataChanges(real, stack.name, specs);
     deps.admitStack?.(real, draft);
     // The draft accepts features that the real store rejects until all managers are upgraded.
     for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
@@ -80,11 +84,16 @@ export async function* deployStack(
     await submitDeployment(deps.store, (tx) => {
       checkIdle(tx, stack.name);
       deps.admitStack?.(tx, draft);
+      checkConfirmed(dataChanges(tx, stack.name, specs), options.dataChanges);
       for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
       return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
     }).catch(leaveToCaller);
   }
-  yield { steps: [], warnings: draft.warnings.slice(0, WARNINGS_MAX) };
+  yield {
+    steps: [],
+    warnings: [...changes, ...draft.warnings].slice(0, WARNINGS_MAX),
+    ...(changes.length > 0 && { dataChanges: summaryOf(changes) }),
+  };
   if (dryRun) for (const steps of batchesOf(plannedSteps(draft), PlannedStep)) yield { steps, warnings: [] };
 }
 
@@ -100,7 +109,10 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
       if (other !== undefined && !hasEnded(other))
         tx.deployments.update(withFailure(other, coded(because("stack-removed"), `${author} is removing the stack`)));
       else if (members.length === 0) throw notFound(`nothing found in stack: ${stack}`);
-      const steps = members.map((member, at) => ({ step: newStep(id, at, { ...member, action: Action.REMOVE }) }));
+      const steps = members.map((member, at) => {
+        const spec = tx.services.get(member.objectId)?.spec;
+        return { step: newStep(id, at, { ...member, action: Action.REMOVE, specBefore: spec && dataRecordOf(spec) }) };
+      });
       return { deployment: nextDeployment(tx, { ...info, isRemoval: true }), steps };
     });
   return findDeployment(store.view(), info);

@@ -18,6 +18,10 @@ export type StorageKind = "local" | "shared" | "none";
 
 /** Managers cannot inspect a node's files, so sockets are recognized by name. */
 const NOT_DATA = /(^|[/._-])sock(et)?$|^\/(dev\/log|etc\/localtime|etc\/timezone)$/;
+const SYSTEM_TREES =
+  /^\/(dev|proc|sys|(var\/)?run(?!\/media)|(usr\/)?lib\/modules|usr\/share\/zoneinfo|var\/lib\/docker)(\/|$)/;
+const SYSTEM_FILES =
+  /^\/(etc\/(group|hostname|hosts|machine-id|os-release|passwd|resolv\.conf|ssl\/certs)|tmp|var\/log)?\/?$/;
 const FILE_SERVER_TYPES = /^(nfs4?|cifs|smb3)$/;
 
 export function storageKindOf({ source, type, volumeDriver, volumeOptions }: Mount): StorageKind {
@@ -26,6 +30,11 @@ export function storageKindOf({ source, type, volumeDriver, volumeOptions }: Mou
   if (isPlugin(volumeDriver)) return source === "" || isPerTask(source) ? "none" : "shared";
   if (volumeOptions["device"] !== undefined) return volumeOptions["type"] === "tmpfs" ? "none" : "shared";
   return source === "" || isPerTask(source) ? "none" : "local";
+}
+
+/** Whether a host path belongs to the node's system, so that each node rightly has its own. */
+export function isSystemPath(path: string): boolean {
+  return NOT_DATA.test(path) || SYSTEM_TREES.test(path) || SYSTEM_FILES.test(path);
 }
 
 /** The writable mounts that hold data. */

@@ -1,7 +1,8 @@
 // Plans or deploys a stack: loads and prepares it, and sends it to the managers, which run the deployment.
 
+import { hasReason } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
-import type { DeployOptions, PlannedStep, StackSpec } from "../../../../proto/gen/stacks.ts";
+import type { DeployOptions, DeployStackResponse, PlannedStep, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
@@ -14,10 +15,14 @@ import { retry } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
 import { type ImageOptions, prepareSpecs } from "../service/prepare.ts";
+import { withKeptVolumes } from "../up/anonymous.ts";
+import { loadWithBinds } from "../up/binds.ts";
+import { withStoredBinds } from "../up/mounts.ts";
+import type { FilesStored } from "../up/store-files.ts";
 import { allowedStack } from "./allow.ts";
 import { consentedBuilds } from "./build-consent.ts";
 import { deployedSchedules, deployedServices } from "./deployed.ts";
-import { type StackSource, loadStack } from "./load.ts";
+import type { StackSource } from "./load.ts";
 import { withStorableOptions } from "./older-managers.ts";
 import { type StackEvent, type StackResult, type StackTarget, followDeployment } from "./wait.ts";
 import { checkRequests } from "../../compatibility.ts";
@@ -41,10 +46,11 @@ export interface StackDeployRequest extends StackTarget, StackSource, ImageOptio
 export async function planStack(
   client: OperationClient,
   request: StackDeployRequest,
-  onProgress: OnProgress<ImageKept>,
+  onProgress: OnProgress<ImageKept | FilesStored>,
 ): Promise<{ readonly steps: readonly PlannedStep[] }> {
   const { spec } = await prepare(client, { ...request, plan: true, withRegistryAuth: false }, onProgress);
-  return { steps: await send(client, spec, { prune: request.prune === true, dryRun: true }, onProgress) };
+  const { steps } = await send(client, spec, { prune: request.prune === true, dryRun: true }, onProgress);
+  return { steps };
 }
 
 /** Resolves when the services run and their routes are served. Throws with the reason "deployment-failed". */
@@ -60,7 +66,11 @@ export async function deployStack(
   const before = detach ? specs.flatMap(backupSchedulesOf) : [];
   const after = before.length === 0 ? [] : await deployedSchedules(client, name);
   const requestId = newId(systemRandom);
-  await send(client, spec, { requestId, prune, timeoutMs, logins, noRollback: !rollback }, onProgress);
+  const options = { requestId, prune, timeoutMs, logins, noRollback: !rollback };
+  await send(client, spec, options, onProgress).catch(async (error: unknown) => {
+    if (!hasReason(error, "data-changes")) throw error;
+    await send(client, spec, { ...options, dataChanges: await confirmDataChanges(client, spec, request) }, onProgress);
+  });
   onProgress({ kind: "accepted" });
   for (const warning of new Set(scheduleWarnings({ before, after })))
     onProgress({ kind: "warning", message: `if this deploy is rolled back, ${warning}` });
@@ -71,9 +81,9 @@ export async function deployStack(
 async function prepare(
   client: OperationClient,
   request: StackDeployRequest & { readonly plan: boolean },
-  onProgress: OnProgress<ImageKept>,
+  onProgress: OnProgress<ImageKept | FilesStored>,
 ): Promise<Pick<DeployOptions, "logins"> & { readonly spec: StackSpec; readonly unchecked: readonly string[] }> {
-  const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress);
+  const loaded = await loadWithBinds(client, { ...request, build: request.build !== undefined }, onProgress);
   const allowed = await allowedStack(client, { ...loaded, allowed: request.allow ?? [] }, onProgress);
   const stack = await withStorableOptions(client, allowed, onProgress);
   if (loaded.builds.length > 0) await checkRequests(client, "deployStack", [{ part: stack }]);
@@ -81,15 +91,33 @@ async function prepare(
   const built = builds.length === 0 ? undefined : await request.build?.(builds);
   // Without a digest, the services of a skipped build keep their current image.
   const pinned = new Map(loaded.builds.map(({ image }) => [image, built?.get(image) ?? UNPINNED]));
-  const deployed = request.resolveImage === "never" ? [] : await deployedServices(client, stack.name);
-  const changes = stack.services.map((service) => {
+  const deployed =
+    request.resolveImage === "never" && request.up !== true ? [] : await deployedServices(client, stack.name);
+  const stored = await withStoredBinds(client, { ...request, stack, binds: loaded.binds, deployed }, onProgress);
+  const changes = stored.services.map((service) => {
     const spec = normalizeServiceSpec(service.spec);
     const before = deployed.find((each) => each.spec.name === spec.name);
     return { spec, before, pinned: pinned.get(spec.task.container.image) };
   });
   const prepared = await prepareSpecs(client, { ...request, services: changes }, onProgress);
-  const services = stack.services.map((service, index) => ({ ...service, ...prepared.services[index] }));
+  const services = stack.services
+    .map((service, index) => ({ ...service, ...prepared.services[index] }))
+    .map((service) =>
+      request.up === true ? withKeptVolumes(service, { deployed, stack: stack.name }, onProgress) : service,
+    );
   return { ...prepared, spec: { ...stack, services } };
+}
+
+/** Returns the changes of the data's location that the user has agreed to, if the deploy has any. */
+async function confirmDataChanges(
+  client: OperationClient,
+  stack: StackSpec,
+  { confirm, prune = false }: StackDeployRequest,
+): Promise<string | undefined> {
+  if (confirm === undefined) return undefined;
+  const { dataChanges } = await send(client, stack, { prune, dryRun: true }, () => undefined);
+  if (dataChanges !== undefined) await confirm(`This deploy changes where data is stored:\n${dataChanges}`);
+  return dataChanges;
 }
 
 async function send(
@@ -97,13 +125,13 @@ async function send(
   stack: StackSpec,
   options: Partial<DeployOptions>,
   onProgress: OnProgress,
-): Promise<readonly PlannedStep[]> {
+): Promise<DeployStackResponse> {
   const control = await client.control();
-  const { steps, warnings } = await retry(
+  const response = await retry(
     client,
     () => collectPages(control.deployStack(stackMessages(stack, options), { signal: client.signal })),
     { isFirstCall: true },
   );
-  reportWarnings(onProgress, warnings);
-  return steps;
+  reportWarnings(onProgress, response.warnings);
+  return response;
 }

@@ -7,6 +7,7 @@ import { asUtf8 } from "../../../../proto/base/text-file.ts";
 import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
 import { type Project, loadProject } from "../../../docker/compose/load.ts";
 import type { Files } from "../../../docker/compose/read-context.ts";
+import { hostPathNotes } from "../../../docker/compose/stack/host-paths.ts";
 import { type ConvertedStack, stackOf } from "../../../docker/compose/stack/stack.ts";
 import { type OnProgress, reportWarnings } from "../../operation.ts";
 import { linesOf, readBounded } from "../../small-files.ts";
@@ -37,14 +38,14 @@ export interface StackSource extends ConsentOptions {
 export function loadStack(
   source: StackSource & { readonly name: string; readonly build?: boolean },
   onProgress: OnProgress,
+  project: ReturnType<typeof readProject> = readProject(source, onProgress),
 ): ConvertedStack {
   const { name, build = false } = source;
-  const project = readProject(source, onProgress);
   const { hints, warnings } = project.reading;
   // Report these first, because an unset variable is often the cause of a later error.
   reportWarnings(onProgress, [...warnings.lines(), ...hints.lines()]);
   const stack = stackOf(project, name, { build, allow: ALLOWANCES.filter((each) => source.allow?.includes(each)) });
-  reportWarnings(onProgress, stack.notes);
+  reportWarnings(onProgress, [...stack.notes, ...hostPathNotes(project, existsSync)]);
   for (const path of stack.builds.flatMap(({ job }) => pathsOf(job))) project.paths.check(path);
   return stack;
 }

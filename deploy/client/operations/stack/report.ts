@@ -1,5 +1,6 @@
 // Describes a deployment in lines of text: its plan, the action on each object in Docker's wording, and progress. Pure.
 
+import { printBytes } from "../../../../proto/base/units.ts";
 import type { DeploymentStep, PlannedStep } from "../../../../proto/gen/stacks.ts";
 import { Action, StepKind, StepState, isRemoval, stepTitle } from "../../../../proto/model/service/stack.ts";
 import type { StackEvent } from "./wait.ts";
@@ -13,6 +14,7 @@ export function progressLines(
   if (event.kind === "step-planned") return actionLines(event.step);
   if (event.kind === "step") return stepLines(event.step, { before: event.before, quiet });
   if (quiet || event.kind === "accepted") return [];
+  if (event.kind === "files-stored") return [`Sent ${event.path} (${printBytes(event.bytes)})`];
   if (event.kind === "rolling-back") return [`Failed: ${event.deployment.reason}`];
   if (event.kind === "deployed") return [`Stack ${event.name} is ${event.changed ? "deployed" : "up to date"}`];
   return routeLines(event);

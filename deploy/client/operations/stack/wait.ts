@@ -10,6 +10,7 @@ import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../..
 import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
+import type { FilesStored } from "../up/store-files.ts";
 
 const OUTPUT_LINES = 10;
 const NAMES_MAX = 5;
@@ -27,6 +28,7 @@ export type StackEvent =
   | { readonly kind: "step"; readonly step: DeploymentStep; readonly before: DeploymentStep | undefined }
   | { readonly kind: "rolling-back"; readonly deployment: Deployment }
   | { readonly kind: "deployed"; readonly name: string; readonly changed: boolean }
+  | FilesStored
   | RouteProgress;
 
 export interface StackResult extends DeploymentProgress {

@@ -11,6 +11,9 @@ import { type HostMember, byteString, membersOf } from "../../pack.ts";
 export interface ListOptions {
   /** Absolute paths that are left out. Each leaves an empty mount point, even if it does not exist. */
   readonly exclude?: readonly string[];
+  /** Those of `exclude` whose mount point is a file, whatever is there now. */
+  readonly fileMountPoints?: readonly string[];
+  readonly bytesMax?: number;
   /** Whether containers may write to the files. */
   readonly isWritable?: boolean;
   readonly signal?: AbortSignal;
@@ -29,6 +32,7 @@ export function hostPathOf({ hostPath }: HostMember): string {
 
 /** Follows `path` if it is a symlink, as a bind mount does. The first member is the file or directory itself. */
 export async function listFiles(path: string, options: ListOptions): Promise<readonly HostMember[]> {
+  const { bytesMax = FILES_BYTES_MAX, fileMountPoints = [] } = options;
   const excluded = excludedNames(path, options.exclude ?? []);
   const root = { path: byteString(await realpath(path)), name: FILES_ENTRY };
   const members: HostMember[] = [];
@@ -37,8 +41,7 @@ export async function listFiles(path: string, options: ListOptions): Promise<rea
     options.signal?.throwIfAborted();
     if (member.path.includes("/.wh."))
       throw invalid(`images reserve names that start with ".wh.": rename ${hostPathOf(member)}`);
-    if ((bytes += member.size) > FILES_BYTES_MAX)
-      throw invalid(`it is larger than ${printBytes(FILES_BYTES_MAX)}: ${TOO_LARGE}`);
+    if ((bytes += member.size) > bytesMax) throw invalid(`it is larger than ${printBytes(bytesMax)}: ${TOO_LARGE}`);
     if (members.push(hasLinuxOwners() ? member : withoutOwner(member, options)) > FILES_ENTRIES_MAX)
       throw invalid(`it has more than ${FILES_ENTRIES_MAX} entries: ${TOO_LARGE}`);
   }
@@ -48,7 +51,8 @@ export async function listFiles(path: string, options: ListOptions): Promise<rea
   for (const [name, hostPath] of excluded) {
     // An entry below a symlink would be unpacked at the link's target.
     if (members.some((member) => name.startsWith(`${member.path}/`))) continue;
-    const isFile = (await lstat(hostPath).catch(() => undefined))?.isFile() === true;
+    const isFile =
+      fileMountPoints.includes(hostPath) || (await lstat(hostPath).catch(() => undefined))?.isFile() === true;
     members.push({ ...first, path: name, hostPath: byteString(hostPath), type: isFile ? "0" : "5" });
   }
   return members;

@@ -8,7 +8,7 @@ import { member } from "../schema/field.ts";
 import { readModel } from "../schema/model.ts";
 import { service as readService } from "../schema/service.ts";
 import { LATEST_VERSION } from "../schema/version.ts";
-import type { Include, Model, Service } from "../types.ts";
+import { INACTIVE, type Include, type Model, type Service } from "../types.ts";
 import { resolveEnvironments, withEnvFiles } from "./environment.ts";
 import { mergeModels, mergeServices } from "./merge.ts";
 import type { Source, Sources } from "./sources.ts";
@@ -66,7 +66,8 @@ export function combineForCompose(files: readonly Source[], how: CombineContext)
     { ...model, services: mapNamed(model.services, (each) => (isOn(each) ? each : undefined)) },
     reading,
   );
-  return how.above.length === 0 ? on : { ...on, services: { ...model.services, ...on.services } };
+  if (how.above.length > 0) return { ...on, services: { ...model.services, ...on.services } };
+  return { ...on, [INACTIVE]: mapNamed(model.services, (each) => (isOn(each) ? undefined : each)) };
 }
 
 /** An included file is a separate project, with its own directory and its own .env. */

@@ -1,6 +1,7 @@
 // Checks the references of services to top-level networks, volumes, secrets and configs. Compose checks them on load
 // and drops unused resources. `docker stack` checks them only on deploy.
 
+import { directoryOfKey } from "../../../../proto/model/volume/project-volumes.ts";
 import { Obstacles } from "../notes.ts";
 import { type Named, type SourceLocation, mapNamed, own, locationOf } from "../location.ts";
 import { dependenciesOf, networksOf } from "../schema/model.ts";
@@ -80,7 +81,8 @@ export function resolveResources(model: Model, { keepsUnused }: { readonly keeps
   );
   const settled = <T extends Resource>(kind: Kind, all: Named<T> | undefined): Named<T> =>
     mapNamed(all, (each, key) => {
-      if (!keepsUnused && !used.has(`${kind} ${key}`)) return undefined;
+      const isDirectory = kind === "volume" && directoryOfKey(key) !== undefined;
+      if (!keepsUnused && !isDirectory && !used.has(`${kind} ${key}`)) return undefined;
       return each.external === true && (each.name ?? "") === "" ? { ...each, name: key } : each;
     });
   return {

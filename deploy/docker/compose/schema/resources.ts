@@ -106,7 +106,9 @@ export function volume(field: Field): Volume {
   const other = (["driver", "driver_opts", "labels"] as const).find((key) => Object.keys(found[key] ?? {}).length > 0);
   if (found.external === true && other !== undefined)
     throw fieldError(field, `has conflicting parameters "external" and "${other}"`);
-  return found;
+  const { device = "", o = "" } = found.driver_opts ?? {};
+  if (!field.reading.isUp || device === "" || !o.includes("bind")) return found;
+  return { ...found, driver_opts: { ...found.driver_opts, device: absolutePath(device, field.reading) } };
 }
 
 const FILE = { name: text, file: text, environment: composeOnly(text), external, labels, template_driver: text };

@@ -1,0 +1,55 @@
+// Uploads the files and directories that a project binds, and completes their mounts.
+
+import { type Mount, Mount_Type, type MountedImage } from "../../../../proto/gen/specs.ts";
+import type { StackSpec } from "../../../../proto/gen/stacks.ts";
+import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
+import { type NormalizedService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { DIRECTORY_LABEL } from "../../../../proto/model/volume/directory.ts";
+import type { OnProgress, OperationClient } from "../../operation.ts";
+import type { ScannedBinds } from "./binds.ts";
+import { type FilesStored, storeFiles } from "./store-files.ts";
+
+interface StoreRequest {
+  readonly stack: StackSpec;
+  readonly binds: ScannedBinds | undefined;
+  readonly deployed: readonly NormalizedService[];
+  readonly plan: boolean;
+}
+
+export async function withStoredBinds(
+  client: OperationClient,
+  { binds, deployed, plan, stack }: StoreRequest,
+  onProgress: OnProgress<FilesStored>,
+): Promise<StackSpec> {
+  if (binds === undefined) return stack;
+  const images = deployed.flatMap(({ spec }) =>
+    spec.task.container.mounts.map((each) => each.image ?? each.volumeSeed),
+  );
+  const uploads = [...binds.scans].map(async ([source, scanned]) => {
+    const { path } = source;
+    const current = images.find((image) => image?.files?.path === path && image.files.content === scanned.content);
+    const { image } = await storeFiles(client, { stack: stack.name, path, scanned, current, plan }, onProgress);
+    return [source, image] as const;
+  });
+  const stored = new Map<unknown, MountedImage>(await Promise.all(uploads));
+  const completed = (mount: Mount): Mount => {
+    const image = stored.get(binds.files.get(mount.source));
+    if (image?.files !== undefined) {
+      const files = { ...image.files, privateCopy: !mount.readOnly };
+      return { ...mount, source: files.path, image: { ...image, files } };
+    }
+    const volume = mount.type === Mount_Type.VOLUME ? binds.volumes.get(mount.source) : undefined;
+    if (volume === undefined) return mount;
+    return {
+      ...mount,
+      volumeLabels: { ...mount.volumeLabels, [DIRECTORY_LABEL]: volume.path },
+      volumeSeed: stored.get(volume),
+      volumeCreateSubpath: binds.local.inspect(`${volume.path}/${mount.volumeSubpath}`).kind !== "file",
+    };
+  };
+  const services = stack.services.map((service) => {
+    const spec = normalizeServiceSpec(service.spec);
+    return { ...service, spec: withMounts(spec, spec.task.container.mounts.map(completed)) };
+  });
+  return { ...stack, services };
+}

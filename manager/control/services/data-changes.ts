@@ -1,0 +1,151 @@
+// Finds the mounts at which a new spec would show other data, because the stack switches between `stack deploy` and
+// `tsswarm up`, or because a volume that `up` chose comes or goes. No data is copied, so the user has to agree.
+
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { cleanPath, isWithin } from "../../../proto/base/path.ts";
+import { because } from "../../../proto/base/reason.ts";
+import { Mount, Mount_Type, ServiceSpec } from "../../../proto/gen/specs.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { DeploymentState, STACK_LABEL, UP_LABEL } from "../../../proto/model/service/stack.ts";
+import { directoryOfVolume, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
+import { dataMountsOf, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { liveServices } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+
+type Spec = NormalizedServiceSpec;
+
+interface Change {
+  readonly before: Spec;
+  readonly spec: Spec;
+}
+
+const CHANGES_SHOWN_MAX = 100;
+
+/** Returns one line for each change. `specs` are all that the stack's files have. */
+export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[]): readonly string[] {
+  const live = liveServices(view).flatMap(({ spec }) => (spec.labels[STACK_LABEL] === stack ? [spec] : []));
+  const earlier = new Map([...removedSpecs(view, stack), ...live].map((spec) => [spec.name, spec]));
+  const others = [...earlier.values()].filter(({ name }) => !specs.some((spec) => spec.name === name));
+  return specs.flatMap((spec) => {
+    const before = earlier.get(spec.name);
+    if (before !== undefined)
+      return [...changedMounts({ before, spec }), ...(live.includes(before) ? lostAnonymous({ before, spec }) : [])];
+    // The switch may also rename the service.
+    const renamed = others.filter(
+      (other) => isUp(other) !== isUp(spec) && other.task.container.image === spec.task.container.image,
+    );
+    return isUp(spec)
+      ? renamed.flatMap((other) => changedMounts({ before: other, spec }))
+      : bypassedVolumes(view, spec);
+  });
+}
+
+/** What a user has to agree to. Undefined if there are no changes. */
+export function summaryOf(changes: readonly string[]): string | undefined {
+  const more = changes.length > CHANGES_SHOWN_MAX ? [`and ${changes.length - CHANGES_SHOWN_MAX} more`] : [];
+  return [...changes.slice(0, CHANGES_SHOWN_MAX), ...more].join("\n") || undefined;
+}
+
+/** Throws FailedPrecondition, with a reason that makes the client ask its user. */
+export function checkConfirmed(changes: readonly string[], confirmed: string | undefined): void {
+  if (changes.length === 0 || summaryOf(changes) === confirmed) return;
+  const fix = 'to review and confirm this, run "tsswarm up" or "tsswarm stack deploy" with a current CLI';
+  throw new SwarmError("FailedPrecondition", `${changes[0]}: ${fix}`, { reason: because("data-changes") });
+}
+
+/** `docker stack deploy` writes services one by one, and cannot ask. Throws FailedPrecondition. */
+export function checkNotSwitched(
+  view: ReadTx,
+  { before, spec }: { readonly before?: Spec; readonly spec: Spec },
+): void {
+  const stack = spec.labels[STACK_LABEL];
+  if (stack === undefined || isUp(spec) || (before !== undefined && !isUp(before))) return;
+  const [change] = dataChanges(view, stack, [spec]);
+  if (change !== undefined)
+    throw preconditionError(`${change}: deploy with "tsswarm up", or confirm the change in "tsswarm stack deploy"`);
+}
+
+/** What a stack's removal records of a service, for the next deploy. */
+export function dataRecordOf(spec: Spec): ServiceSpec {
+  const { image, mounts: all } = spec.task.container;
+  const mounts = all.map(({ readOnly, source, target, type, volumeOptions: { device }, volumeSubpath }) =>
+    Mount.create({ readOnly, source, target, type, volumeSubpath, volumeOptions: device ? { device } : {} }),
+  );
+  const kept: readonly Mount[] = mounts.filter((mount) => storageKindOf(mount) !== "none");
+  const container = { image, mounts: kept };
+  return ServiceSpec.create({ name: spec.name, labels: isUp(spec) ? { [UP_LABEL]: "" } : {}, task: { container } });
+}
+
+function removedSpecs(view: ReadTx, stack: string): readonly Spec[] {
+  const all = view.deployments.byStack(stack).toSorted((a, b) => a.number - b.number);
+  return all
+    .slice(all.findLastIndex(({ isRemoval, state }) => !isRemoval && state === DeploymentState.COMPLETE) + 1)
+    .filter(({ isRemoval }) => isRemoval)
+    .flatMap(({ id }) => view.deploymentSteps.byDeployment(id))
+    .flatMap(({ specBefore }) => (specBefore === undefined ? [] : [normalizeServiceSpec(specBefore)]));
+}
+
+export function changedMounts({ before, spec }: Change): readonly string[] {
+  if (!isUp(before) && !isUp(spec)) return [];
+  const isSwitch = isUp(before) !== isUp(spec);
+  const targets = [before, spec].flatMap(({ task }) => task.container.mounts.map(({ target }) => cleanPath(target)));
+  return [...new Set(targets)].flatMap((target) => {
+    const [old, now] = [mountAt(before, target), mountAt(spec, target)];
+    if (old === undefined || storageKindOf(old) === "none") return [];
+    // Adding or removing a mount is a plain edit, unless another volume takes over the path.
+    const isReplaced = now !== undefined && (storageKindOf(now) !== "none" || now.target === old.target);
+    if (!isSwitch && !(isReplaced && [old, now].some(({ source }) => isProjectVolume(source, spec)))) return [];
+    const [from, to] = [locationOf(old, target), locationOf(now, target)];
+    return from === to
+      ? []
+      : [`service ${spec.name}: ${target} changes from ${from} to ${to}, and its data stays behind`];
+  });
+}
+
+/** A new image replaces the task anyway, and may be the first to declare the VOLUME. */
+function lostAnonymous({ before, spec }: Change): readonly string[] {
+  if (!isUp(spec) || (isUp(before) && before.task.container.image !== spec.task.container.image)) return [];
+  return spec.task.container.mounts
+    .filter(({ source }) => isKeptAnonymous({ name: source, stack: spec.labels[STACK_LABEL] ?? "" }))
+    .filter(({ target }) => (mountAt(before, target)?.source ?? "") === "")
+    .map(({ target }) => `service ${spec.name}: ${target} gets a new volume, and what its task has there now is lost`);
+}
+
+/** Volumes outlive every record of the services that used them. */
+function bypassedVolumes(view: ReadTx, spec: Spec): readonly string[] {
+  const { mounts } = spec.task.container;
+  const lines = view.volumes.all().flatMap(({ hasData, homeOf, name, stale }) => {
+    if (!hasData || stale || !isProjectVolume(name, spec) || mounts.some(({ source }) => source === name)) return [];
+    const ending = cleanPath(directoryOfVolume({ name, stack: spec.labels[STACK_LABEL] ?? "" }) ?? "");
+    const isBound = dataMountsOf(mounts).some(({ source }) => ending !== "/" && source.endsWith(ending));
+    return isBound || homeOf.includes(spec.name)
+      ? [`service ${spec.name}: it does not mount volume ${name}, where "tsswarm up" stored its data`]
+      : [];
+  });
+  return [...new Set(lines)];
+}
+
+function isUp({ labels }: Spec): boolean {
+  return UP_LABEL in labels;
+}
+
+function isProjectVolume(name: string, { labels }: Spec): boolean {
+  const volume = { name, stack: labels[STACK_LABEL] ?? "" };
+  return isKeptAnonymous(volume) || directoryOfVolume(volume) !== undefined;
+}
+
+/** The innermost mount that covers the path. */
+function mountAt({ task }: Spec, path: string): Mount | undefined {
+  const covering = task.container.mounts.filter(({ target }) => isWithin(path, target));
+  return covering.sort((a, b) => cleanPath(b.target).length - cleanPath(a.target).length)[0];
+}
+
+function locationOf(mount: Mount | undefined, path: string): string {
+  if (mount === undefined || mount.source === "") return "the task's temporary storage";
+  const { source, target, type, volumeSubpath } = mount;
+  if (type === Mount_Type.IMAGE) return `a copy of ${source}`;
+  const below = cleanPath(`${volumeSubpath}/${path.slice(cleanPath(target).length)}`);
+  if (type === Mount_Type.BIND) return `host path ${cleanPath(source + below)}`;
+  const { device } = mount.volumeOptions;
+  return `${below === "/" ? "" : `${below} in `}volume ${source}${device ? ` (${device})` : ""}`;
+}
