@@ -28,7 +28,7 @@ export type Model = Mapping<{
 export type Include = Mapping<{ path: Texts; env_file: Texts; project_directory: string }>;
 
 export type Service = Mapping<
-  Record<"container_name" | "image" | "restart" | "stop_grace_period", string> &
+  Record<"image" | "restart" | "stop_grace_period", string> &
     Record<
       "network_mode" | "platform" | "runtime" | "cpus" | "mem_limit" | "mem_reservation" | "memswap_limit",
       string

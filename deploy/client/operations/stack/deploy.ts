@@ -15,7 +15,7 @@ import { retry } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
 import { type ImageOptions, prepareSpecs } from "../service/prepare.ts";
-import { withKeptVolumes } from "../up/anonymous.ts";
+import { withAnonymousVolumes } from "../up/volumes-from.ts";
 import { loadWithBinds } from "../up/binds.ts";
 import { withStoredBinds } from "../up/mounts.ts";
 import type { FilesStored } from "../up/store-files.ts";
@@ -100,11 +100,11 @@ async function prepare(
     return { spec, before, pinned: pinned.get(spec.task.container.image) };
   });
   const prepared = await prepareSpecs(client, { ...request, services: changes }, onProgress);
-  const services = stack.services
-    .map((service, index) => ({ ...service, ...prepared.services[index] }))
-    .map((service) =>
-      request.up === true ? withKeptVolumes(service, { deployed, stack: stack.name }, onProgress) : service,
-    );
+  const resolved = stack.services.map((service, index) => ({ ...service, ...prepared.services[index] }));
+  const services =
+    request.up === true
+      ? withAnonymousVolumes(resolved, { ...loaded, deployed, stack: stack.name }, onProgress)
+      : resolved;
   return { ...prepared, spec: { ...stack, services } };
 }
 

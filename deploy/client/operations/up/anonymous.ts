@@ -16,7 +16,11 @@ import type { OnProgress } from "../../operation.ts";
 
 export function withKeptVolumes(
   service: StackService,
-  { deployed, stack }: { readonly deployed: readonly NormalizedService[]; readonly stack: string },
+  {
+    deployed,
+    isShared,
+    stack,
+  }: { readonly isShared: boolean; readonly deployed: readonly NormalizedService[]; readonly stack: string },
   onProgress: OnProgress,
 ): StackService {
   const spec = normalizeServiceSpec(service.spec);
@@ -25,7 +29,7 @@ export function withKeptVolumes(
     .filter(({ source: name }) => isKeptAnonymous({ name, stack }))
     .map(({ target }) => target);
   // A service that is scaled up keeps what it has.
-  if (isJob(spec) || (!isSingleReplica(spec) && had.length === 0)) return service;
+  if (!isShared && (isJob(spec) || (!isSingleReplica(spec) && had.length === 0))) return service;
   // A failed lookup of the image must not unmount its volumes.
   const ofImage = uncoveredPaths(mounts, service.imageVolumes?.paths ?? had);
   const added = sortedBy(ofImage, String).map((target) => Mount.create({ type: Mount_Type.VOLUME, target }));

@@ -16,6 +16,7 @@ import { deployedServices } from "../stack/deployed.ts";
 import { type StackSource, loadStack, readProject } from "../stack/load.ts";
 import { type LocalPaths, localPaths } from "./local-paths.ts";
 import type { ScannedFiles } from "./scan-files.ts";
+import { withSidecars } from "../../../docker/compose/up/sidecars.ts";
 
 export interface ScannedBinds extends BindPlan {
   readonly local: LocalPaths;
@@ -44,7 +45,10 @@ export async function loadWithBinds(
   const mounted = (await deployedServices(client, stack))
     .flatMap(({ spec }) => spec.task.container.mounts)
     .flatMap(({ source: name }) => directoryOfVolume({ name, stack }) ?? []);
-  const plan = planBinds(scope, { ...local, existing: [...new Set([...stored.map(({ path }) => path), ...mounted])] });
+  const plan = planBinds(
+    { ...scope, model: withSidecars(scope) },
+    { ...local, existing: [...new Set([...stored.map(({ path }) => path), ...mounted])] },
+  );
   const needed = [...plan.files.values()];
   for (const [name, source] of plan.volumes) {
     const volume = stored.find((each) => each.name === name);

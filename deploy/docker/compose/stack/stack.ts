@@ -41,6 +41,8 @@ export interface ConvertedStack {
   readonly notes: readonly string[];
   /** By service name, the privileges that are ignored because they are not allowed. */
   readonly withheld: ReadonlyMap<string, readonly Privilege[]>;
+  /** By service names. The spec lacks the anonymous volumes that these pass on. */
+  readonly volumesFrom: readonly { readonly from: string; readonly to: string; readonly readOnly: boolean }[];
 }
 
 /** Throws SwarmError, naming the file and the line. */
@@ -79,7 +81,10 @@ export function stackOf(
   );
   const spec = createMessage(StackSpec, { name, services: withBackups(services, scope), networks, ...files });
   scope.obstacles.check();
-  return { spec, builds, notes: scope.notes.lines(), withheld };
+  const volumesFrom = Object.entries(model.services ?? {}).flatMap(([to, { volumesOf = [] }]) =>
+    volumesOf.map(({ key, readOnly }) => ({ from: fullName(scope, key), to: fullName(scope, to), readOnly })),
+  );
+  return { spec, builds, volumesFrom, notes: scope.notes.lines(), withheld };
 }
 
 function serviceSpec(

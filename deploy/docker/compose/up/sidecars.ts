@@ -14,6 +14,7 @@ const VOLUMES_FROM = /^((?:container:|service:)?[^:]+)(?::((?:ro|rw|z|Z)(?:,(?:r
 /** Returns the resolved service that "[service:]KEY" or "container:NAME" refers to, or else reports an obstacle. */
 type Find = (setting: string, reference: string) => { readonly key: string; readonly service: Service } | undefined;
 
+/** Applying it to its own result changes nothing. */
 export function withSidecars(scope: StackScope): Model {
   const { model, obstacles } = scope;
   const { services = {} } = model;
@@ -70,7 +71,11 @@ function withNetworkOf(service: Service, find: Find, { obstacles }: StackScope):
   if (other.service.network_mode === "host") return { ...follower, network_mode: "host" };
   const { key = other.key, awaitsHealth = false } = other.service.networkOf ?? {};
   const needsHealth = own(dependenciesOf(service), key)?.condition === "service_healthy";
-  return { ...following(follower, key), networkOf: { key, awaitsHealth: awaitsHealth || needsHealth } };
+  return {
+    ...following(follower, key),
+    network_mode: "none",
+    networkOf: { key, awaitsHealth: awaitsHealth || needsHealth },
+  };
 }
 
 /** As in Docker, a later entry wins at the same path, the service's own mounts win over all, and `rw` lifts no `ro`. */
