@@ -81,16 +81,22 @@ function cpusOf(mapping: Located & { readonly cpus?: string | undefined }): numb
   return cpus === "" ? undefined : withErrorContext(locationOf(mapping, "cpus"), "cpus", () => parseCpus(cpus));
 }
 
-/** By default, a job that other services wait for is not restarted. */
-export function restartOf(service: Service, isAwaited: boolean): RestartPolicy {
+/**
+ * By default, a job that other services wait for is not restarted. Files for Compose have setup scripts as plain services,
+ * so under `up` a process that succeeds is not restarted either.
+ */
+export function restartOf(
+  service: Service,
+  { isAwaited, isUp }: { readonly isAwaited: boolean; readonly isUp: boolean },
+): RestartPolicy {
   const policy = service.deploy?.restart_policy;
   if (policy !== undefined) {
     const condition = choice({ ...policy, condition: policy.condition?.replace("_", "-") }, "condition", CONDITIONS);
     return messageOf(RESTART, service, { condition: condition ?? Condition.ANY });
   }
   const [, restart = service.restart, attempts = "0"] = /^(on-failure):(\d{1,9})$/.exec(service.restart ?? "") ?? [];
-  const condition =
-    choice({ ...service, restart }, "restart", RESTARTS) ?? (isAwaited ? Condition.NONE : Condition.ANY);
+  const unset = isUp ? Condition.ON_FAILURE : Condition.ANY;
+  const condition = choice({ ...service, restart }, "restart", RESTARTS) ?? (isAwaited ? Condition.NONE : unset);
   return messageOf(RESTART, service, { condition, maxAttempts: Number(attempts) });
 }
 

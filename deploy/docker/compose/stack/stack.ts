@@ -110,7 +110,7 @@ function serviceSpec(
       container,
       discovery: scope.reading.isUp ? discoveryOf(service, scope) : undefined,
       ...resourcesOf(service),
-      restart: restartOf(service, isAwaited),
+      restart: restartOf(service, { isAwaited, isUp: scope.reading.isUp }),
       placement: {
         ...placementOf(service, mode.$case.startsWith("global")),
         follows: follows.map((other) => fullName(scope, other)),
