@@ -20,6 +20,7 @@ import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type Run, type StepResult, visit } from "../pass.ts";
 import { hasLostEncryption } from "../placement/encryption.ts";
 import { isForceDrained } from "../placement/filters.ts";
+import { partnersOf } from "../placement/followers.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -37,6 +38,8 @@ export class EnforcePass implements Pass {
   readonly #dirtyNodes = new Set<string>();
   readonly #dirtyServices = new Set<string>();
   readonly #dirtyTasks = new Set<string>();
+  /** IDs of services whose followers, or followed services, may have to move. */
+  readonly #dirtyPartners = new Set<string>();
   /** Volume names. */
   readonly #dirtyVolumes = new Set<string>();
   /**
@@ -54,6 +57,7 @@ export class EnforcePass implements Pass {
   observe(event: StoreEvent): void {
     if (event.kind === "task" && event.action === "remove" && isPlaceholder(event.object))
       this.#dirtyTasks.add(event.object.replaces);
+    if (event.kind === "task") this.#dirtyPartners.add(event.object.serviceId);
     // A new object has no tasks yet, and a new leader receives a create event for every task anyway.
     if (event.kind === "node" && event.action !== "create") this.#dirtyNodes.add(event.object.id);
     else if (event.kind === "service" && event.action !== "create") this.#dirtyServices.add(event.object.id);
@@ -71,10 +75,18 @@ export class EnforcePass implements Pass {
       return copies.length;
     });
     const nodesSeen = visit(tx, this.#dirtyNodes, (id) => this.#mark(tasksOnNode(tx, id)));
-    const servicesSeen = visit(tx, this.#dirtyServices, (id) => this.#mark(tx.tasks.byService(id)));
+    const servicesSeen = visit(tx, this.#dirtyServices, (id) => {
+      this.#dirtyPartners.add(id);
+      return this.#mark(tx.tasks.byService(id));
+    });
+    const partnersSeen = visit(tx, this.#dirtyPartners, (id) => {
+      const service = tx.services.get(id);
+      const partners = service === undefined ? [] : partnersOf(tx, service);
+      return this.#mark(partners.flatMap((partner) => tx.tasks.byService(partner.id)));
+    });
     this.#wakes.moveDue(now, this.#dirtyTasks);
     const tasksSeen = visit(tx, this.#dirtyTasks, (id) => this.#task(tx, id, { now, limit }));
-    return volumesSeen && nodesSeen && servicesSeen && tasksSeen ? this.#wakes.next() : now;
+    return volumesSeen && nodesSeen && servicesSeen && partnersSeen && tasksSeen ? this.#wakes.next() : now;
   }
 
   #mark(tasks: readonly NormalizedTask[]): number {
@@ -94,7 +106,7 @@ export class EnforcePass implements Pass {
     if (!mustLeave && (isTerminal(old.status.state) || !isMisplaced(tx, service, old))) {
       if (old.volumes?.movesHome === true) this.#held.add(id);
       if (until !== Infinity) this.#wakes.set(id, until);
-      return withdrawStandby(tx, old, run.limit) ? 1 : "full";
+      return withdrawStandby(tx, { task: old, service }, run.limit) ? 1 : "full";
     }
     const runsOn =
       (mustLeave ? isHeldByData(tx, service, old) : isServing(old)) && !writesToRetiredCopy(tx, service, old);
@@ -130,8 +142,13 @@ function isHeldByData(tx: ReadTx, service: NormalizedService, task: NormalizedTa
 }
 
 /** Returns false if the transaction is full. */
-function withdrawStandby(tx: WriteTx, task: NormalizedTask, limit: number): boolean {
-  if (task.spec.container.mounts.length === 0 || !isServing(task)) return true;
+function withdrawStandby(
+  tx: WriteTx,
+  { task, service }: { readonly task: NormalizedTask; readonly service: NormalizedService },
+  limit: number,
+): boolean {
+  if (!isServing(task) || (task.spec.container.mounts.length === 0 && partnersOf(tx, service).length === 0))
+    return true;
   const node = tx.nodes.get(task.nodeId);
   const slot = slotOf(tx, task);
   if (node?.status.state !== NodeStatus_State.READY || !isFit(tx, node, task) || slot?.outgoing?.id !== task.id)

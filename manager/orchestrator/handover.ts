@@ -11,6 +11,7 @@ import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type Run, type StepResult, earlier, visit } from "../pass.ts";
+import { isAheadOfFollowed } from "../placement/followers.ts";
 import { predecessorOf, stopsBefore, stopsUnprepared } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isOnDownNode } from "../store/lookups.ts";
@@ -80,7 +81,7 @@ export class HandoverPass implements Pass {
     // The update pass will replace or withdraw it.
     if (standby.cause === UPDATE_CAUSE && isOutdated(tx, standby, service)) return 1;
     const handover = { service, standby, outgoing };
-    if (due > run.now || !isPrepared(tx, handover)) return 1;
+    if (due > run.now || !isPrepared(tx, handover) || isAheadOfFollowed(tx, standby)) return 1;
     const isMove = isMoveCause(standby.cause) && !isOnDownNode(tx, outgoing);
     if (isMove && this.#atMinimum.has(service.id)) return 1;
     if (!mayStopNow(tx, handover)) {

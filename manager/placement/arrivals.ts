@@ -4,7 +4,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { isMoveActive } from "../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../proto/model/volume/objects.ts";
-import { mountsAny } from "../../proto/model/volume/storage.ts";
+import { mountedBy, mountsAny } from "../../proto/model/volume/storage.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import type { NodeLoad } from "./node-load.ts";
@@ -37,5 +37,7 @@ export function withArrivals(load: NodeLoad, tasks: readonly NormalizedTask[], c
 }
 
 function follows(task: NormalizedTask, moves: readonly NormalizedVolumeMove[]): boolean {
-  return moves.some(({ services, volumes }) => services.includes(task.serviceName) && mountsAny(task, volumes));
+  // A task without volumes belongs to a move through a follower.
+  const isMoved = (volumes: readonly string[]): boolean => mountsAny(task, volumes) || mountedBy(task).length === 0;
+  return moves.some(({ services, volumes }) => services.includes(task.serviceName) && isMoved(volumes));
 }

@@ -11,6 +11,7 @@ import type { ReadTx } from "../store/tx.ts";
 import { arrivalsBefore } from "./arrivals.ts";
 import { encryptedNetworkOf } from "./encryption.ts";
 import type { PlacementRequest } from "./filters.ts";
+import { followedBy } from "./followers.ts";
 import { isPausedByMove } from "./move-pause.ts";
 import { addresslessStandbyOf, predecessorOf } from "./standby.ts";
 
@@ -30,7 +31,8 @@ export function placementRequestOf(tx: ReadTx, task: NormalizedTask): PlacementR
   return {
     task,
     placement: isOwn ? task.spec.placement : service.spec.task.placement,
-    returnsTo: reservedOn ?? targetOf(tx, task) ?? sourceOf(tx, task) ?? homeAfterRestore(tx, task),
+    returnsTo:
+      reservedOn ?? targetOf(tx, task) ?? sourceOf(tx, task) ?? homeAfterRestore(tx, task) ?? followedNodeOf(tx, task),
     reservedOn,
     arrivals: arrivalsBefore(tx, task),
     isPlanned: isPlanned(tx, task),
@@ -71,6 +73,12 @@ function homeAfterRestore(tx: ReadTx, task: NormalizedTask): string | undefined 
     .filter(({ phaseAtMs, stop }) => stop && tx.tasks.bySlot(task).some(({ meta }) => meta.createdAtMs <= phaseAtMs))
     .find(({ meta, phaseAtMs }) => mayReturn(tx, task, { fromMs: meta.createdAtMs, untilMs: phaseAtMs }));
   return restore && tx.volumes.byName(restore.volume).find(({ homeOf }) => homeOf.includes(task.serviceName))?.nodeId;
+}
+
+/** A follower that has stopped starts again beside a task that stays on a drained or paused node. */
+function followedNodeOf(tx: ReadTx, task: NormalizedTask): string | undefined {
+  const placed = followedBy(tx, task)[0]?.placed ?? [];
+  return placed.length === 1 && predecessorOf(tx, task) === undefined ? placed[0]?.nodeId : undefined;
 }
 
 /** A slot returns only once from the operation that stopped it. */

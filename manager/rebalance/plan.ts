@@ -15,10 +15,10 @@ import { staysWithData } from "../../proto/model/volume/storage.ts";
 import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { volumeFilter } from "../volumes/filter.ts";
+import { taskFilters } from "../volumes/task-filters.ts";
 import { copiesWithData } from "../volumes/per-node.ts";
 import { chooserFor } from "../placement/choose.ts";
-import { filtersFor } from "../placement/filters.ts";
+import { partnersOf } from "../placement/followers.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
 import { placementRequestOf } from "../placement/request.ts";
@@ -63,7 +63,7 @@ export function nextMove(
 ): Move | undefined {
   const up = tasks.filter(isServing).sort((a, b) => a.slot - b.slot);
   const [sample] = up;
-  if (sample === undefined) return undefined;
+  if (sample === undefined || partnersOf(view, service).length > 0) return undefined;
   const fuller = fullerOf(service.id);
   const sources = [...new Set(up.map(({ nodeId }) => nodeId))].flatMap((id) => book.get(id) ?? []).sort(fuller);
   // The scheduler would put a node's last task back on its data.
@@ -84,8 +84,7 @@ export function successorNode(
 ): NodeLoad | undefined {
   const successor = { ...task, nodeId: "", replaces: "", meta: { ...task.meta, createdAtMs: now } };
   const request = { ...placementRequestOf(view, successor), isPlanned: true };
-  const general = filtersFor(request);
-  const filters = general.concat(volumeFilter({ tx: view, book, task: successor, filters: general }) ?? []);
+  const { filters } = taskFilters(view, book, request);
   return chooserFor({ book, request, filters, now }).next();
 }
 

@@ -50,7 +50,8 @@ export class Groups {
     if (this.#groupOf.get(task.id)?.key !== key) this.forget(task.id);
     let group = this.#groups.get(key);
     if (group === undefined) {
-      const isAttracted = task.spec.placement.affinities.some((text) => !text.includes("!="));
+      const { affinities, follows } = task.spec.placement;
+      const isAttracted = follows.length > 0 || affinities.some((text) => !text.includes("!="));
       group = { key, waiting: new Set(), parked: new Set(), isAttracted, turn: turnOf(task, isAttracted) };
       this.#groups.set(key, group);
     }

@@ -9,7 +9,7 @@ import { withTaskError } from "../../proto/model/task/status.ts";
 import { UPDATE_CAUSE } from "../../proto/model/service/update-plan.ts";
 import type { Pass } from "../pass.ts";
 import { candidateNodes, chooserFor } from "../placement/choose.ts";
-import { explainNoSuitableNode, filtersFor } from "../placement/filters.ts";
+import { explainNoSuitableNode } from "../placement/filters.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
 import { displacedPredecessor, stopsUnprepared } from "../placement/standby.ts";
@@ -19,7 +19,7 @@ import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { assignVolumes } from "../volumes/assignment.ts";
 import { putCopies } from "../volumes/copies.ts";
-import { volumeFilter } from "../volumes/filter.ts";
+import { taskFilters } from "../volumes/task-filters.ts";
 import { type Group, Groups } from "./groups.ts";
 
 /** Tasks and nodes examined per run, which takes a few milliseconds. The last group may exceed the node limit. */
@@ -96,6 +96,8 @@ export class SchedulePass implements Pass {
       // This pass's own update of a pending task's error must not trigger a retry.
       const isNote = before?.status.state === task.status.state && before.desiredState === task.desiredState;
       if (task.status.state === TaskState.PENDING && !(this.#groups.isParked(task) && isNote)) this.#groups.add(task);
+      // A follower repeats the reason of the task that it waits for.
+      if (isNote) this.#groups.retry("attracted");
       return;
     }
     this.#groups.forget(task.id);
@@ -144,14 +146,12 @@ export class SchedulePass implements Pass {
   #findNodes(tx: ReadTx, task: NormalizedTask, run: Run): NodeSource {
     const book = this.#book;
     const request = placementRequestOf(tx, task);
-    const general = filtersFor(request);
-    const ofVolumes = volumeFilter({ tx, book, task, filters: general });
-    const filters = ofVolumes === undefined ? general : [...general, ofVolumes];
+    const { filters, general, obstacle: findObstacle, ofVolumes } = taskFilters(tx, book, request);
     if (ofVolumes !== undefined || (task.slot !== 0 && task.spec.container.mounts.length > 0)) run.looks += book.size;
     let reason: Unplaced | undefined;
     const nothing = (): Unplaced => {
       if (reason === undefined) {
-        const obstacle = ofVolumes?.obstacle();
+        const obstacle = findObstacle();
         reason = obstacle
           ? { error: obstacle.reason, why: because(obstacle.isLasting === true ? "volume-obstacle" : "other") }
           : { error: explainNoSuitableNode(general, candidateNodes(book, request)), why: because("no-suitable-node") };
@@ -161,14 +161,20 @@ export class SchedulePass implements Pass {
     };
     const chooser = chooserFor({ book, request, filters, now: run.now });
     let counted = 0;
+    let isSpent = false;
     const next = (): NodeLoad | undefined => {
+      if (isSpent) return undefined;
       const load = chooser.next();
       run.looks += chooser.looks - counted;
       counted = chooser.looks;
       return load;
     };
-    const isPartial = (): boolean => ofVolumes?.isPartial === true && reason === undefined;
-    return { next, taken: () => chooser.taken(), nothing, isPartial };
+    const isPartial = (): boolean => isSpent || (ofVolumes?.isPartial === true && reason === undefined);
+    const taken = (): void => {
+      chooser.taken();
+      isSpent = ofVolumes?.isForOneTask === true;
+    };
+    return { next, taken, nothing, isPartial };
   }
 
   /** Returns false if the transaction is full. */

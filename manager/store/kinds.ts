@@ -70,6 +70,10 @@ import { type NormalizedUser, type NormalizedUserCa, normalizeUser } from "../..
 import { routesOf } from "../../proto/model/routes/routes.ts";
 import { type KindDescriptor, type KindName, by } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
+import { Mount_Type } from "../../proto/gen/specs.ts";
+import { isTemplate } from "../../proto/model/task/template.ts";
+
+export const ANY_TEMPLATE = "{{";
 
 /** Each kind's object type and secondary indexes. `tx.services` reads and writes the kind `service`. */
 interface Types {
@@ -137,6 +141,10 @@ interface Types {
       readonly byRouteHost: string;
       /** By name, ignoring case. Omits services without networks. */
       readonly byDnsName: string;
+      /** By the names of its volumes, or ANY_TEMPLATE. Omits services that are being removed, as does the next. */
+      readonly byVolume: string;
+      /** By the names of the services that it follows. */
+      readonly byFollowed: string;
       /** By the networks on which the service has virtual IPs. */
       readonly byNetwork: string;
     };
@@ -157,7 +165,7 @@ interface Types {
   readonly deployment: { readonly object: NormalizedDeployment; readonly lookups: { readonly byStack: string } };
   readonly deploymentStep: {
     readonly object: NormalizedStep;
-    readonly lookups: { readonly byDeployment: string; readonly byObject: string };
+    readonly lookups: { readonly byDeployment: string; readonly byObject: string; readonly byFollowed: string };
   };
   readonly userCa: { readonly object: NormalizedUserCa; readonly lookups: unknown };
   readonly user: { readonly object: NormalizedUser; readonly lookups: { readonly byName: string } };
@@ -323,6 +331,19 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
         isSame: (a, { b }) => a.spec.routes === b.spec.routes && a.pendingDelete === b.pendingDelete,
         requestedKey: (host) => host,
       },
+      byVolume: {
+        keyOf: ({ pendingDelete, spec }) =>
+          spec.task.container.mounts
+            .filter(({ type }) => type === Mount_Type.VOLUME && !pendingDelete)
+            .map(({ source }) => (isTemplate(source) ? ANY_TEMPLATE : source)),
+        isSame: (a, { b }) => a.spec === b.spec && a.pendingDelete === b.pendingDelete,
+        requestedKey: (name) => name,
+      },
+      byFollowed: {
+        keyOf: ({ pendingDelete, spec }) => (pendingDelete ? [] : spec.task.placement.follows),
+        isSame: (a, { b }) => a.spec === b.spec && a.pendingDelete === b.pendingDelete,
+        requestedKey: (name) => name,
+      },
       byDnsName: {
         keyOf: ({ spec }) => (spec.task.networks.length === 0 ? [] : [spec.name.toLowerCase()]),
         isSame: (a, { b }) => a.spec === b.spec,
@@ -369,7 +390,15 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   deploymentStep: {
     message: DeploymentStep,
     normalize: withMeta,
-    lookups: { byDeployment: by(({ deploymentId }) => deploymentId), byObject: by(({ objectId }) => objectId) },
+    lookups: {
+      byDeployment: by(({ deploymentId }) => deploymentId),
+      byObject: by(({ objectId }) => objectId),
+      byFollowed: {
+        keyOf: ({ service }) => service?.task?.placement?.follows ?? [],
+        isSame: (a, { b }) => a.service === b.service,
+        requestedKey: (name) => name,
+      },
+    },
     secrets: {},
   },
   redisSetting: {

@@ -4,12 +4,12 @@
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
-import { isJob } from "../../proto/model/service/mode.ts";
+import { isJob, maxConcurrentOf } from "../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPausing, isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { Obstacle } from "../../proto/model/volume/wait.ts";
 import { type Filter, acceptsAll } from "../placement/filters.ts";
-import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { hasSingleCopy, isPerSlot } from "../../proto/model/volume/storage.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -18,13 +18,16 @@ import { copyId, hostOf } from "./copies.ts";
 import { awaitedReports } from "./epochs/conflicts.ts";
 import { blockedNodes, blockedRequirement } from "./epochs/filter.ts";
 import { mayBeNewest } from "./epochs/unconfirmed.ts";
+import { linkedSlots, upcomingServices } from "./links/group.ts";
+import { claimsRoom, narrowed, nodeIdsOf, onOneOf, towards, withRoom } from "./links/preferences.ts";
+import { hasOneSlot } from "./placement/slots.ts";
 import { moveAwaitedBy, waitingForMove } from "./moves/tasks.ts";
 import { cannotTake, nodesOf, obstacleFor, obstacleOf, waitsForVolumes } from "./obstacle.ts";
 import { awaitedData, firstChoices } from "./per-node.ts";
 import { choices } from "./remedies/options.ts";
 import { adviceText, removal } from "./remedies/remedies.ts";
 import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
-import { type VolumeUse, sharersOf, usesOf } from "./uses.ts";
+import { type VolumeUse, usesOf } from "./uses.ts";
 import { earlierWriters, waitingFor } from "./writers.ts";
 import { awaitedRecovery } from "./recovery/gate.ts";
 
@@ -35,6 +38,8 @@ export interface VolumeFilter extends Filter {
   readonly obstacle: () => Obstacle | undefined;
   /** It accepts each node for one task only. Further tasks of the group need a new filter. */
   readonly isPartial?: boolean;
+  /** The next task of the group needs a new filter, because it depends on where this one goes. */
+  readonly isForOneTask?: boolean;
 }
 
 interface FilterContext {
@@ -50,7 +55,8 @@ interface FilterContext {
 export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeFilter | undefined {
   const { tx, task } = requested;
   const service = tx.services.get(task.serviceId);
-  if (service === undefined || task.spec.container.mounts.length === 0) return undefined;
+  if (service === undefined) return undefined;
+  if (task.spec.container.mounts.length === 0) return withoutData({ ...requested, service });
   const recovering = awaitedRecovery(tx, task);
   if (recovering !== undefined) return nowhere(recovering);
   const move = moveAwaitedBy(tx, service, task);
@@ -103,7 +109,7 @@ function avoiding(question: FilterContext, blocked: ReadonlyMap<string, Obstacle
 function byData(question: FilterContext): VolumeFilter | undefined {
   const { tx, service, task } = question;
   const uses = usesOf(service, task);
-  if (uses.length === 0) return dataFirst(question);
+  if (uses.length === 0) return dataFirst(question) ?? withoutData(question);
   const requirements = requirementsOf(tx, service, task);
   if (waitsForVolumes(tx, service)) {
     const ambiguous = requirements.some(({ isAmbiguous }) => isAmbiguous);
@@ -163,6 +169,7 @@ function onlyWithData(
   };
   const isRight = (load: NodeLoad): boolean =>
     satisfies(requirements, load.node.id) && staleCopyOn(tx, uses, load.node.id) === undefined;
+  const hasChoice = uses.length > 0 && requirements.every(({ copies }) => copies.length > 1);
   const explain = (): string | undefined => {
     const [copy] = requirements[0]?.copies ?? [];
     const home = copy === undefined ? undefined : book.get(copy.nodeId);
@@ -175,7 +182,7 @@ function onlyWithData(
     return otherwiseFit === undefined ? undefined : rejectionOf(otherwiseFit);
   };
   return {
-    ...(requirements.length === 0 ? preferred(question, uses, isRight) : only(isRight)),
+    ...((hasChoice ? preferred(question, uses, isRight) : undefined) ?? only(isRight)),
     refusals: (load) =>
       [rejectionOf(load) ?? []].flat().map((message) => ({ message, remedy: "use the node that has the data" })),
     obstacle: () => {
@@ -213,35 +220,50 @@ function isWorthWaiting(
   });
 }
 
-/** For a task that can go anywhere, each preference narrows the choice unless it would leave no node. */
+/** Chooses the best of the allowed nodes for the task and those linked to it. */
 function preferred(
   question: FilterContext,
   uses: readonly VolumeUse[],
   isAllowed: (load: NodeLoad) => boolean,
-): VolumeFilter {
+): VolumeFilter | undefined {
   const { tx, book, service, task, filters } = question;
-  if (isJob(service.spec)) return only(isAllowed);
-  const sharers = sharersOf(tx, task, uses);
-  const beside = new Set(
-    sharers
-      .flatMap(({ id }) => tx.tasks.byService(id))
-      .filter((other) => wantsToRun(other.desiredState))
-      .map(({ nodeId }) => nodeId),
-  );
+  const upcoming = upcomingServices(tx, service);
+  const own = { service, slot: hasOneSlot(service) && !task.spec.container.mounts.some(isPerSlot) ? 1 : task.slot };
+  const others = linkedSlots(tx, own, upcoming).slice(1);
+  const room = others.length > 0 || claimsRoom(service) ? withRoom(tx, task, { others, upcoming }) : [];
+  // A parallel job that shares nothing uses every node.
+  const isFree = uses.length === 0 || ((maxConcurrentOf(service.spec) ?? 1) > 1 && !hasSingleCopy(service.spec));
+  if (isFree && others.length + room.length === 0) return undefined;
   // An empty volume may have been created for the task on purpose, or left behind by a rejected task.
   const tried = new Set(tx.tasks.bySlot(task).map(({ nodeId }) => nodeId));
-  const hasCopy = (nodeId: string): boolean =>
-    uses.some(({ isOwner, name }) => isOwner && tx.volumes.get(copyId({ name, nodeId })) !== undefined);
-  const preferences: readonly ((load: NodeLoad) => boolean)[] = [
-    ({ node }) => staleCopyOn(tx, uses, node.id) === undefined,
-    ({ node }) => sharers.every(({ spec }) => meetsPlacement(node, spec.task.placement)),
-    ({ node }) => beside.has(node.id),
-    ({ node }) => hasCopy(node.id) && !tried.has(node.id),
-  ];
-  let loads = [...book.all()].filter((load) => isAllowed(load) && acceptsAll(filters, load));
-  for (const prefers of preferences) if (loads.some(prefers)) loads = loads.filter(prefers);
-  const best = new Set(loads);
-  return only((load) => best.has(load));
+  const hasCopy = ({ node: { id: nodeId } }: NodeLoad): boolean =>
+    uses.some(({ isOwner, name }) => {
+      const copy = tx.volumes.get(copyId({ name, nodeId }));
+      return copy !== undefined && (isOwner ? !tried.has(nodeId) : copy.hasData);
+    });
+  const loads = [...book.all()].filter((load) => isAllowed(load) && acceptsAll(filters, load));
+  const best = new Set(
+    narrowed(loads, [
+      ({ node }) => staleCopyOn(tx, uses, node.id) === undefined,
+      ...towards(tx, others),
+      onOneOf(isJob(service.spec) && !isFree ? nodeIdsOf(tx, own) : []),
+      ...room,
+      hasCopy,
+    ]),
+  );
+  return { ...only((load) => best.has(load)), isForOneTask: true };
+}
+
+/** A task without volumes may still have followers, or take the room that a later service needs beside its volume. */
+function withoutData(question: FilterContext): VolumeFilter | undefined {
+  const { tx, service, task } = question;
+  const { name } = service.spec;
+  const mayMatter =
+    task.spec.placement.follows.length +
+      tx.services.byFollowed(name).length +
+      tx.deploymentSteps.byFollowed(name).length >
+      0 || claimsRoom(service);
+  return mayMatter && task.slot !== 0 ? preferred(question, [], () => true) : undefined;
 }
 
 function only(accepts: (load: NodeLoad) => boolean): VolumeFilter {

@@ -81,9 +81,10 @@ export class HomePass implements Pass {
       for (const name of names) this.#dirtyCopies.add(copyId({ name, nodeId: task.nodeId }));
     const node = tx.nodes.get(task.nodeId);
     if (node === undefined) return 1;
-    const copies = isJob(service.spec)
-      ? filledByJob(tx, task, node)
-      : names.flatMap((name) => changesOf(tx, { service, task, node }, name));
+    const copies = [
+      ...(isJob(service.spec) ? filledByJob(tx, task, node).filter(({ name }) => !names.includes(name)) : []),
+      ...names.flatMap((name) => changesOf(tx, { service, task, node }, name)),
+    ];
     const { volumes } = task;
     const isDecided = volumes?.movesHome === true && (hasTakenOver(tx, task) || isTerminal(task.status.state));
     if (!tx.fits(limit, isDecided ? [...copies, task] : copies)) return "full";

@@ -1,17 +1,19 @@
 // Detects a task that is on the wrong copy of a volume, because an operator chose another copy, forgot this one, or set
-// policy `wait` before the task could start without its data.
+// policy `wait` before the task could start without its data. So is one that must join a service on another node.
 
 import { VolumeDisk_State } from "../../proto/gen/volumes.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId, isHome } from "./copies.ts";
+import { isSeparated } from "./links/following.ts";
 import { obstacleFor, waitsForVolumes } from "./obstacle.ts";
 import { requirementsOf, storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf } from "./uses.ts";
 
 export function isMisplaced(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
   if (isPlaceholder(task)) return false;
+  if (isSeparated(tx, service, task)) return true;
   if (task.volumes?.movesHome === true) return !hasStarted(task) && waitsForVolumes(tx, service);
   const isWrong = usesOf(service, task).some(({ isOwner, name }) => {
     const here = tx.volumes.get(copyId({ name, nodeId: task.nodeId }));

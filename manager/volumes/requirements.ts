@@ -2,7 +2,7 @@
 
 import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
-import { volumePolicyOf } from "../../proto/model/volume/storage.ts";
+import { hasSingleCopy, isSingleCopy, volumePolicyOf } from "../../proto/model/volume/storage.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome, isHomeInUse } from "./copies.ts";
@@ -41,7 +41,7 @@ export function ownHomeOf(
   name: string,
 ): NormalizedVolumeCopy | undefined {
   const stored = storedHomeOf(tx, service, name);
-  if (stored !== undefined) return stored;
+  if (stored !== undefined || usesSingleCopy(service, name)) return stored;
   const last = tx.tasks
     .bySlot({ serviceId: service.id, slot: task.slot, nodeId: "" })
     .filter((each) => hasStarted(each) && usesOf(service, each).some((use) => use.name === name))
@@ -62,7 +62,7 @@ function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: Vol
     homeOf.flatMap((name) => liveServiceNamed(tx, name) ?? []).some((other) => mayRunOn(tx, other, nodeId)),
   );
   const binding = use.isOwner ? homes : homes.filter((home) => isHomeInUse(tx, home));
-  if (binding.length > 0 && !isApart) return [amongHomes(tx, use, binding)];
+  if (binding.length > 0 && (!isApart || usesSingleCopy(service, use.name))) return [amongHomes(tx, use, binding)];
   if (!use.isOwner) {
     const followed = all.filter(({ nodeId }) => nodeId === resumingNodeOf(tx, service, use.name));
     if (followed.length > 0) return [anyOf(use, followed)];
@@ -81,7 +81,12 @@ function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: Vol
 
 /** The service's own policy. A move can also make it wait for a while. */
 export function prefersWaiting(tx: ReadTx, service: NormalizedService): boolean {
+  if (hasSingleCopy(service.spec)) return true;
   return volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait" || hasReplicas(tx, service);
+}
+
+function usesSingleCopy({ spec }: NormalizedService, name: string): boolean {
+  return spec.task.container.mounts.some((mount) => mount.source === name && isSingleCopy(spec, mount));
 }
 
 function withRivals(tx: ReadTx, requirement: Requirement): Requirement {

@@ -6,6 +6,7 @@ import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
 import {
   isPerNode,
   isPerSlot,
+  isSingleCopy,
   isSingleReplica,
   mountSourceForSlot,
   storageKindOf,
@@ -16,7 +17,7 @@ import type { ReadTx } from "../store/tx.ts";
 
 export interface VolumeUse {
   readonly name: string;
-  /** The task gives the volume a home. Read-only mounts and jobs only follow another service's home. */
+  /** The task gives the volume a home. Read-only mounts and jobs do so only for a single-copy volume. */
   readonly isOwner: boolean;
 }
 
@@ -46,11 +47,11 @@ export function homedMounts({ spec }: NormalizedService): readonly Mount[] {
 /** Global services, and replicas that share a volume name, have one directory per node and can run anywhere. */
 export function affectsPlacement(spec: NormalizedServiceSpec, mount: Mount): boolean {
   if (isGlobal(spec) || storageKindOf(mount) !== "local" || isPerNode(mount)) return false;
-  return isSingleReplica(spec) || isJob(spec) || isPerSlot(mount);
+  return isSingleReplica(spec) || isJob(spec) || isPerSlot(mount) || isSingleCopy(spec, mount);
 }
 
 function givesHome(spec: NormalizedServiceSpec, mount: Mount): boolean {
-  return !mount.readOnly && !isJob(spec) && affectsPlacement(spec, mount);
+  return (isSingleCopy(spec, mount) || (!mount.readOnly && !isJob(spec))) && affectsPlacement(spec, mount);
 }
 
 /** Describes the task that the service would now get for this slot. */
@@ -58,11 +59,11 @@ export function nextTaskOf({ id, spec }: NormalizedService, slot: number): Volum
   return { slot, spec: spec.task, serviceId: id, serviceName: spec.name, serviceLabels: spec.labels };
 }
 
-/** Returns the other services, except jobs, whose task in this slot would use one of the volumes. */
+/** Returns the other services whose task in this slot would use one of the volumes. */
 export function sharersOf(tx: ReadTx, task: VolumeTask, uses: readonly VolumeUse[]): readonly NormalizedService[] {
   const isShared = ({ name }: VolumeUse): boolean => uses.some((use) => use.name === name);
   return tx.services.all().filter((other) => {
-    if (other.id === task.serviceId || other.pendingDelete || isJob(other.spec)) return false;
+    if (other.id === task.serviceId || other.pendingDelete) return false;
     return (
       other.spec.task.container.mounts.some(isVolume) && usesOf(other, nextTaskOf(other, task.slot)).some(isShared)
     );

@@ -14,6 +14,7 @@ import { replicasOf } from "../../proto/model/service/mode.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isForceDrained } from "../placement/filters.ts";
+import { partnersOf } from "../placement/followers.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -93,13 +94,15 @@ export function drainWarnings(view: ReadTx, node: NormalizedNode): readonly stri
 function drainWarning(view: ReadTx, node: NormalizedNode, task: NormalizedTask): string | undefined {
   const service = view.services.get(task.serviceId);
   const isOnlyHere = ({ copies }: Requirement): boolean => copies.every(({ nodeId }) => nodeId === node.id);
-  const names = (service === undefined ? [] : requirementsOf(view, service, task))
-    .filter(isOnlyHere)
-    .map(({ name }) => name);
+  const ofPartners = (service === undefined ? [] : partnersOf(view, service))
+    .filter((partner) => waitsForVolumes(view, partner))
+    .flatMap((partner) => requirementsOf(view, partner, nextTaskOf(partner, 1)));
+  const own = service === undefined ? [] : requirementsOf(view, service, task);
+  const names = (own.length > 0 ? own : ofPartners).filter(isOnlyHere).map(({ name }) => name);
   if (service === undefined || names.length === 0) return undefined;
   const host = nodeName(node);
   const volumes = `${plural(names.length, "volume")} ${names.join(", ")}`;
-  if (!waitsForVolumes(view, service))
+  if (own.length > 0 && !waitsForVolumes(view, service))
     return `${taskName(task)} starts on another node without its data, which stays in ${volumes} on ${host}: use --on-volume-unavailable wait to prevent that`;
   if (isForceDrained(node))
     return `${taskName(task)} stops, and starts again only when ${host} is active: its data is in ${volumes} on ${host}`;

@@ -14,6 +14,7 @@ import {
   isSystemPath,
   storageKindOf,
   isPerSlot,
+  isSingleCopy,
   isSingleReplica,
 } from "../../../proto/model/volume/storage.ts";
 import { isShareable, singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
@@ -73,7 +74,8 @@ function sharedStorageWarnings(view: ReadTx, spec: NormalizedServiceSpec): strin
 /** `volume-shared` permits several writers, but does not make a local volume reachable from other nodes. */
 function separateCopyWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
   const mounts = spec.task.container.mounts.filter(
-    (mount) => isShareable(mount) && storageKindOf(mount) === "local" && !isPerSlot(mount),
+    (mount) =>
+      isShareable(mount) && storageKindOf(mount) === "local" && !isPerSlot(mount) && !isSingleCopy(spec, mount),
   );
   if (mounts.length === 0 || isGlobal(spec) || isSingleReplica(spec) || isPinned(view, spec)) return [];
   return [

@@ -25,6 +25,7 @@ import { runsOnce, sortByDependencies } from "./order.ts";
 import { addedWrites, checkOtherWriters, withHandovers } from "./plan-writers.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
 import { checkUnlistedSidecars } from "../services/sidecars.ts";
+import { checkSingleCopies } from "./plan-copies.ts";
 
 const kind = StepKind.SERVICE;
 
@@ -77,6 +78,7 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
   await draft.map(services, titleOf, (requested) => {
     const service = liveServiceNamed(draft.view, requested.spec?.name ?? "");
     if (service === undefined) return;
+    checkSingleCopies(draft, service);
     const before = draft.real.services.get(service.id)?.spec;
     const warnings = [
       ...warningsOf(draft.view, service.spec, requested.imageVolumes),

@@ -11,7 +11,7 @@ import { predecessorOf, stopsBefore } from "../../placement/standby.ts";
 import { verdictsOf } from "../../placement/verdicts.ts";
 import { placementRequestOf } from "../../placement/request.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { volumeFilter } from "../../volumes/filter.ts";
+import { taskFilters } from "../../volumes/task-filters.ts";
 
 type Answer = Pick<WhyTask, "verdicts" | "remedies"> & Partial<Pick<WhyTask, "reason">>;
 
@@ -21,11 +21,10 @@ export function whyNotPlaced(
   book: LoadBook,
   { task, room }: { readonly task: NormalizedTask; readonly room: number },
 ): Answer {
-  const filters = filtersFor(placementRequestOf(view, task));
-  const ofVolumes = volumeFilter({ tx: view, book, task, filters });
-  const { verdicts, remedies } = verdictsOf(book, ofVolumes === undefined ? filters : [...filters, ofVolumes], room);
+  const found = taskFilters(view, book, placementRequestOf(view, task));
+  const { verdicts, remedies } = verdictsOf(book, found.filters, room);
   // A volume obstacle includes its own remedies. Remedies for other nodes would move the task away from its data.
-  const obstacle = verdicts.some(({ accepted }) => accepted) ? undefined : ofVolumes?.obstacle()?.reason;
+  const obstacle = verdicts.some(({ accepted }) => accepted) ? undefined : found.obstacle()?.reason;
   return obstacle === undefined ? { verdicts, remedies } : { reason: obstacle, verdicts, remedies: [] };
 }
 

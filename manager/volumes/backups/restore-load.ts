@@ -4,7 +4,7 @@ import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
 import { LoadBook } from "../../placement/load-book.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { type ServiceSlot, plannedTask, tasksOfSlot } from "../placement/slots.ts";
+import { type ServiceSlot, plannedTask, tasksOfSlot, withPartners } from "../placement/slots.ts";
 import { requirementsOf, storedHomeOf } from "../requirements.ts";
 import { homedMounts, nextTaskOf, usesOf } from "../uses.ts";
 import { activeRestoreOf, isLost } from "./restores.ts";
@@ -21,7 +21,7 @@ export function withSharers(tx: ReadTx, volume: string, owners: readonly Service
       for (const other of name === volume ? [] : ownersOf(tx, name))
         if (home === undefined || storedHomeOf(tx, other.service, name) === home) group.set(keyOf(other), other);
     }
-  return [...group.values()];
+  return withPartners(tx, [...group.values()]);
 }
 
 /** The nodes that have, or are restoring, the slot's volumes, unless they are lost. */

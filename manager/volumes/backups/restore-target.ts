@@ -16,7 +16,8 @@ import { whyUnsupported } from "../jobs.ts";
 import { nodesOf } from "../obstacle.ts";
 import { type DataRule, lastingNeeds, needsOf, ruleOf, unmetNeed, whyUnfitNow } from "../placement/rule.ts";
 import { needsTask, plannedTask, whyNoRoom } from "../placement/slots.ts";
-import { nextTaskOf, sharersOf } from "../uses.ts";
+import { linkedSlots } from "../links/group.ts";
+import { narrowed, onOneOf } from "../links/preferences.ts";
 import { bookAfterRestores, nodesOfVolumes, withSharers } from "./restore-load.ts";
 import { isLost } from "./restores.ts";
 import { currentCopies } from "./source.ts";
@@ -114,17 +115,16 @@ function bestOf(
   { name, users }: DataRule,
   { book, fit }: { readonly book: LoadBook; readonly fit: readonly NodeLoad[] },
 ): NodeLoad | undefined {
-  const readers = users.flatMap(({ service, slot }) =>
-    sharersOf(tx, nextTaskOf(service, slot), [{ name, isOwner: true }]),
-  );
+  const linked = users.slice(0, 1).flatMap((user) => linkedSlots(tx, user));
   const tasks = users.map((user) => plannedTask(user, ""));
   const preferences: readonly ((load: NodeLoad) => boolean)[] = [
+    onOneOf(linked.flatMap((other) => nodesOfVolumes(tx, other, name))),
     (load) => whyNoRoom(tx, load, tasks) === undefined,
-    ({ node }) => readers.every((reader) => unmetNeed(needsOf(tx, reader), node) === undefined),
+    ({ node }) => linked.every(({ service }) => unmetNeed(needsOf(tx, service), node) === undefined),
     ({ node }) => !copyOn(tx, node, name).hasData,
     ({ node }) => !node.description.diskNearlyFull,
   ];
-  const best = preferences.reduce((left, prefers) => (left.some(prefers) ? left.filter(prefers) : left), fit);
+  const best = narrowed(fit, preferences);
   const user = users.find((each) => needsTask(tx, each));
   if (user !== undefined)
     return chooseAmong(best, { book, request: placementRequestOf(tx, plannedTask(user, "")), now: Infinity });

@@ -1,11 +1,12 @@
 // Finds what must move together: a task needs all its volumes on one node, and services that share a volume need the
-// same copy.
+// same copy. Followers and the services that they follow go along, with their own volumes.
 
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { isPerSlot } from "../../../proto/model/volume/storage.ts";
+import { isDesired, partnersOf } from "../../placement/followers.ts";
 import { liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isAdmitted } from "../admission.ts";
@@ -31,14 +32,23 @@ export interface MoveGroup {
 export function groupsOn(tx: ReadTx, source: NormalizedNode): (names: readonly string[]) => MoveGroup {
   const live = tx.tasks.byNode(source.id).filter((task) => !isTerminal(task.status.state) && !isPlaceholder(task));
   const all = liveServices(tx).flatMap((service) => membersOf(tx, service, { source, live }));
+  const byService = Map.groupBy(all, ({ service }) => service.id);
+  const membersFor = (service: NormalizedService): readonly Member[] => {
+    const slots = new Set(tx.tasks.byService(service.id).flatMap((task) => (isDesired(task) ? task.slot : [])));
+    const found = byService.get(service.id) ?? [...slots].map((slot) => ({ service, slot, names: [] }));
+    byService.set(service.id, found);
+    return found;
+  };
   return (names) => {
     const volumes = new Set(names);
     const members = new Set<Member>();
     // A set's iteration includes the values that are added meanwhile.
     for (const name of volumes) {
       for (const member of all.filter((each) => each.names.includes(name))) {
-        members.add(member);
-        for (const other of member.names) volumes.add(other);
+        for (const joined of [member, ...partnersOf(tx, member.service).flatMap(membersFor)]) {
+          members.add(joined);
+          for (const other of joined.names) volumes.add(other);
+        }
       }
     }
     return { source, volumes: [...volumes].sort(), members: [...members] };

@@ -21,6 +21,8 @@ import { copyId } from "../copies.ts";
 import { activationErrorOf } from "../epochs/jobs.ts";
 import { requirementsOf } from "../requirements.ts";
 import { type MoveGroup, desiredTasksOf } from "./group.ts";
+import { partnersOf } from "../../placement/followers.ts";
+import { usesOf } from "../uses.ts";
 
 /** A task that failed this often in a row on the target is not expected to start. */
 const FAILURES_MAX = 3;
@@ -41,7 +43,7 @@ export function unprepared(
   { members }: MoveGroup,
   { targetHostname }: NormalizedVolumeMove,
 ): { readonly what: string; readonly changedAtMs: number } | undefined {
-  for (const member of members.filter(({ service }) => !isJob(service.spec))) {
+  for (const member of members.filter(({ names, service }) => names.length > 0 && !isJob(service.spec))) {
     const tasks = desiredTasksOf(tx, member);
     const placeholder = tasks.find(isPlaceholder);
     if (placeholder?.status.state === TaskState.READY) continue;
@@ -112,6 +114,7 @@ function movedTasksOf(tx: ReadTx, move: NormalizedVolumeMove, service: Normalize
     task.status.state < TaskState.ASSIGNED ||
     task.nodeId === move.targetNodeId;
   const needsTarget = (task: NormalizedTask): boolean =>
+    (usesOf(service, task).length === 0 && partnersOf(tx, service).length > 0) ||
     requirementsOf(tx, service, task).some(({ name }) => move.volumes.includes(name));
   const tasks = tx.tasks
     .byService(service.id)

@@ -14,7 +14,7 @@ import { ownersOf, slotOfVolume } from "../backups/users.ts";
 import { servicesOn } from "../replicas/desired.ts";
 import { storedHomeOf } from "../requirements.ts";
 import { homedMounts } from "../uses.ts";
-import { type ServiceSlot, needsTask, plannedTask, tasksOfSlot, whyNoRoom } from "./slots.ts";
+import { type ServiceSlot, needsTask, plannedTask, tasksOfSlot, whyNoRoom, withPartners } from "./slots.ts";
 
 export interface DataRule {
   readonly name: string;
@@ -29,7 +29,7 @@ export function ruleOf(tx: ReadTx, copy: NormalizedVolumeCopy): DataRule {
   const { name, needs } = copy;
   const homed = slotsOn(tx, copy);
   const isHomeless = ({ service }: ServiceSlot): boolean => storedHomeOf(tx, service, name) === undefined;
-  const users = homed.length > 0 ? homed : ownersOf(tx, name).filter(isHomeless);
+  const users = withPartners(tx, homed.length > 0 ? homed : ownersOf(tx, name).filter(isHomeless));
   return { name, users, inherited: users.length > 0 ? [] : needs };
 }
 

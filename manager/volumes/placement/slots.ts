@@ -4,10 +4,11 @@ import { Task } from "../../../proto/gen/objects.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import { type NormalizedService, type NormalizedTask, normalizeTask } from "../../../proto/model/objects.ts";
 import { routeTargetsOf } from "../../../proto/model/routes/targets.ts";
-import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
-import { isSingleReplica } from "../../../proto/model/volume/storage.ts";
+import { hasSingleCopy, isSingleReplica } from "../../../proto/model/volume/storage.ts";
 import { filtersFor } from "../../placement/filters.ts";
+import { partnersOf } from "../../placement/followers.ts";
 import type { NodeLoad } from "../../placement/node-load.ts";
 import { placementRequestOf } from "../../placement/request.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -18,6 +19,8 @@ export interface ServiceSlot {
   readonly slot: number;
 }
 
+/** Maximum slots of one service for which a node must have room. */
+const SLOTS_MAX = 50;
 const BLANK = normalizeTask(Task.create());
 
 /** The slot's next task as it would be on the node. It is never stored. */
@@ -29,15 +32,37 @@ export function plannedTask({ service, slot }: ServiceSlot, nodeId: string): Nor
     nodeId,
     specVersion: service.specVersion,
     routeTargets: routeTargetsOf(service.spec),
-    ports: service.endpoint?.ports ?? [],
+    ports: service.endpoint?.ports ?? service.spec.endpoint.ports,
     desiredState: TaskState.RUNNING,
     status: { ...BLANK.status, state: TaskState.ASSIGNED },
   };
 }
 
-/** A single replica can have any slot number. */
+/** The service's slots. Slot 1 stands for a single replica or a job. */
+export function slotsOf(tx: ReadTx, service: NormalizedService): readonly ServiceSlot[] {
+  if (hasOneSlot(service)) return [{ service, slot: 1 }];
+  const desired = tx.tasks.byService(service.id).filter(({ desiredState }) => wantsToRun(desiredState));
+  const slots = new Set(desired.map(({ slot }) => slot));
+  for (let slot = 1; slots.size < Math.min(SLOTS_MAX, replicasOf(service.spec) || 1); slot += 1) slots.add(slot);
+  return [...slots].slice(0, SLOTS_MAX).map((slot) => ({ service, slot }));
+}
+
+export function hasOneSlot({ spec }: NormalizedService): boolean {
+  return isSingleReplica(spec) || isJob(spec);
+}
+
+/** Adds the slots that cannot run apart from these: other replicas on a single copy, followers and what they follow. */
+export function withPartners(tx: ReadTx, users: readonly ServiceSlot[]): readonly ServiceSlot[] {
+  const slots = users.flatMap((user) => [
+    ...(hasSingleCopy(user.service.spec) ? slotsOf(tx, user.service) : [user]),
+    ...partnersOf(tx, user.service).flatMap((partner) => slotsOf(tx, partner)),
+  ]);
+  return [...new Map(slots.map((each) => [`${each.service.id}.${each.slot}`, each])).values()];
+}
+
+/** A single replica or a job can have any slot number. */
 export function tasksOfSlot(tx: ReadTx, { service, slot }: ServiceSlot): readonly NormalizedTask[] {
-  if (isSingleReplica(service.spec) && slot === 1) return tx.tasks.byService(service.id);
+  if (hasOneSlot(service) && slot === 1) return tx.tasks.byService(service.id);
   return tx.tasks.bySlot({ serviceId: service.id, slot, nodeId: "" });
 }
 

@@ -14,7 +14,7 @@ import { copyOn, hostOf, isHome } from "../copies.ts";
 import { relativesOf, isOutdated } from "../epochs/blocked.ts";
 import { whyUnsupported } from "../jobs.ts";
 import { ruleOf, whyExcluded } from "../placement/rule.ts";
-import { withCompanions } from "../replicas/desired.ts";
+import { withCompanions } from "../replicas/companions.ts";
 import { promotable, promotionsOn } from "../replicas/promotion.ts";
 
 const CHOICES_MAX = 3;

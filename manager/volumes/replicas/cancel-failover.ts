@@ -13,7 +13,7 @@ import { relativesOf } from "../epochs/blocked.ts";
 import { checkNoOperation } from "../epochs/busy.ts";
 import { activationErrorOf, epochJobsOf } from "../epochs/jobs.ts";
 import { canUndo, isIntact, isUndoSuspended, undoActivation } from "../epochs/undo.ts";
-import { withCompanions } from "./desired.ts";
+import { withCompanions } from "./companions.ts";
 
 /** No staged copy has this ID, so the activation succeeds only if the replica is already promoted. */
 export const CANCELLED_PROMOTION = "cancelled";

@@ -8,8 +8,7 @@ import { type SizedOptions, sizedOptionsOf } from "../../../proto/model/volume/s
 import { dataMountsOf, isPerSlot, mountSourceForSlot, rejectsMount } from "../../../proto/model/volume/storage.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { copyId, isHome } from "../copies.ts";
-import { homedMounts, nextTaskOf, usesOf } from "../uses.ts";
+import { homedMounts, nextTaskOf } from "../uses.ts";
 
 /** Maximum slots whose volumes are checked for options that the service does not mention. */
 const SLOTS_MAX = 16;
@@ -43,22 +42,4 @@ export function hasReplicas(tx: ReadTx, service: NormalizedService): boolean {
 export function mountsWithoutHome(service: NormalizedService): readonly Mount[] {
   const homed = homedMounts(service);
   return isJob(service.spec) ? [] : dataMountsOf(service.spec.task.container.mounts).filter((m) => !homed.includes(m));
-}
-
-/** Returns `source` and the other homes on its node that the same tasks need. */
-export function withCompanions(tx: ReadTx, source: NormalizedVolumeCopy): readonly NormalizedVolumeCopy[] {
-  const group = new Map([[source.id, source]]);
-  // A map's iteration includes the entries that are added meanwhile.
-  for (const copy of group.values()) {
-    for (const service of servicesOn(tx, copy)) {
-      const slots = Math.max(1, replicasOf(service.spec) ?? 1);
-      for (let slot = 1; slot <= slots; slot += 1) {
-        const names = usesOf(service, nextTaskOf(service, slot)).map(({ name }) => name);
-        if (!names.includes(copy.name)) continue;
-        const homes = names.flatMap((name) => tx.volumes.get(copyId({ name, nodeId: source.nodeId })) ?? []);
-        for (const home of homes.filter(isHome)) group.set(home.id, home);
-      }
-    }
-  }
-  return [...group.values()];
 }

@@ -19,7 +19,7 @@ import { copyId, copyOn, isHome } from "../copies.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
 import { epochJobsOf } from "../epochs/jobs.ts";
 import { type DataRule, lastingNeeds, ruleOf, unmetNeed, whyExcluded } from "../placement/rule.ts";
-import { withCompanions } from "./desired.ts";
+import { linkedHomes } from "./companions.ts";
 
 /** How long a replica's node may be down, or its transfers fail, before another node gets a replica. */
 export const REPLACE_AFTER_MS = 600_000;
@@ -113,8 +113,8 @@ function candidates(tx: ReadTx, replicated: Ruled): readonly string[] {
   if (awaitedReports(tx) !== undefined) return [];
   const others = tx.volumeJobs.byVolume(home.name).filter((job) => job.ownerId !== home.id && job.peerNodeId !== "");
   const taken = new Set([home.nodeId, moveTargetId, ...[...jobs, ...others].map(({ nodeId }) => nodeId)]);
-  // The volumes of one task can fail over only to a node that has a replica of each.
-  const beside = withCompanions(tx, home).flatMap(({ id }) => tx.volumeJobs.byOwner(id).map(({ nodeId }) => nodeId));
+  // The volumes of linked tasks can fail over only to a node that has a replica of each.
+  const beside = linkedHomes(tx, home).flatMap(({ id }) => tx.volumeJobs.byOwner(id).map(({ nodeId }) => nodeId));
   const costOf = (id: string): number => costOn(tx, home, id) - (beside.includes(id) ? NEW_COPY_COST + 1 : 0);
   return tx.nodes
     .all()

@@ -32,7 +32,7 @@ export function sizedWarnings(view: ReadTx, service: NormalizedService, task: Vo
       if (capacityBytes <= options.capacityBytes) return [];
       return [`volume ${name} keeps its size of ${printBytes(capacityBytes)}: a volume can only grow`];
     });
-    if (options.replicas === 1 || mount.readOnly) return ofCopies;
+    if (options.replicas === 1 || (mount.readOnly && !homedMounts(service).includes(mount))) return ofCopies;
     if (!homedMounts(service).includes(mount))
       return [
         ...ofCopies,

@@ -5,7 +5,7 @@ import { drainsStopFirst } from "./move-plan.ts";
 import type { NormalizedServiceSpec } from "../objects.ts";
 import { isJob, replicasOf } from "./mode.ts";
 import { sizedOptionsOf } from "../volume/sized.ts";
-import { type VolumePolicyName, exclusiveMounts, volumePolicyOf } from "../volume/storage.ts";
+import { type VolumePolicyName, exclusiveMounts, hasSingleCopy, volumePolicyOf } from "../volume/storage.ts";
 import { orderWord, updatePlanOf } from "./update-plan.ts";
 import { setsVolumePolicy } from "../volume/policy.ts";
 
@@ -31,6 +31,6 @@ export function effectivePolicy(spec: NormalizedServiceSpec, cluster: ClusterSpe
     updateOrder: orderOf(spec.update),
     rollbackOrder: orderOf(spec.rollback),
     drainOrder: replicas === undefined ? undefined : orderWord({ startFirst: !drainsStopFirst(spec) && !hasAddresses }),
-    volumePolicy: hasReplicas && replicas !== undefined ? "wait" : configured,
+    volumePolicy: (hasReplicas && replicas !== undefined) || hasSingleCopy(spec) ? "wait" : configured,
   };
 }

@@ -62,7 +62,7 @@ export function sameButPlacement(a: NormalizedTaskSpec, b: NormalizedTaskSpec): 
   return a === b || equalValues(comparable(a), comparable(b));
 }
 
-/** The driver options of attachments and the sharing of volumes do not affect a container, so they replace no task. */
+/** The driver options of attachments and `volume-shared` do not affect a task, so they are no reason to replace it. */
 function comparable(spec: NormalizedTaskSpec): object {
   const networks = spec.networks.map((attachment) => ({ ...attachment, driverOptions: undefined }));
   const mounts = spec.container.mounts.map((mount) => ({
@@ -71,5 +71,5 @@ function comparable(spec: NormalizedTaskSpec): object {
     volumeSeed: undefined,
     volumeSingleCopy: undefined,
   }));
-  return { ...spec, container: { ...spec.container, mounts }, networks, placement: undefined };
+  return { ...spec, container: { ...spec.container, mounts }, networks, placement: spec.placement.follows };
 }

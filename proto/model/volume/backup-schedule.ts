@@ -11,7 +11,7 @@ import type { NormalizedServiceSpec } from "../objects.ts";
 import { nextRun, zoneOffset } from "../service/cron-next.ts";
 import { isGlobal, isJob } from "../service/mode.ts";
 import { printTestSchedule } from "./restore-test.ts";
-import { isPerNode, isPerSlot, isSingleReplica, storageKindOf } from "./storage.ts";
+import { isPerNode, isPerSlot, isSingleCopy, isSingleReplica, storageKindOf } from "./storage.ts";
 
 export const KEEP_RULES = ["last", "hourly", "daily", "weekly", "monthly", "yearly"] as const;
 export type KeepRule = (typeof KEEP_RULES)[number];
@@ -94,6 +94,7 @@ export function unschedulableReason(spec: NormalizedServiceSpec, source: string)
 /** Only a volume with a home has one copy that is known to hold the service's data. */
 function mountReason(spec: NormalizedServiceSpec, mount: Mount): string | undefined {
   if (storageKindOf(mount) !== "local") return "it is not a named volume in a directory of the node";
+  if (isSingleCopy(spec, mount) && !isPerNode(mount)) return undefined;
   if (mount.readOnly) return "the service mounts it read-only";
   if (isJob(spec)) return "the service is a job";
   if (isGlobal(spec) || isPerNode(mount)) return "each node has its own copy of it";

@@ -66,6 +66,16 @@ export function isSingleReplica(spec: NormalizedServiceSpec): boolean {
   return (peakReplicas(spec) ?? Infinity) <= 1;
 }
 
+/** Whether all of the service's tasks use the volume's one home. A service's own policy `empty` overrides that. */
+export function isSingleCopy(spec: NormalizedServiceSpec, mount: Mount): boolean {
+  if (mount.volumeSingleCopy !== true || spec.onVolumeUnavailable === VolumePolicy.EMPTY) return false;
+  return !isGlobal(spec) && storageKindOf(mount) === "local";
+}
+
+export function hasSingleCopy(spec: NormalizedServiceSpec): boolean {
+  return spec.task.container.mounts.some((mount) => isSingleCopy(spec, mount));
+}
+
 /**
  * The writable mounts that only one task at a time may use: all of them for a single-replica or global service, the
  * per-slot ones for other replicated services, and none for jobs. `mounts` may be a task's, which can be older than the
@@ -91,7 +101,7 @@ export function hasExclusiveData(spec: NormalizedServiceSpec): boolean {
 export function staysWithData(spec: NormalizedServiceSpec): boolean {
   const isBound = (mount: Mount): boolean =>
     storageKindOf(mount) === "local" && (isSingleReplica(spec) || isPerSlot(mount));
-  return hasExclusiveData(spec) || spec.task.container.mounts.some(isBound);
+  return hasExclusiveData(spec) || hasSingleCopy(spec) || spec.task.container.mounts.some(isBound);
 }
 
 export interface SlotOfService {

@@ -15,6 +15,7 @@ import { checkReferences } from "../project/references.ts";
 import type { Service } from "../types.ts";
 import { discoveryOf } from "../up/names.ts";
 import { withClusterNetworks } from "../up/networks.ts";
+import { withSingleCopies } from "../up/single-copy.ts";
 import { withBackups } from "./backups.ts";
 import { type ServiceBuild, asBuilt, buildsOf, checkNoBuilds } from "./builds.ts";
 import { containerOf } from "./container.ts";
@@ -127,5 +128,5 @@ function serviceSpec(
     backups: { schedules: [] },
     ...updatesOf(isJob ? {} : service),
   });
-  return withExtension(normalizeServiceSpec(spec), service, scope);
+  return withSingleCopies(withExtension(normalizeServiceSpec(spec), service, scope), service, scope);
 }

@@ -22,7 +22,7 @@ import { checkNoOperation } from "../../../volumes/epochs/busy.ts";
 import { whyWritersUnknown } from "../../../volumes/epochs/conflicts.ts";
 import { choices } from "../../../volumes/remedies/options.ts";
 import { adviceText } from "../../../volumes/remedies/remedies.ts";
-import { withCompanions } from "../../../volumes/replicas/desired.ts";
+import { linkedHomes, withCompanions } from "../../../volumes/replicas/companions.ts";
 import { isReplicaJob } from "../../../volumes/replicas/jobs.ts";
 import { type Promotion, promotable, promotionsOn } from "../../../volumes/replicas/promotion.ts";
 import { findNode } from "../../nodes/nodes.ts";
@@ -114,5 +114,11 @@ function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonl
       ? ["each volume is replicated separately, so their contents are from different times"]
       : []),
     ...fresher,
+    ...linkedHomes(tx, first)
+      .filter(({ id }) => !promotions.some(({ source }) => source.id === id))
+      .map(
+        ({ name }) =>
+          `volume ${name} has no replica on the same node, so the tasks that are linked to both volumes wait until you restore or move it there`,
+      ),
   ];
 }

@@ -1,0 +1,57 @@
+// Gives each local named volume one copy under `up`, as it has on one host, and notes where tasks get a copy per node.
+
+import type { Mount } from "../../../../proto/gen/specs.ts";
+import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
+import { isFixedPort } from "../../../../proto/model/network/port.ts";
+import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { peakReplicas } from "../../../../proto/model/service/autoscale.ts";
+import { isGlobal } from "../../../../proto/model/service/mode.ts";
+import { isTemplate } from "../../../../proto/model/task/template.ts";
+import { storageKindOf } from "../../../../proto/model/volume/storage.ts";
+import { VolumePolicy } from "../../../../proto/gen/specs.ts";
+import { locationOf } from "../location.ts";
+import type { StackScope } from "../stack/scope.ts";
+import type { Service } from "../types.ts";
+
+export function withSingleCopies(
+  spec: NormalizedServiceSpec,
+  service: Service,
+  scope: StackScope,
+): NormalizedServiceSpec {
+  const { mounts } = spec.task.container;
+  const local = mounts.filter((mount) => storageKindOf(mount) === "local" && !isTemplate(mount.source));
+  const spreads = whySpreads(spec);
+  const note = ({ source }: Mount, advice: string): void =>
+    scope.notes.add(locationOf(service, "volumes"), `each node has its own copy of volume ${source}, ${advice}`);
+  if (!scope.reading.isUp) {
+    if (spreads === undefined && (peakReplicas(spec) ?? 1) > 1)
+      for (const mount of local.filter((each) => hasOtherUsers(each, service, scope)))
+        note(mount, 'so replicas may not see what other services write: "tsswarm up" runs them all on one copy');
+    return spec;
+  }
+  if (spreads !== undefined)
+    for (const mount of local)
+      note(mount, `because of ${spreads}: to share the data, remove that or use a file server`);
+  return withMounts(
+    spec,
+    mounts.map((mount) => (local.includes(mount) ? { ...mount, volumeSingleCopy: spreads === undefined } : mount)),
+  );
+}
+
+/** The setting with which the file requests several nodes. */
+function whySpreads(spec: NormalizedServiceSpec): string | undefined {
+  if (isGlobal(spec)) return "the global mode";
+  const replicas = peakReplicas(spec) ?? 1;
+  if (replicas <= 1) return undefined;
+  if (replicas > (spec.task.placement.maxReplicasPerNode || Infinity)) return "max_replicas_per_node";
+  if (spec.onVolumeUnavailable === VolumePolicy.EMPTY) return "on_volume_unavailable: empty";
+  return spec.endpoint.ports.some(isFixedPort) ? "a host port that only one replica per node can open" : undefined;
+}
+
+function hasOtherUsers({ target }: Mount, service: Service, { model }: StackScope): boolean {
+  const key = service.volumes?.find((each) => each.target === target)?.source;
+  const users = Object.values(model.services ?? {}).filter(({ volumes }) =>
+    volumes?.some(({ source }) => source === key),
+  );
+  return users.length > 1;
+}
