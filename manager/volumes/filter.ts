@@ -236,11 +236,13 @@ function preferred(
   if (isFree && others.length + room.length === 0) return undefined;
   // An empty volume may have been created for the task on purpose, or left behind by a rejected task.
   const tried = new Set(tx.tasks.bySlot(task).map(({ nodeId }) => nodeId));
-  const hasCopy = ({ node: { id: nodeId } }: NodeLoad): boolean =>
-    uses.some(({ isOwner, name }) => {
-      const copy = tx.volumes.get(copyId({ name, nodeId }));
-      return copy !== undefined && (isOwner ? !tried.has(nodeId) : copy.hasData);
-    });
+  const copies = uses.flatMap(({ isOwner, name }) =>
+    tx.volumes.byName(name).filter(({ nodeId, shared }) => (isOwner ? !tried.has(nodeId) : !shared)),
+  );
+  // A job has no home, and a new run removes its earlier tasks, so it always takes the oldest copy.
+  const ofJob = (isJob(service.spec) && !isFree ? copies.filter(({ shared }) => !shared) : []).toSorted(
+    (a, b) => Number(b.hasData) - Number(a.hasData) || a.meta.createdAtMs - b.meta.createdAtMs,
+  );
   const loads = [...book.all()].filter((load) => isAllowed(load) && acceptsAll(filters, load));
   const best = new Set(
     narrowed(loads, [
@@ -248,7 +250,8 @@ function preferred(
       ...towards(tx, others),
       onOneOf(isJob(service.spec) && !isFree ? nodeIdsOf(tx, own) : []),
       ...room,
-      hasCopy,
+      ...ofJob.map(({ nodeId }) => onOneOf([nodeId])),
+      onOneOf(copies.map(({ nodeId }) => nodeId)),
     ]),
   );
   return { ...only((load) => best.has(load)), isForOneTask: true };

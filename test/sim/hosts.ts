@@ -81,7 +81,7 @@ export class Hosts implements HostRecord {
     const title = `task ${task.id} of ${task.serviceName} starts on ${nodeId}`;
     // A service label lists the checks that the service is exempt from.
     const exemption = task.serviceLabels["exempt"];
-    for (const { name, isShared } of dataOf(task)) {
+    for (const { name, isShared } of isReader(task) ? [] : dataOf(task)) {
       const newest = this.#newest.get(name) ?? nodeId;
       if (!isShared && newest !== nodeId && exemption !== "empty")
         this.#fail(`${title}, but the data of volume ${name} is on ${newest}`);
@@ -98,6 +98,10 @@ export class Hosts implements HostRecord {
     }
     this.#running.set(task.id, container);
   }
+}
+
+export function isReader({ spec }: Task): boolean {
+  return spec?.container?.mounts.every(({ readOnly }) => readOnly) === true;
 }
 
 export function dataOf({ slot, spec }: Task): readonly Data[] {

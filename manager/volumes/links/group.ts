@@ -6,7 +6,7 @@ import { type NormalizedService, normalizeService } from "../../../proto/model/o
 import { type NormalizedStep, STACK_LABEL, StepState, hasEnded } from "../../../proto/model/service/stack.ts";
 import { isPerSlot } from "../../../proto/model/volume/storage.ts";
 import { ANY_TEMPLATE } from "../../store/kinds.ts";
-import { liveServiceNamed } from "../../store/lookups.ts";
+import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isForeignTo } from "../admission.ts";
 import { slotOfVolume } from "../backups/users.ts";
@@ -19,13 +19,16 @@ const GROUP_SLOTS_MAX = 200;
 
 const servicesOfSteps = new WeakMap<NormalizedStep, NormalizedService>();
 
-/** The services as the stack's current deployment will create or update them. */
+/** The services as the stack's current deployment is creating or updating them, or will. */
 export function upcomingServices(tx: ReadTx, { spec }: NormalizedService): readonly NormalizedService[] {
   return tx.deployments
     .byStack(spec.labels[STACK_LABEL] ?? "")
     .flatMap((deployment) => (hasEnded(deployment) ? [] : tx.deploymentSteps.byDeployment(deployment.id)))
-    .filter(({ service, state }) => service !== undefined && state === StepState.WAITING)
-    .map((step) => {
+    .filter(
+      ({ service, state }) => state === StepState.STARTED || (service !== undefined && state === StepState.WAITING),
+    )
+    .flatMap((step) => {
+      if (step.state === StepState.STARTED) return liveService(tx, step.objectId) ?? [];
       const service =
         servicesOfSteps.get(step) ??
         normalizeService({ ...Service.create(), id: step.objectId || step.id, spec: step.service });

@@ -70,7 +70,7 @@ export function withRoom(
         mayHaveLinks(service) &&
         claimsRoom(service) &&
         !ids.has(service.id) &&
-        tx.tasks.byService(service.id).length === 0,
+        tx.tasks.byService(service.id).every(({ nodeId }) => nodeId === ""),
     )
     .flatMap((service) => {
       const group = linkedSlots(tx, { service, slot: 1 }, upcoming);

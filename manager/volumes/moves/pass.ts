@@ -73,7 +73,8 @@ function orderKeyOf({ sourceNodeId, volumes }: NormalizedVolumeMove): string {
 /** Takes one step. Its commit causes the next. */
 function advance(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun & { readonly limit: number }): UnixMs | null {
   const { limit, now } = run;
-  if (!tx.fits(limit - CHANGES_PER_VOLUME * move.volumes.length, [move])) return now;
+  // A large group exceeds the run's limit, but fits into a transaction that is nearly empty.
+  if (!tx.fits(Math.max(limit - CHANGES_PER_VOLUME * move.volumes.length, limit / 5), [move])) return now;
   const step = stepOf(tx, move, run);
   if (step.kind === "next") {
     if (step.move !== move) tx.volumeMoves.update(step.move);

@@ -22,7 +22,7 @@ import { affectsPlacement } from "../uses.ts";
 import type { MoveGroup } from "./group.ts";
 
 /** One transaction commits all volumes of a move. */
-export const GROUP_VOLUMES_MAX = 16;
+export const GROUP_VOLUMES_MAX = 32;
 
 export function engineOf({ disk }: NormalizedVolumeCopy): VolumeEngine {
   return (disk?.capacityBytes ?? 0) > 0 ? "btrfs" : "rsync";

@@ -69,7 +69,6 @@ function comparable(spec: NormalizedTaskSpec): object {
     ...mount,
     volumeShared: undefined,
     volumeSeed: undefined,
-    volumeSingleCopy: undefined,
   }));
   return { ...spec, container: { ...spec.container, mounts }, networks, placement: spec.placement.follows };
 }

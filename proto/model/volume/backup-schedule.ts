@@ -94,10 +94,9 @@ export function unschedulableReason(spec: NormalizedServiceSpec, source: string)
 /** Only a volume with a home has one copy that is known to hold the service's data. */
 function mountReason(spec: NormalizedServiceSpec, mount: Mount): string | undefined {
   if (storageKindOf(mount) !== "local") return "it is not a named volume in a directory of the node";
-  if (isSingleCopy(spec, mount) && !isPerNode(mount)) return undefined;
   if (mount.readOnly) return "the service mounts it read-only";
   if (isJob(spec)) return "the service is a job";
   if (isGlobal(spec) || isPerNode(mount)) return "each node has its own copy of it";
-  if (isSingleReplica(spec) || isPerSlot(mount)) return undefined;
+  if (isSingleReplica(spec) || isPerSlot(mount) || isSingleCopy(spec, mount)) return undefined;
   return "the service's replicas have one copy of it on each node; use one replica, or put {{.Task.Slot}} in its name";
 }

@@ -9,7 +9,7 @@ import type { Task } from "../../../proto/gen/objects.ts";
 import type { ActivateWork, CopyWork, RetireWork, VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import type { VolumeReport } from "../../../proto/gen/volumes.ts";
 import { sizedOptions } from "../../../proto/model/volume/sized.ts";
-import { dataOf } from "../hosts.ts";
+import { dataOf, isReader } from "../hosts.ts";
 import { EPOCH_MS } from "../process.ts";
 import type { BackupWorld } from "./world.ts";
 
@@ -52,8 +52,12 @@ export class NodeCopies {
     for (const copy of copies) {
       const { dataId, lastWrite, name: volume } = copy;
       this.#world.checks.started(task, { volume, nodeId: this.#nodeId, dataId });
-      this.#world.writes?.started(task, { volume, lastWrite });
-      this.#copies.set(volume, { ...copy, copy: { ...copyOf(copy), unusedSinceMs: undefined }, lastWrite: task.id });
+      if (!isReader(task)) this.#world.writes?.started(task, { volume, lastWrite });
+      this.#copies.set(volume, {
+        ...copy,
+        copy: { ...copyOf(copy), unusedSinceMs: undefined },
+        lastWrite: isReader(task) ? lastWrite : task.id,
+      });
     }
     return true;
   }

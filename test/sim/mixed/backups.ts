@@ -33,7 +33,7 @@ export function backups(world: World): Feature {
       if (seed % 5 === 0) await createRecovering(store, world, SERVICES.slice(-1));
     },
     configure: (spec) => {
-      const volume = spec.task.container.mounts[0]?.source;
+      const volume = spec.task.container.mounts.find(({ readOnly }) => !readOnly)?.source;
       return volume === undefined
         ? spec
         : { ...spec, backups: { schedules: [scheduleOf({ volume, cron: "* * * * *" })] } };

@@ -6,6 +6,7 @@ import { deploys } from "./deploys.ts";
 import { drains } from "./drains.ts";
 import { failovers } from "./failovers.ts";
 import type { Feature, World } from "./feature.ts";
+import { links } from "./links.ts";
 import { moves } from "./moves.ts";
 import { remedies } from "./remedies.ts";
 import { updates } from "./updates.ts";
@@ -13,7 +14,7 @@ import { upkeep } from "./upkeep.ts";
 
 export function createFeatures(world: World): readonly Feature[] {
   const features: readonly Feature[] = [
-    ...[drains, moves, failovers, backups, updates, upkeep].map((create) => create(world)),
+    ...[drains, moves, failovers, links, backups, updates, upkeep].map((create) => create(world)),
     ...controlFeatures(world, (view) => {
       for (const { restored } of features) restored?.(view);
     }),

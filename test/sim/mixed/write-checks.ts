@@ -4,7 +4,7 @@
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { VolumeRestore_Phase } from "../../../proto/gen/backups.ts";
 import { NodeStatus_State, type Task } from "../../../proto/gen/objects.ts";
-import type { Hosts } from "../hosts.ts";
+import { type Hosts, isReader } from "../hosts.ts";
 
 interface Contents {
   readonly volume: string;
@@ -57,7 +57,10 @@ export class WriteChecks {
   started({ id, nodeId, serviceName }: Task, { lastWrite, volume }: Contents): void {
     const title = `task ${id} of ${serviceName} starts on volume ${volume} on ${nodeId}`;
     const expected = this.#expected.get(volume) ?? [""];
-    const other = this.#hosts.usersOf(volume).find((each) => each.nodeId === nodeId || !this.#unreachable.has(each.id));
+    const other = this.#hosts
+      .usersOf(volume)
+      .filter((each) => !isReader(each))
+      .find((each) => each.nodeId === nodeId || !this.#unreachable.has(each.id));
     if (other !== undefined) this.#fail(`${title} while task ${other.id} on ${other.nodeId} writes to it`);
     else if (!expected.includes(lastWrite))
       this.#fail(`${title}, whose last write is by ${lastWrite || "nobody"} instead of ${expected.join(" or ")}`);

@@ -21,18 +21,26 @@ export const local = (source: string, more: Partial<Mount> = {}): Mount => ({
   ...Mount.create({ type: Mount_Type.VOLUME, source, target: `/${source.replace(/\W/g, "")}` }),
   ...more,
 });
+export const singleCopy = (source: string, more: Partial<Mount> = {}): Mount =>
+  local(source, { volumeSingleCopy: true, ...more });
+export const JOB: SpecOptions = { mode: { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1 } } };
 export const NFS: Mount = local("share", { volumeOptions: { type: "nfs", device: ":/export" } });
 
 export interface SpecOptions extends Partial<NormalizedServiceSpec> {
   readonly replicas?: number;
   readonly constraints?: readonly string[];
+  readonly follows?: readonly string[];
+  /** Reserved by each task. */
+  readonly memoryBytes?: number;
 }
 
 export function specOf(name: string, mounts: readonly Mount[], options: SpecOptions = {}): NormalizedServiceSpec {
-  const { replicas = 1, constraints = [], ...rest } = options;
+  const { replicas = 1, constraints = [], follows = [], memoryBytes = 0, ...rest } = options;
   const base = normalizeServiceSpec(ServiceSpec.create({ name, mode: { $case: "replicated", value: { replicas } } }));
   const container = { ...base.task.container, image: "db:1", mounts };
-  return { ...base, task: { ...base.task, container, placement: { ...base.task.placement, constraints } }, ...rest };
+  const placement = { ...base.task.placement, constraints, follows };
+  const reservations = { ...base.task.reservations, memoryBytes };
+  return { ...base, task: { ...base.task, container, placement, reservations }, ...rest };
 }
 
 export class VolumeCluster extends FakeCluster {

@@ -251,9 +251,9 @@ test("a move that cannot work is rejected with the reason", () => {
   assert.throws(() => cluster.cancel("data"), /not being moved/);
   cluster.start(
     "big",
-    Array.from({ length: 17 }, (_, index) => local(`v${index}`)),
+    Array.from({ length: 33 }, (_, index) => local(`v${index}`)),
   );
-  assert.throws(() => cluster.move("v1", "a"), /17 volumes would have to move together/);
+  assert.throws(() => cluster.move("v1", "a"), /33 volumes would have to move together/);
   assert.equal(cluster.move("data", "b"), cluster.move("data", "b"));
 });
 
