@@ -28,8 +28,10 @@ export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[])
   const others = [...earlier.values()].filter(({ name }) => !specs.some((spec) => spec.name === name));
   return specs.flatMap((spec) => {
     const before = earlier.get(spec.name);
-    if (before !== undefined)
-      return [...changedMounts({ before, spec }), ...(live.includes(before) ? lostAnonymous({ before, spec }) : [])];
+    if (before !== undefined) {
+      const checks = live.includes(before) ? [changedMounts, lostAnonymous, seedsInUse] : [changedMounts];
+      return checks.flatMap((check) => check({ before, spec }));
+    }
     // The switch may also rename the service.
     const renamed = others.filter(
       (other) => isUp(other) !== isUp(spec) && other.task.container.image === spec.task.container.image,
@@ -109,6 +111,14 @@ function lostAnonymous({ before, spec }: Change): readonly string[] {
     .filter(({ source }) => isKeptAnonymous({ name: source, stack: spec.labels[STACK_LABEL] ?? "" }))
     .filter(({ target }) => (mountAt(before, target)?.source ?? "") === "")
     .map(({ target }) => `service ${spec.name}: ${target} gets a new volume, and what its task has there now is lost`);
+}
+
+/** The client may run on the task's node, where it copies the directory that the task is writing to. */
+function seedsInUse({ before, spec }: Change): readonly string[] {
+  const fix = `run "tsswarm stack rm ${spec.labels[STACK_LABEL] ?? ""}" first`;
+  return dataMountsOf(before.task.container.mounts)
+    .filter(({ target, type }) => type === Mount_Type.BIND && mountAt(spec, target)?.volumeSeed !== undefined)
+    .map(({ source }) => `service ${spec.name}: a copy of ${source} made while it runs may be inconsistent: ${fix}`);
 }
 
 /** Volumes outlive every record of the services that used them. */

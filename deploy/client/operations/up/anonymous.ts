@@ -30,6 +30,10 @@ export function withKeptVolumes(
     .map(({ target }) => target);
   // A service that is scaled up keeps what it has.
   if (!isShared && (isJob(spec) || (!isSingleReplica(spec) && had.length === 0))) return service;
+  if (service.imageVolumes === undefined && had.length === 0) {
+    const message = `service ${spec.name}: the VOLUME paths of its image are unknown, so data there is lost with the task: list them under volumes`;
+    onProgress({ kind: "warning", message });
+  }
   // A failed lookup of the image must not unmount its volumes.
   const ofImage = uncoveredPaths(mounts, service.imageVolumes?.paths ?? had);
   const added = sortedBy(ofImage, String).map((target) => Mount.create({ type: Mount_Type.VOLUME, target }));

@@ -140,8 +140,8 @@ function reportBind(
   if (kind === "file" && volume === undefined && bind.read_only !== true)
     notes.add(
       at,
-      "each task gets its own copy of this writable file, and what it writes is lost with the task: " +
-        "to keep or share data such as certificates or a database, bind the file's directory instead; otherwise add :ro",
+      `each task gets its own copy of ${path}, and writes are lost with the task: ` +
+        "if it holds certificates or a database, bind its directory instead; otherwise add :ro",
     );
   if (kind !== "missing" || existing.includes(volume?.root ?? "") || planner.volumesIn(path).length > 0) return;
   if (bind.bind?.create_host_path !== true)

@@ -1,0 +1,163 @@
+// What binds and anonymous volumes become under `up`, and what `stack deploy` says about them.
+
+import assert from "node:assert/strict";
+import { symlinkSync, truncateSync } from "node:fs";
+import { test } from "node:test";
+import { BoundProject } from "./support/bound-project.ts";
+
+test("each kind of relative bind gets its storage, and a second up changes nothing", async (t) => {
+  const web = ["./conf:/conf:ro", "./acme.json:/acme.json", "./none:/none:ro", "./new.d:/new"];
+  const project = new BoundProject(t, { web, db: ["./db:/db"] }, { "conf/a": "", "acme.json": "", "db/b": "" });
+  await project.up("--plan");
+  assert.equal(project.uploads.size, 0);
+  const output = await project.up();
+  assert.match(output, /yml:2: each task gets its own copy of \.\/acme.json.* lost with the task.* bind its directory/);
+  assert.match(output, /\.\/none does not exist, so the service gets an empty directory/);
+  assert.match(output, /\.\/new.d is stored in volume shop_dir.new_x2e_d, which starts empty/);
+  assert.deepEqual(project.mounts("web"), [...web.slice(0, 3), "shop_dir.new_x2e_d:/new"]);
+  const kinds = project.mountsOf("web").map(({ image, volumeNoCopy }) => [image?.files?.privateCopy, volumeNoCopy]);
+  assert.deepEqual(kinds.map(String), ["false,false", "true,false", "false,false", ",true"]);
+  assert.deepEqual([project.sent("web"), project.sent("db")], [["a"], ["b"]]);
+  const again = await project.up();
+  assert.match(again, /is up to date/);
+  assert.doesNotMatch(again, /Sent|cluster's copy/);
+});
+
+test("spellings, symlinks, includes, extends and inactive profiles share one volume", async (t) => {
+  const files = {
+    "data/key": "",
+    "sub/part.yml": "services: {part: {image: 'part:1', volumes: ['../data/x:/x']}}",
+    "sub/base.yml": "services: {base: {volumes: ['../data/key:/key:ro']}}",
+  };
+  const project = new BoundProject(t, {}, files);
+  symlinkSync("data", `${project.dir}/link`);
+  const web = ["./sub/../data/:/a:ro", "./link/y:/b:ro", "../shop/data:/c:ro"];
+  const tool = { profiles: ["tools"], volumes: [{ type: "bind", source: "data", target: "/d" }] };
+  project.edit({ web, tool, app: { extends: { file: "sub/base.yml", service: "base" } } }, "include: [sub/part.yml]");
+  await project.up();
+  assert.deepEqual(
+    ["web", "part", "app"].flatMap((name) => project.mounts(name)),
+    [":/a:ro", "/y:/b:ro", ":/c:ro", "/x:/x", "/key:/key:ro"].map((rest) => `shop_dir.data${rest}`),
+  );
+  assert.ok(project.mountsOf("part")[0]?.volumeCreateSubpath);
+  assert.ok(!project.mountsOf("app")[0]?.volumeCreateSubpath);
+});
+
+test("a read-only parent shows a writable child's volume, and has all mount points", async (t) => {
+  const web = ["./site:/site:ro", "./extra:/site/extra:ro", "/site/cache"];
+  const files = { "site/index": "", "site/uploads/a": "", "site/cache/b": "", extra: "" };
+  const project = new BoundProject(t, { web, app: ["./site/uploads:/uploads"] }, files);
+  await project.up();
+  assert.equal(project.mounts("web")[1], "shop_dir.site.uploads:/site/uploads:ro");
+  assert.deepEqual(project.sent("web"), ["cache/", "extra", "index", "uploads/"]);
+});
+
+test("data stays in its volume after down, in another checkout, with :ro and under a new parent", async (t) => {
+  const project = new BoundProject(t, { db: ["./data/db:/db"] }, { "data/db/a": "" });
+  await project.up();
+  await project.cluster.remove();
+  project.dir += "-copy";
+  project.edit({ db: ["./data/db:/db:ro"], all: [".:/all"] });
+  await project.up();
+  assert.deepEqual(project.mounts("db"), ["shop_dir.data.db:/db:ro"]);
+  assert.deepEqual(project.mounts("all"), ["shop_dir._x2e_:/all", "shop_dir.data.db:/all/data/db"]);
+  project.edit({ all: ["./logs:/logs"] });
+  assert.match(await project.up("--remove-orphans"), /volume shop_dir.data.db keeps the data of \.\/data\/db/);
+  assert.deepEqual(project.mounts("all"), ["shop_dir._x2e_/logs:/logs"]);
+});
+
+test("a changed or huge local directory gets a note once its volume exists", async (t) => {
+  const project = new BoundProject(t, { db: ["./db:/db"] }, { "db/a": "1" });
+  await project.up();
+  project.write({ "db/a": "2" });
+  assert.match(await project.up(), /cluster's copy of \.\/db is in use.*"tsswarm up --replace \.\/db".*up to date/s);
+  truncateSync(`${project.dir}/db/a`, 2 ** 36);
+  assert.match(await project.up(), /too large to compare.*up to date/s);
+});
+
+test("a file that was missing at first replaces its volume after a confirmation", async (t) => {
+  const project = new BoundProject(t, { web: ["./app.ini:/app.ini"] });
+  await project.up();
+  project.write({ "app.ini": "" });
+  assert.match((await project.tryUp()).err, /from volume shop_dir.app_x2e_ini to a copy of \.\/app.ini.*add --yes/s);
+  await project.up("--yes");
+  assert.deepEqual(project.mounts("web"), ["./app.ini:/app.ini"]);
+});
+
+test("one run lists all obstacles, including paths outside the project, and uploads nothing", async (t) => {
+  const services = {
+    a: [{ type: "bind", source: "./none", target: "/x" }],
+    b: ["../outer:/x:ro"],
+    c: ["./link:/x"],
+    d: ["./huge:/x", "./huge/part:relative"],
+  };
+  const project = new BoundProject(t, {}, { "../outer/a": "", "../other/a": "", "huge/a": "" });
+  project.edit(services, "volumes: {dir.huge.part: {}}");
+  symlinkSync("../other", `${project.dir}/link`);
+  truncateSync(`${project.dir}/huge/a`, 2 ** 36);
+  const { code, err } = await project.tryUp("--strict", "compose-paths");
+  for (const line of [
+    /:2: .*not exist/,
+    /:3: .*fs.read/,
+    /:4: .*fs.read/,
+    /:5: .*larger/,
+    /:5: .*absolute/,
+    /:6: .*declare dir.huge /,
+  ])
+    assert.match(err, line);
+  assert.deepEqual([code, project.uploads.size], [1, 0]);
+  project.edit({ b: services.b, c: services.c }, "volumes: {dir.link: {labels: {tier: gold}}}");
+  await project.up("--strict", "compose-paths", "--allow", `fs.read=${project.dir}/..`);
+  assert.deepEqual([project.mounts("b"), project.mounts("c")], [["../outer:/x:ro"], ["shop_dir.link:/x"]]);
+  assert.equal(project.mountsOf("c")[0]?.volumeLabels["tier"], "gold");
+});
+
+test("host paths get warnings, unless they are the system's or the services are pinned", async (t) => {
+  const deploy = { placement: { constraints: ["node.id==n1"] } };
+  const system = ["/etc/localtime:/etc/localtime:ro", "/dev/net/tun:/dev/net/tun", "/lib/modules:/lib/modules"];
+  const project = new BoundProject(t, {
+    a: { deploy, volumes: ["/m:/m"] },
+    b: { deploy, volumes: ["/m:/m"] },
+    c: system,
+    d: system,
+  });
+  assert.equal((await project.tryUp("--plan")).err, "");
+  const volumes = "volumes: {v: {driver_opts: {type: none, o: bind, device: ./v}}}";
+  project.edit({ a: ["~/m:/m:ro"], b: ["~/m/tv:/tv"], c: ["${PWD}/x:/x", "v:/v"] }, volumes);
+  const output = await project.up();
+  assert.match(output, /shop_a: tasks that use bind mount \/home\/ann\/m can move/);
+  assert.match(output, /services a, b share \/home\/ann\/m,/);
+  assert.match(output, /to send it with the stack, write \.\/x/);
+  assert.match(output, /mount \.\/v instead of the volume/);
+  assert.equal(project.mountsOf("c")[1]?.volumeOptions["device"], `${project.dir}/v`);
+});
+
+test("a single replica keeps its anonymous volumes, also after a failed lookup and when it is scaled", async (t) => {
+  const project = new BoundProject(t, { db: ["/own"], web: { scale: 2 } });
+  project.imageVolumes = { paths: ["/var/db", "/own"] };
+  await project.up();
+  const kept = ["shop_anon.db.own.{{.Task.Slot}}:/own", "shop_anon.db.var.db.{{.Task.Slot}}:/var/db"];
+  assert.deepEqual([project.mounts("db"), project.mounts("web")], [kept, []]);
+  project.imageVolumes = undefined;
+  assert.match(await project.up(), /up to date/);
+  project.edit({ db: { scale: 2, volumes: ["/own"] }, added: [] });
+  assert.match(await project.up(), /shop_added: the VOLUME paths of its image are unknown/);
+  assert.deepEqual(project.mounts("db"), kept);
+});
+
+test("stack deploy and its plan note a missing directory and a read-only relative bind", async (t) => {
+  const project = new BoundProject(t, {}, { "settings/main.conf": "" });
+  for (const flags of [["--plan"], []]) {
+    project.edit({ web: ["./data:/data"] });
+    assert.match(
+      (await project.stackDeploy(...flags)).err,
+      /:2: \.\/data does not exist.*rejects the task.*"tsswarm up"/,
+    );
+    project.edit({ web: ["./settings:/settings:ro"] }, "name: app");
+    assert.match(
+      (await project.stackDeploy(...flags)).err,
+      /:2: \.\/settings is not sent.*empty directory.*"tsswarm up"/,
+    );
+  }
+  assert.deepEqual(project.mounts("web"), [`${project.dir}/settings:/settings:ro`]);
+});

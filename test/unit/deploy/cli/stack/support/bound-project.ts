@@ -1,0 +1,126 @@
+// The project "shop" in a temporary directory, which the CLI deploys to a fake cluster.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import type { TestContext } from "node:test";
+import { type ImageVolumes, type Mount, Mount_Type } from "../../../../../../proto/gen/specs.ts";
+import { DIRECTORY_LABEL } from "../../../../../../proto/model/volume/directory.ts";
+import { type CommandOutcome, runCommand } from "../../../../../support/cli/run-command.ts";
+import { StackCluster } from "../../../../../support/clusters/stack-cluster.ts";
+
+/** By service, its `volumes` or all of its keys. */
+type Services = Readonly<Record<string, readonly unknown[] | Readonly<Record<string, unknown>>>>;
+
+export class BoundProject {
+  readonly cluster: StackCluster = new StackCluster();
+  /** The entries of each uploaded archive, by digest. */
+  readonly uploads: Map<string, readonly string[]> = new Map();
+  dir: string;
+  /** Undefined if the image cannot be looked up. */
+  imageVolumes: ImageVolumes | undefined = { paths: [] };
+
+  constructor(t: TestContext, services: Services, files: Readonly<Record<string, string>> = {}) {
+    const home = realpathSync(mkdtempSync(join(tmpdir(), "binds-")));
+    t.after(() => rmSync(home, { recursive: true }));
+    this.dir = join(home, "shop");
+    this.edit(services);
+    this.write(files);
+  }
+
+  write(files: Readonly<Record<string, string>>): void {
+    for (const [name, text] of Object.entries(files)) {
+      mkdirSync(dirname(join(this.dir, name)), { recursive: true });
+      writeFileSync(join(this.dir, name), text);
+    }
+  }
+
+  /** Each service takes one line, from line 2. */
+  edit(services: Services, rest = ""): void {
+    const lines = Object.entries(services).map(
+      ([name, keys]) =>
+        `  ${name}: ${JSON.stringify({ image: `${name}:1`, ...(Array.isArray(keys) ? { volumes: keys } : keys) })}\n`,
+    );
+    this.write({ "compose.yml": `services:\n${lines.join("")}${rest}` });
+  }
+
+  tryUp(...flags: readonly string[]): Promise<CommandOutcome> {
+    return this.#run(["up", "-f", join(this.dir, "compose.yml"), "-p", "shop", ...flags]);
+  }
+
+  async up(...flags: readonly string[]): Promise<string> {
+    const { code, err, out } = await this.tryUp(...flags);
+    assert.equal(code, 0, err);
+    return err + out;
+  }
+
+  stackDeploy(...flags: readonly string[]): Promise<CommandOutcome> {
+    return this.#run(["stack", "deploy", "-c", join(this.dir, "compose.yml"), ...flags, "shop"]);
+  }
+
+  /** Describes each mount as "SOURCE[/SUBPATH]:TARGET[:ro]". */
+  mounts(service: string): readonly string[] {
+    return this.mountsOf(service).map(({ readOnly, source, target, volumeSubpath }) =>
+      [source + (volumeSubpath && `/${volumeSubpath}`), target, ...(readOnly ? ["ro"] : [])].join(":"),
+    );
+  }
+
+  mountsOf(service: string): readonly Mount[] {
+    return this.cluster.service(`shop_${service}`).spec.task.container.mounts;
+  }
+
+  /** What was uploaded for the service's first mount. */
+  sent(service: string): readonly string[] | undefined {
+    const [mount] = this.mountsOf(service);
+    return this.uploads.get((mount?.image ?? mount?.volumeSeed)?.digest ?? "");
+  }
+
+  #run(words: readonly string[]): Promise<CommandOutcome> {
+    const { cluster, imageVolumes: volumes, uploads } = this;
+    return runCommand(words, {
+      env: { DOCKER_CONFIG: "/nonexistent", HOME: "/home/ann", PWD: this.dir },
+      local: {
+        resolveImage: () => Promise.resolve({ digest: "", platforms: [], warning: "", volumes }),
+        async *storeFiles(messages) {
+          const input = Buffer.concat(
+            (await Array.fromAsync(messages)).flatMap(({ part }) => (part?.$case === "chunk" ? [part.value] : [])),
+          );
+          const lines = execFileSync("tar", ["tv"], { input, encoding: "utf8" }).trim().split("\n");
+          const names = lines
+            .slice(1)
+            .map((line) => line.replace(/^.* files\/|\/$/g, "") + (line.startsWith("d") ? "/" : ""));
+          const digest = `sha256:${String(uploads.size + 1).padStart(64, "0")}`;
+          uploads.set(digest, names.sort());
+          yield { digest };
+        },
+      },
+      control: {
+        ...cluster.client,
+        async *replicateFiles({ digest }) {
+          yield await Promise.resolve({ found: uploads.has(digest) });
+        },
+        watchDeployment: (request, options) => {
+          cluster.finish();
+          this.#reportVolumes();
+          return cluster.client.watchDeployment(request, options);
+        },
+      },
+    });
+  }
+
+  /** Does what a node does when it has created a directory's volume. */
+  #reportVolumes(): void {
+    this.cluster.fake.commit((tx) => {
+      const mounts = tx.services.all().flatMap(({ spec }) => spec.task.container.mounts);
+      for (const { source, type, volumeLabels, volumeSeed } of mounts) {
+        const path = volumeLabels[DIRECTORY_LABEL];
+        if (type !== Mount_Type.VOLUME || path === undefined) continue;
+        const directory = { path, content: volumeSeed?.files?.content ?? "" };
+        for (const copy of tx.volumes.byName(source))
+          tx.volumes.update({ ...copy, stack: "shop", directory: copy.directory ?? directory });
+      }
+    });
+  }
+}
