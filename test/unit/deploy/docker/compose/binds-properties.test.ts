@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { join, relative, resolve } from "node:path";
 import { test } from "node:test";
+import { sortedBy } from "../../../../../deploy/docker/compose/location.ts";
 import { Notes, Obstacles } from "../../../../../deploy/docker/compose/notes.ts";
 import type { ServiceMount } from "../../../../../deploy/docker/compose/types.ts";
 import { planBinds } from "../../../../../deploy/docker/compose/up/binds.ts";
@@ -26,7 +27,7 @@ const edit = fc.record({ binds: fc.array(bind, { minLength: 1, maxLength: 5 }), 
 /** The volume and the path in it, or undefined for project files. */
 function storageOf(mounts: readonly ServiceMount[], path: string): string | undefined {
   const covering = mounts.filter(({ target = "" }) => isWithin(path, target));
-  const { source = "", target = "", type, volume } = covering.sort((a, b) => b.target!.length - a.target!.length)[0]!;
+  const { source = "", target = "", type, volume } = sortedBy(covering, (each) => each.target ?? "").at(-1) ?? {};
   return type === "volume" ? join(source, volume?.subpath ?? "", relative(target, path)) : undefined;
 }
 

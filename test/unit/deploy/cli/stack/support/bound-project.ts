@@ -12,7 +12,7 @@ import { type CommandOutcome, runCommand } from "../../../../../support/cli/run-
 import { StackCluster } from "../../../../../support/clusters/stack-cluster.ts";
 
 /** By service, its `volumes` or all of its keys. */
-type Services = Readonly<Record<string, readonly unknown[] | Readonly<Record<string, unknown>>>>;
+type Services = Readonly<Record<string, object>>;
 
 export class BoundProject {
   readonly cluster: StackCluster = new StackCluster();
