@@ -23,6 +23,7 @@ const IMAGE_RULES: Rules<MountedImage> = {
   files: fields<ProjectFiles>({
     path: "any",
     content: "any",
+    replacedAtMs: "any",
     privateCopy: "any",
     stack: (stack, { review }) => {
       if (!review.user.spec.stacks.includes(stack)) review.adminOnly(`using the project files of stack ${stack}`);

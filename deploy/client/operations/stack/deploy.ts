@@ -1,6 +1,6 @@
 // Plans or deploys a stack: loads and prepares it, and sends it to the managers, which run the deployment.
 
-import { hasReason } from "../../../../proto/base/errors.ts";
+import { hasReason, invalid } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
 import type { DeployOptions, DeployStackResponse, PlannedStep, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { newId } from "../../../../proto/model/ids.ts";
@@ -19,6 +19,7 @@ import { withAnonymousVolumes } from "../up/volumes-from.ts";
 import { loadWithBinds } from "../up/binds.ts";
 import { withStoredBinds } from "../up/mounts.ts";
 import type { FilesStored } from "../up/store-files.ts";
+import { type Replacement, replaceVolume, replacementOf, replacementText } from "../up/replace.ts";
 import { allowedStack } from "./allow.ts";
 import { consentedBuilds } from "./build-consent.ts";
 import { deployedSchedules, deployedServices } from "./deployed.ts";
@@ -42,14 +43,21 @@ export interface StackDeployRequest extends StackTarget, StackSource, ImageOptio
   readonly build?: ((builds: readonly ServiceBuild[]) => Promise<ReadonlyMap<string, Pinned>>) | undefined;
 }
 
+interface PreparedStack extends Pick<DeployOptions, "logins"> {
+  readonly spec: StackSpec;
+  readonly unchecked: readonly string[];
+  readonly replacements: readonly Replacement[];
+}
+
 /** Returns the steps of a deploy in order, and changes nothing. */
 export async function planStack(
   client: OperationClient,
   request: StackDeployRequest,
   onProgress: OnProgress<ImageKept | FilesStored>,
 ): Promise<{ readonly steps: readonly PlannedStep[] }> {
-  const { spec } = await prepare(client, { ...request, plan: true, withRegistryAuth: false }, onProgress);
+  const { replacements, spec } = await prepare(client, { ...request, plan: true, withRegistryAuth: false }, onProgress);
   const { steps } = await send(client, spec, { prune: request.prune === true, dryRun: true }, onProgress);
+  reportWarnings(onProgress, replacements.map(replacementText));
   return { steps };
 }
 
@@ -60,13 +68,17 @@ export async function deployStack(
   onProgress: OnProgress<StackEvent | ImageKept>,
 ): Promise<StackResult> {
   const { name, detach = false, prune = false, rollback = true, timeoutMs = 0 } = request;
-  const { logins, spec, unchecked } = await prepare(client, { ...request, plan: false }, onProgress);
+  const { logins, replacements, spec, unchecked } = await prepare(client, { ...request, plan: false }, onProgress);
   const specs = spec.services.map((service) => normalizeServiceSpec(service.spec));
   // A detached caller is gone by the time that a rollback ends a schedule.
   const before = detach ? specs.flatMap(backupSchedulesOf) : [];
   const after = before.length === 0 ? [] : await deployedSchedules(client, name);
   const requestId = newId(systemRandom);
-  const options = { requestId, prune, timeoutMs, logins, noRollback: !rollback };
+  const dataChanges =
+    replacements.length === 0 ? undefined : await confirmDataChanges(client, spec, request, replacements);
+  // This comes first, because the services may not start with the old files.
+  for (const replacement of replacements) await replaceVolume(client, replacement, onProgress);
+  const options = { requestId, dataChanges, prune, timeoutMs, logins, noRollback: !rollback };
   await send(client, spec, options, onProgress).catch(async (error: unknown) => {
     if (!hasReason(error, "data-changes")) throw error;
     await send(client, spec, { ...options, dataChanges: await confirmDataChanges(client, spec, request) }, onProgress);
@@ -82,7 +94,7 @@ async function prepare(
   client: OperationClient,
   request: StackDeployRequest & { readonly plan: boolean },
   onProgress: OnProgress<ImageKept | FilesStored>,
-): Promise<Pick<DeployOptions, "logins"> & { readonly spec: StackSpec; readonly unchecked: readonly string[] }> {
+): Promise<PreparedStack> {
   const loaded = await loadWithBinds(client, { ...request, build: request.build !== undefined }, onProgress);
   const allowed = await allowedStack(client, { ...loaded, allowed: request.allow ?? [] }, onProgress);
   const stack = await withStorableOptions(client, allowed, onProgress);
@@ -105,7 +117,8 @@ async function prepare(
     request.up === true
       ? withAnonymousVolumes(resolved, { ...loaded, deployed, stack: stack.name }, onProgress)
       : resolved;
-  return { ...prepared, spec: { ...stack, services } };
+  const replacements = loaded.binds?.replaced.map((volume) => replacementOf(stored, volume)) ?? [];
+  return { ...prepared, replacements, spec: { ...stack, services } };
 }
 
 /** Returns the changes of the data's location that the user has agreed to, if the deploy has any. */
@@ -113,10 +126,13 @@ async function confirmDataChanges(
   client: OperationClient,
   stack: StackSpec,
   { confirm, prune = false }: StackDeployRequest,
+  replacements: readonly Replacement[] = [],
 ): Promise<string | undefined> {
+  if (confirm === undefined && replacements.length > 0) throw invalid("replacing a directory needs the option confirm");
   if (confirm === undefined) return undefined;
   const { dataChanges } = await send(client, stack, { prune, dryRun: true }, () => undefined);
   if (dataChanges !== undefined) await confirm(`This deploy changes where data is stored:\n${dataChanges}`);
+  if (replacements.length > 0) await confirm(replacements.map(replacementText).join("\n"));
   return dataChanges;
 }
 

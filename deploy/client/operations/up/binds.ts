@@ -15,6 +15,7 @@ import { directoryVolumes } from "../../queries/directory-volumes.ts";
 import { deployedServices } from "../stack/deployed.ts";
 import { type StackSource, loadStack, readProject } from "../stack/load.ts";
 import { type LocalPaths, localPaths } from "./local-paths.ts";
+import { volumeToReplace } from "./replace.ts";
 import type { ScannedFiles } from "./scan-files.ts";
 import { withSidecars } from "../../../docker/compose/up/sidecars.ts";
 
@@ -22,6 +23,8 @@ export interface ScannedBinds extends BindPlan {
   readonly local: LocalPaths;
   /** The sources to upload. */
   readonly scans: ReadonlyMap<LocalSource, ScannedFiles>;
+  /** The names of the existing volumes that get the local files again. */
+  readonly replaced: readonly string[];
 }
 
 type Scope = StackScope & { readonly local: LocalPaths };
@@ -29,13 +32,18 @@ type Scope = StackScope & { readonly local: LocalPaths };
 /** Like `loadStack`. Under `up`, the stack's mounts are incomplete until `withStoredBinds`. */
 export async function loadWithBinds(
   client: OperationClient,
-  request: StackSource & { readonly name: string; readonly build: boolean },
+  request: StackSource & {
+    readonly name: string;
+    readonly build: boolean;
+    readonly replace?: readonly string[] | undefined;
+  },
   onProgress: OnProgress,
 ): Promise<ConvertedStack & { readonly binds?: ScannedBinds }> {
   const project = readProject(request, onProgress);
   const { model, paths, reading } = project;
-  if (!reading.isUp || relativeBinds(model.services).length === 0) return loadStack(request, onProgress, project);
-  const { name: stack } = request;
+  const { name: stack, replace = [] } = request;
+  if (!reading.isUp || relativeBinds(model.services).length + replace.length === 0)
+    return loadStack(request, onProgress, project);
   const local = localPaths(reading.directory, paths, client.signal);
   const scope = { ...project, local, stack, notes: new Notes(), obstacles: new Obstacles(), allowed: [] };
   const stored = (await directoryVolumes(client, stack)).filter(
@@ -49,11 +57,21 @@ export async function loadWithBinds(
     { ...scope, model: withSidecars(scope) },
     { ...local, existing: [...new Set([...stored.map(({ path }) => path), ...mounted])] },
   );
+  const requested = replace.map((path) => volumeToReplace(path, plan, local));
+  const replaced = stored.map(({ name }) => name).filter((name) => requested.includes(name));
   const needed = [...plan.files.values()];
   for (const [name, source] of plan.volumes) {
     const volume = stored.find((each) => each.name === name);
-    if (volume !== undefined) await noteDifference(source, volume.content, scope);
+    if (replaced.includes(name)) needed.push(source);
+    else if (volume !== undefined) await noteDifference(source, volume.content, scope);
     else if (announceVolume(source, name, scope)) needed.push(source);
+    // A new volume gets the local files anyway.
+    const isNew = needed.includes(source) && !mounted.includes(source.path);
+    if (volume === undefined && requested.includes(name) && !isNew)
+      scope.obstacles.add(
+        source.at,
+        `cannot replace ${source.path}: no node has a local volume that up created for it`,
+      );
   }
   for (const { name, path } of stored.filter((each) => !plan.volumes.has(each.name)))
     scope.notes.add(undefined, `volume ${name} keeps the data of ${path}, which no enabled service binds`);
@@ -62,7 +80,7 @@ export async function loadWithBinds(
   scope.obstacles.check();
   assert(loaded !== undefined, "a failed conversion is an obstacle");
   reportWarnings(onProgress, scope.notes.lines());
-  return { ...loaded, binds: { ...plan, local, scans } };
+  return { ...loaded, binds: { ...plan, local, scans, replaced } };
 }
 
 /** Returns whether the new volume needs a seed. */

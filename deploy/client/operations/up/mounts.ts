@@ -29,7 +29,10 @@ export async function withStoredBinds(
     const { path } = source;
     const current = images.find((image) => image?.files?.path === path && image.files.content === scanned.content);
     const { image } = await storeFiles(client, { stack: stack.name, path, scanned, current, plan }, onProgress);
-    return [source, image] as const;
+    const replacedAtMs = binds.replaced.some((name) => binds.volumes.get(name) === source)
+      ? Math.floor(client.now())
+      : undefined;
+    return [source, { ...image, files: image.files && { ...image.files, replacedAtMs } }] as const;
   });
   const stored = new Map<unknown, MountedImage>(await Promise.all(uploads));
   const completed = (mount: Mount): Mount => {

@@ -102,12 +102,21 @@ async function untilRestored(
   { restore = VolumeRestore.create() }: RestoreVolumeResponse,
   onProgress: OnProgress<RestoreProgress>,
 ): Promise<void> {
-  const hasEnded = (progress: BackupProgress): boolean => (progress.restore?.phase ?? Phase.FAILED) >= Phase.COMPLETE;
-  const { restore: ended = VolumeRestore.create() } = await followJob(client, { id: restore.id, hasEnded }, onProgress);
+  const ended = await followRestore(client, restore.id, onProgress);
   if (ended.phase !== Phase.COMPLETE)
     throw preconditionError(`the restore of volume ${restore.volume} failed: ${ended.error}`);
   onProgress({ kind: "restored", restore });
   reportLabeled(onProgress, ended.warnings);
+}
+
+/** Returns the restore once it has ended. */
+export async function followRestore(
+  client: OperationClient,
+  id: string,
+  onProgress: OnProgress<JobProgress>,
+): Promise<VolumeRestore> {
+  const hasEnded = (progress: BackupProgress): boolean => (progress.restore?.phase ?? Phase.FAILED) >= Phase.COMPLETE;
+  return (await followJob(client, { id, hasEnded }, onProgress)).restore ?? VolumeRestore.create();
 }
 
 /** Throws FailedPrecondition if the test fails. */

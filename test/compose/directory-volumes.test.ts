@@ -1,0 +1,113 @@
+// A directory's volume is filled once, and follows a move, a restore, a deployer's replacement and a failover.
+
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { Project } from "./support/project.ts";
+
+const VOLUME = "shop_dir.data";
+const CHANGED = /lacks the local changes/;
+const lab = await openTestLab({ name: "seed", workers: 2 });
+const deploy = { placement: { constraints: ["node.role==worker"] }, update_config: { monitor: "100ms" } };
+const base = { image: "tsswarm/demo:1", stop_grace_period: "0s", deploy };
+const healthcheck = { test: "sleep 0.5", interval: "200ms" };
+const services = {
+  db: { ...base, volumes: ["./data:/data"] },
+  web: { ...base, restart: "no", volumes: ["./data/conf:/conf:ro"] },
+};
+const project = new Project(lab, "shop", {
+  "compose.yml": JSON.stringify({ services }),
+  "data/": { owner: 33, mode: 0o750 },
+  "data/conf": "one\n",
+  "data/sample": "",
+});
+await project.useDeployer();
+
+async function contents(): Promise<string> {
+  const parts = [project.exec("db", "stat -c %u:%a /data; ls -A /data"), project.exec("web", "cat /conf")];
+  return (await Promise.all(parts)).join("").trim().replaceAll("\n", " ");
+}
+
+async function contentsOnceRunning(): Promise<string> {
+  for (const name of ["shop_db", "shop_web"]) await lab.untilRunning(name, 1);
+  return contents();
+}
+
+test("it is filled once, and not again after a move", async () => {
+  await project.run("up");
+  assert.equal(await contents(), "33:750 conf sample one");
+  await project.exec("db", "mv /data/sample /data/rows");
+  const source = await project.nodeOf("db");
+  await lab.run("volume", "move", VOLUME, source === "w1" ? "w2" : "w1");
+  // The plain copy would keep a replica off its node.
+  await eventually(async () => (await lab.tsswarm(source, ["volume", "rm", VOLUME])).code === 0 || undefined);
+  assert.equal(await contentsOnceRunning(), "33:750 conf rows one");
+});
+
+test("a backup and a restore give it a size and replicas", async () => {
+  const volumes = { "dir.data": { driver_opts: { size: "128m", replicas: 2, "replica-interval": "10s" } } };
+  project.write({ "compose.override.yml": JSON.stringify({ volumes }) });
+  assert.doesNotMatch(await project.run("up"), CHANGED);
+  const [repository, passphrase] = [`${lab.scratch}/repository`, `${lab.scratch}/passphrase`];
+  mkdirSync(repository);
+  writeFileSync(passphrase, "correct horse battery staple");
+  await lab.run("volume", "destination", "add", "disk", repository, "--passphrase-file", passphrase);
+  await project.run("volume", "backup", VOLUME);
+  await project.run("volume", "restore", VOLUME, "--overwrite", "--stop");
+  assert.equal(await contentsOnceRunning(), "33:750 conf rows one");
+  assert.doesNotMatch(await project.run("up", "--plan"), /local changes|filled once|plain directory/);
+});
+
+test("a replacement that is rejected leaves the data and the tasks", async () => {
+  const before = await project.taskIds("db", "web");
+  const fails = async (flags: string, message: RegExp): Promise<void> => {
+    const { code, stderr } = await project.tsswarm(["up", "--replace", ...flags.split(" ")]);
+    assert.match(stderr, message);
+    assert.equal(code, 1);
+  };
+  await fails("data/conf --yes", /writable directories \(\.\/data\)/);
+  await fails("data/", /deletes everything in volume shop_dir\.data[^]*add --yes/);
+  assert.deepEqual([await contents(), await project.taskIds("db", "web")], ["33:750 conf rows one", before]);
+});
+
+test("a replacement returns once the services run on the local files", async () => {
+  await project.run("up", "--replace", "./data", "--yes");
+  assert.match(await lab.run("service", "ls", "-f", "name=shop_db"), /1\/1/);
+  assert.equal(await contents(), "33:750 conf sample one");
+  assert.match(await project.run("up"), /up to date/);
+  project.write({ "data/conf": "two\n" });
+  assert.match(await project.run("up", "--plan"), CHANGED);
+  await project.run("up", "--replace", "./data", "--yes");
+  assert.equal(await contents(), "33:750 conf sample two");
+});
+
+test("its replica gets the new files, and it outlives down", async () => {
+  const other = (await project.nodeOf("db")) === "w1" ? "w2" : "w1";
+  const labelsOn = async (node: string): Promise<string> =>
+    (await lab.tsswarm(node, ["volume", "inspect", "-f", "{{json .Labels}}", VOLUME])).stdout;
+  const expected = await labelsOn(await project.nodeOf("db"));
+  await eventually(
+    async () => (await labelsOn(other)) === expected || undefined,
+    () => "a replica",
+    { stepMs: 500, boundMs: 40_000 },
+  );
+  await project.run("down");
+  await lab.run("volume", "failover", VOLUME, "--force");
+  assert.equal(
+    (await lab.tsswarm(other, ["run", "--rm", "-v", `${VOLUME}:/d`, base.image, "cat", "/d/conf"])).stdout,
+    "two\n",
+  );
+  project.write({ "data/conf": "three\n" });
+  assert.match(await project.run("up", "--plan"), CHANGED);
+  await project.run("up", "--replace", "./data", "--yes");
+  assert.equal(await contents(), "33:750 conf sample three");
+});
+
+test("real nodes tell that they lack a volume driver", async () => {
+  const file = { services: { db: { ...base, volumes: ["v:/v"] } }, volumes: { v: { driver: "absent" } } };
+  const { code, stderr } = await new Project(lab, "blog", { "compose.yml": JSON.stringify(file) }).tsswarm(["up"]);
+  assert.match(stderr, /no available node reports volume driver absent/);
+  assert.equal(code, 1);
+});
