@@ -18,7 +18,7 @@ services:
     volumes: ["site:/site:ro", "media:/media:ro"]
     depends_on: { setup: { condition: service_completed_successfully } }
     deploy: { placement: { constraints: [node.role==worker] } }
-  tunnel: { image: "tsswarm/demo:1", network_mode: "service:web" }
+  tunnel: { image: "tsswarm/demo:1", entrypoint: [sleep, "600"], init: true, network_mode: "service:web" }
 volumes: { site: {}, media: {} }`,
   });
   assert.doesNotMatch(await project.run("up"), /own copy|separate cop|two writers/);

@@ -21,7 +21,7 @@ import type { Command, Feature, World } from "../feature.ts";
 import { STACK, WEB } from "../stack.ts";
 
 const SHOP = "shop";
-const LIMIT = 8;
+const LIMIT = 12;
 const NAME = "ci";
 const DEPLOYER: CallContext = { ...LOCAL, caller: { kind: "user", name: NAME, keyHash: NAME, addr: "ci:1" } };
 
