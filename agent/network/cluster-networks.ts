@@ -29,6 +29,7 @@ import { TableWaiters } from "./table/table-waiters.ts";
 import { addressesOf, isBridged, namespaceOf } from "./task-mode.ts";
 import type { WireguardTunnel } from "./tunnel/tunnel.ts";
 import { type WithdrawTask, Withdrawals } from "./withdrawals.ts";
+import { redirectToOwnName } from "./named-listeners.ts";
 
 export interface ClusterNetworksOptions {
   /** `<state>/network`. */
@@ -210,7 +211,8 @@ export class ClusterNetworks {
     const { containerId, network } = request;
     const namespace = await this.#namespaceOf(network, signal);
     if (namespace !== "own") return { namespace, addresses: [], ports: [], hasNames: false };
-    if (network.needsEndpoint === true && network.networks.length > 0)
+    // Its DNS answers depend on its own entry, which can arrive after the task.
+    if (network.hasDiscovery === true && network.networks.length > 0)
       await this.#waiters.until(
         () => this.#table.endpoints.get(network.taskId),
         "waiting for the task's DNS names",
@@ -229,7 +231,13 @@ export class ClusterNetworks {
     if (!(await this.#enter(request, signal))) return;
     const ids = network.networks.map(({ networkId }) => networkId);
     await this.#admit(ids, signal);
-    const { bridge } = this.#options;
+    const { bridge, logger } = this.#options;
+    if (network.hasDiscovery === true)
+      await redirectToOwnName(
+        { logger, worker: bridge.worker },
+        request,
+        addressesOf(network, this.#table.networks, []),
+      );
     const needsBridge = isBridged(network, this.#table.networks);
     if (network.networks.length === 0 || this.#table.nodes.get(this.#nodeId ?? "")?.networkIsolation !== true) {
       if (needsBridge) await bridge.attach(containerId, pid, signal);

@@ -17,8 +17,8 @@ export interface NetworkRequest {
   readonly dnsServers: readonly string[];
   /** Whether routers connect to it. */
   readonly isRouted?: boolean;
-  /** Whether its DNS answers depend on its own entry in the network table, which can arrive after the task. */
-  readonly needsEndpoint?: boolean;
+  /** Whether its spec has `discovery`. */
+  readonly hasDiscovery?: boolean;
   /** A sidecar gets no interface, not even on the default bridge. */
   readonly isSidecar?: boolean;
   /** Set for a standalone container, absent for a task. */

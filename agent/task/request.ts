@@ -51,7 +51,7 @@ export function networkRequestOf({
   return {
     taskId: id,
     ...(routeTargets && { isRouted: true }),
-    ...(spec.discovery && { needsEndpoint: true }),
+    ...(spec.discovery && { hasDiscovery: true }),
     ...(spec.networkOf && { isSidecar: true }),
     networks,
     ports,

@@ -43,6 +43,7 @@ export const NFTA = {
   FIB: { DREG: 1, RESULT: 2, FLAGS: 3 },
   IMMEDIATE: { DREG: 1, DATA: 2 },
   LOOKUP: { SET: 1, SREG: 2, DREG: 3, SET_ID: 4, FLAGS: 5 },
+  SOCKET: { KEY: 1, DREG: 2 },
   META: { DREG: 1, KEY: 2, SREG: 3 },
   NAT: { TYPE: 1, FAMILY: 2, REG_ADDR_MIN: 3, REG_PROTO_MIN: 5, FLAGS: 7 },
   NG: { DREG: 1, MODULUS: 2, TYPE: 3, OFFSET: 4 },

@@ -3,11 +3,20 @@
 
 import { u16be } from "./netlink-bytes.ts";
 import { NFTA, dataValue, expression } from "./nftables-attributes.ts";
-import { BASE, type Expression, type HeaderBytes, VERDICT, VERDICT_REGISTER, verdict } from "./nftables-expressions.ts";
+import {
+  BASE,
+  type Expression,
+  type HeaderBytes,
+  VERDICT,
+  VERDICT_REGISTER,
+  compare,
+  verdict,
+} from "./nftables-expressions.ts";
 
 const NAT_TYPE = { source: 0, destination: 1 } as const;
 const REJECT_TYPE = { tcpReset: 1, unreachable: 2 } as const;
 const PORT_UNREACHABLE = 1;
+const SOCKET_TRANSPARENT = 0;
 const FIB_RESULT = { OIF: 1, ADDRTYPE: 3 } as const;
 const FIB_FLAG = { SADDR: 1, DADDR: 2, IIF: 8, PRESENT: 32 } as const;
 
@@ -53,6 +62,14 @@ export function setPayload(to: HeaderBytes, register: number): Expression {
 export function numberIncrement(modulus: number, register: number): Expression {
   const TYPE_INCREMENT = 0;
   return expression("numgen", NFTA.NG, { DREG: register, MODULUS: modulus, TYPE: TYPE_INCREMENT, OFFSET: 0 });
+}
+
+/** Matches a packet for which an ordinary, non-transparent socket is listening or connected. */
+export function hasSocket(register: number): readonly Expression[] {
+  return [
+    expression("socket", NFTA.SOCKET, { KEY: SOCKET_TRANSPARENT, DREG: register }),
+    compare(register, Buffer.from([0])),
+  ];
 }
 
 /** Loads one byte that says whether there is a route to the destination address. */

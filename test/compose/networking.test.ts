@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { test } from "node:test";
+import { before, test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { ROOT } from "../support/source-tree.ts";
@@ -19,7 +19,11 @@ x-base: &base { image: "tsswarm/demo:1", restart: always, stop_grace_period: 0s 
 services:
   broker:
     <<: *base
-    entrypoint: [sh, -c, "echo broker > /tmp/index.html && exec httpd -f -h /tmp -p broker:80"]
+    entrypoint:
+      - sh
+      - -c
+      - echo broker > /tmp/index.html && exec httpd -f -h /tmp -p $$(nslookup -type=a broker. | grep -o '10[.].*'):80
+    ports: ["9092:80", "127.0.0.1:9093:80"]
     container_name: Mail.Broker
     external_links: ["web:peer"]
     dns: [10.213.7.2]
@@ -51,12 +55,20 @@ async function assertPorts(): Promise<void> {
   assert.deepEqual(open, [`m1 ${W1}:8082`, "w1 127.0.0.1:8082", "w1 127.0.0.2:8080", "w1 [::1]:8081", `w1 ${W1}:8082`]);
 }
 
-test("health checks reach their own service and each other, and a second up changes nothing", async () => {
-  await project.run("up");
+// It succeeds only if the health checks reach their own service and each other.
+before(() => project.run("up", "--timeout", "60s"));
+
+test("a program that listens on its service's name gets its published ports", async () => {
+  assert.match(await project.exec("broker", "netstat -ltn"), /10\.213\.7\.\d+:80 /);
+  assert.equal(await lab.http("w1", `http://${W1}:9092/`), "broker\n");
+  assert.equal(await lab.http("m1", "http://127.0.0.1:9093/"), "broker\n");
+});
+
+test("Compose's container name resolves, and a second up changes nothing", async () => {
   assert.equal(await project.exec("web", "wget -qO- http://mail-broker-1/"), "broker\n");
-  const before = await project.taskIds("broker", "web");
+  const tasks = await project.taskIds("broker", "web");
   await project.run("up");
-  assert.deepEqual(await project.taskIds("broker", "web"), before);
+  assert.deepEqual(await project.taskIds("broker", "web"), tasks);
 });
 
 test("a DNS server answers at its static address and on its loopback UDP ports", async (t) => {

@@ -10,9 +10,10 @@ import { stripPrefixLength } from "../../../../proto/base/ip.ts";
 import { type PortConfig, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { TunnelSupport } from "../../../../proto/gen/tunnel.ts";
-import type { NormalizedTask } from "../../../../proto/model/objects.ts";
+import { type NormalizedTask, normalizeCluster } from "../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
+import { Cluster } from "../../../../proto/gen/objects.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { shop } from "../../deploy/docker/compose/support/project.ts";
 import { Bench, assertDenied } from "../users/deployer/support/bench.ts";
@@ -159,8 +160,7 @@ test("a port's address selects the node, which can have the same port on another
   const cluster = new StackCluster();
   const services = { a: { ports: ["192.0.2.1:80:80", "127.0.0.1:80:80"] }, b: { ports: ["192.0.2.2:80:80"] } };
   await assert.rejects(cluster.send(file(services), { dryRun: true }), /shop_a: no node has the address 192.0.2.1/);
-  // Nodes' addresses are stored only once the cluster uses a newer feature, as every real one does.
-  await deploy(cluster, file({ a: {} }));
+  cluster.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1", needsLevel: 3 }))));
   const tunnel = { ...TunnelSupport.create(), ownAddrs: ["192.0.2.1", "192.0.2.2"] };
   cluster.fake.changeNode("n3", (node) => ({ ...node, description: { ...node.description, tunnel } }));
   await deploy(cluster, file(services));
