@@ -11,13 +11,13 @@ import { newId } from "../../proto/model/ids.ts";
 import { normalizeRedisSetting } from "../../proto/model/objects.ts";
 import { parseRedisUrl, redisAddress } from "../../proto/model/redis/url.ts";
 import { checkWorkerUrl } from "../../proto/model/redis/worker-url.ts";
+import { CA_BUNDLE } from "../../proto/base/size-limits.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { fieldError } from "./validate/fields.ts";
 
 const RETENTION_DAYS = 30;
 const RETENTION_DAYS_MAX = 730;
-const CA_BYTES_MAX = 65_536;
 
 interface RedisDeps {
   readonly store: Store;
@@ -87,7 +87,7 @@ function changed(before: RedisSetting, request: SetRedisRequest): RedisSetting {
   const { caPem = parsed.isTls ? before.caPem : "" } = request;
   if (caPem !== "" && !parsed.isTls)
     throw fieldError("caPem", "--redis-ca is for TLS: use a URL that begins with rediss");
-  if (caPem.length > CA_BYTES_MAX)
+  if (caPem.length > CA_BUNDLE.max)
     throw fieldError(
       "caPem",
       "--redis-ca is larger than 64KiB: include only the CA that signed the server's certificate",

@@ -2,10 +2,10 @@
 
 import { isSwarmError, invalid } from "../base/errors.ts";
 import { decodeTextFile } from "../base/text-file.ts";
+import { IGNORE_FILE } from "../base/size-limits.ts";
 import { parseGlob } from "./path-pattern.ts";
 import { type PatternToken, matchEnds } from "./wildcards.ts";
 
-const FILE_BYTES_MAX = 1024 * 1024;
 const PATTERNS_MAX = 10_000;
 /** Each wildcard costs a pass over every path. */
 const WILDCARDS_MAX = 10_000;
@@ -29,7 +29,7 @@ interface Rule {
 
 /** Returns normalized patterns, with "!" before exceptions. Throws InvalidArgument with the line number. */
 export function readIgnoreFile(bytes: Uint8Array, name = ".dockerignore"): string[] {
-  if (bytes.length > FILE_BYTES_MAX) throw invalid(`${name} is larger than 1 MiB: use wildcards to shorten it`);
+  if (bytes.length > IGNORE_FILE.max) throw invalid(`${name} is larger than 1 MiB: use wildcards to shorten it`);
   const { lines, flawOf } = decodeTextFile(bytes);
   const isPattern = (line: string): boolean => !line.startsWith("#") && line.trim() !== "";
   checkPatternCount(lines.filter(isPattern));

@@ -2,12 +2,12 @@
 // here-documents.
 
 import { type DecodedText, decodeTextFile } from "../../../proto/base/text-file.ts";
+import { DOCKERFILE } from "../../../proto/base/size-limits.ts";
 import { heredocMarkersOf, readHeredoc } from "./heredoc.ts";
 import { LinesError, atLines, quoted, syntaxError, shortened } from "./errors.ts";
 import { type Statement, statementOf } from "./statement.ts";
 import type { Dockerfile, Heredoc, SourceText } from "./types.ts";
 
-const FILE_BYTES_MAX = 2 * 1024 * 1024;
 const LINE_BYTES_MAX = 65_535;
 const STATEMENTS_MAX = 10_000;
 const WARNINGS_MAX = 100;
@@ -26,7 +26,7 @@ export interface Syntax extends Pick<Dockerfile, "escape" | "warnings"> {
 /** Throws InvalidArgument, as a LinesError if the error points to specific lines. */
 export function readSyntax(bytes: Uint8Array): Syntax {
   if (bytes.length === 0) throw syntaxError("the Dockerfile cannot be empty");
-  if (bytes.length > FILE_BYTES_MAX)
+  if (bytes.length > DOCKERFILE.max)
     throw syntaxError("the Dockerfile is larger than 2 MiB: move data into files and COPY them");
   return new Reader(decodeTextFile(bytes)).read();
 }

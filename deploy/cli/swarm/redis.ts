@@ -6,6 +6,7 @@ import { decodeTextFile } from "../../../proto/base/text-file.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import type { SetRedisRequest } from "../../../proto/gen/redis.ts";
 import { DAY_MS } from "../../../proto/model/redis/sink.ts";
+import { CA_BUNDLE, withinLimit } from "../../../proto/base/size-limits.ts";
 import type { Context } from "../context.ts";
 import { validatedBy } from "../options.ts";
 import { promptLine } from "../registry/prompt.ts";
@@ -101,5 +102,5 @@ function certificatesIn(path: string): string {
   const text = decodeTextFile(readBounded(path)).lines.join("\n");
   const found = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
   if (found === null) throw invalid(`--redis-ca ${path} contains no certificate in PEM format`);
-  return found.join("\n");
+  return withinLimit(found.join("\n"), CA_BUNDLE, `--redis-ca ${path}`);
 }

@@ -10,6 +10,7 @@ import type { BackupChunk } from "../../../proto/gen/local.ts";
 import { RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../../proto/model/encrypted-backup.ts";
 import { olderStatusReason } from "../../../proto/model/older-reasons.ts";
+import { type SizeLimit, withinLimit } from "../../../proto/base/size-limits.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
 import { readContent } from "../secrets/content.ts";
@@ -21,13 +22,13 @@ const PASSPHRASE = { what: "passphrase", bytesMax: 65_536 };
  * Returns the file's text with line endings normalized and trailing ones removed, or "" without a path. Throws
  * InvalidArgument.
  */
-export async function readPassphrase(context: Context, path: string | undefined): Promise<string> {
+export async function readPassphrase(context: Context, path: string | undefined, limit?: SizeLimit): Promise<string> {
   if (path === undefined) return "";
   const name = `--passphrase-file ${path}`;
   const lines = linesOf(await readContent(context, path, PASSPHRASE), name);
   const passphrase = lines.slice(0, lines.findLastIndex((line) => line !== "") + 1).join("\n");
   if (passphrase.trim() === "") throw invalid(`${name} is empty: write the passphrase into it`);
-  return passphrase;
+  return limit === undefined ? passphrase : withinLimit(passphrase, limit, name);
 }
 
 /** A 0.1.0 daemon ignores the passphrase. Its unencrypted output is never passed on. */

@@ -96,7 +96,17 @@ function begin(request: LoadRequest, sources: Sources, dialect: Dialect): Combin
   const skipped = isUp || request.envFiles.length > 0 ? undefined : { path: dotEnv, name: sources.nameOf(dotEnv) };
   const variables = { env: request.env, envByFile: new Map(), hintForUnset: skippedVariables(files, skipped) };
   const spend = budget(valuesMaxOf(files));
-  const reading: ReadContext = { dialect, isUp, files, ...variables, interpolates, directory, ...notes, spend };
+  const reading: ReadContext = {
+    dialect,
+    isUp,
+    isDeploy: request.name !== undefined,
+    files,
+    ...variables,
+    interpolates,
+    directory,
+    ...notes,
+    spend,
+  };
   const envFiles = request.envFiles.map((path) => ({ path, absolute: resolve(cwd, path) }));
   const env = withEnvFiles(envFiles, reading);
   const profiles = request.profiles.length > 0 ? request.profiles : (env["COMPOSE_PROFILES"]?.split(",") ?? []);

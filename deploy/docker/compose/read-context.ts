@@ -34,6 +34,8 @@ export interface ReadContext {
   readonly dialect: Dialect;
   /** `tsswarm up`, which adapts a file for one host to a cluster. The dialect is then "compose". */
   readonly isUp: boolean;
+  /** The services are to be deployed, so the cluster's limits apply. */
+  readonly isDeploy: boolean;
   readonly files: Files;
   readonly env: Variables;
   /** The variables of each Compose file, by its name in locations. An included file also has those of its own .env. */

@@ -3,7 +3,7 @@
 import { type Field, checkList, checkText, invalidField } from "./fields.ts";
 
 const ARGS_MAX = 1_024;
-export const ARG_LENGTH_MAX = 65_536;
+const ARG_LENGTH_MAX = 65_536;
 
 export function checkArguments(field: Field<readonly string[]>): void {
   checkList(field, ARGS_MAX, (argument) => checkText(argument, ARG_LENGTH_MAX));

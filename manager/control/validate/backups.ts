@@ -2,6 +2,7 @@
 
 import { cleanPath } from "../../../proto/base/path.ts";
 import type { BackupRepository, BackupSchedule, PreCommand } from "../../../proto/gen/backup-specs.ts";
+import { BACKUP_CREDENTIAL, CA_BUNDLE } from "../../../proto/base/size-limits.ts";
 import { KEEP_MAX, KEEP_RULES, nextBackupAtMs } from "../../../proto/model/volume/backup-schedule.ts";
 import { isSameSchedule } from "../../../proto/model/volume/schedule-warnings.ts";
 import { isSftp, sftpSettingsOf } from "../../../proto/model/volume/sftp.ts";
@@ -12,7 +13,6 @@ const SCHEDULES_MAX = 32;
 const TEXT_MAX = 1_024;
 const COMMAND_CHARS_MAX = 2_048;
 const COMMAND_MS_MAX = 86_400_000;
-const PEM_MAX = 65_536;
 const NAME = /^[a-zA-Z0-9][\w.-]{0,62}$/;
 const BUCKET_URL = /^s3:https?:\/\/[\w.:[\]-]+\/[\w.-]+(\/[^\s?#]*)?$/;
 
@@ -68,17 +68,17 @@ export function checkDestination(destination: {
   const { accessKeyId, caPem, region, secretAccessKey, url } = repository;
   checkDestinationName(name);
   for (const [path, text] of Object.entries({ location: url, accessKeyId, secretAccessKey, region }))
-    if (text.length > TEXT_MAX || /\p{Cc}/u.test(text))
-      throw fieldError(path, `${path} must be one line of at most ${TEXT_MAX} characters`);
+    if (text.length > BACKUP_CREDENTIAL.max || /\p{Cc}/u.test(text))
+      throw fieldError(path, `${path} must be one line of at most ${BACKUP_CREDENTIAL.max} characters`);
   if (passphrase.trim() === "") throw fieldError("passphrase", "a passphrase is required: use --passphrase-file");
   // restic trims a password that it reads from a file, so the operator could not open the repository with that file.
-  if (passphrase.length > TEXT_MAX || /\p{Cc}/u.test(passphrase) || passphrase !== passphrase.trim())
+  if (passphrase.length > BACKUP_CREDENTIAL.max || /\p{Cc}/u.test(passphrase) || passphrase !== passphrase.trim())
     throw fieldError(
       "passphrase",
-      `the passphrase must be one line of at most ${TEXT_MAX} characters, without spaces around it`,
+      `the passphrase must be one line of at most ${BACKUP_CREDENTIAL.max} characters, without spaces around it`,
     );
-  if (caPem.length > PEM_MAX || caPem.includes("PRIVATE KEY"))
-    throw fieldError("caPem", `the CA file must contain only certificates, and at most ${PEM_MAX / 1_024} KiB`);
+  if (caPem.length > CA_BUNDLE.max || caPem.includes("PRIVATE KEY"))
+    throw fieldError("caPem", `the CA file must contain only certificates, and at most ${CA_BUNDLE.max / 1_024} KiB`);
   if (isSftp(repository)) {
     sftpSettingsOf(repository);
     if (`${accessKeyId}${secretAccessKey}${region}${caPem}` !== "")

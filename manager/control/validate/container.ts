@@ -4,12 +4,13 @@ import { isIP } from "node:net";
 import { capabilityName } from "../../../proto/base/capabilities.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
 import type { ContainerSpec, Ulimit } from "../../../proto/gen/specs.ts";
+import { SERVICE_VARIABLE } from "../../../proto/base/size-limits.ts";
 import { HOST_GATEWAY, isKernelHostName } from "../../../proto/model/task/host-name.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import { ULIMIT_NAMES } from "../../../proto/model/task/ulimit.ts";
-import { ARG_LENGTH_MAX, checkArguments, checkCommand } from "./arguments.ts";
+import { checkArguments, checkCommand } from "./arguments.ts";
 import { validateReferences } from "../secrets/validate.ts";
 import { checkHealth } from "./health.ts";
 import { checkIsolation } from "./isolation.ts";
@@ -97,7 +98,7 @@ function checkDigest({ path, value = "" }: Field<string | undefined>, spec: Cont
 }
 
 export function checkEnv(field: Field<string>): void {
-  checkText(field, ARG_LENGTH_MAX);
+  checkText(field, SERVICE_VARIABLE.max);
   if (!/^[^=]/.test(field.value)) throw invalidField(field, "it must be KEY=VALUE, such as DEBUG=1");
   checkTemplateField(field);
 }

@@ -24,6 +24,7 @@ import {
   addressPrefix,
 } from "../../../proto/model/network/port.ts";
 import { toSnakeCase } from "../../../proto/model/service/spec-diff.ts";
+import { SERVICE_SPEC } from "../../../proto/base/size-limits.ts";
 import { approximateBytes } from "../../store/size.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { parseAddress, printAddress } from "../../../proto/base/ip.ts";
@@ -46,7 +47,7 @@ import {
 import { checkAutoscalePolicy } from "./autoscale.ts";
 
 /** Maximum encoded size of a spec. Every task stores part of it, and a service stores two specs. */
-export const SPEC_BYTES_MAX = 131_072;
+export const SPEC_BYTES_MAX: number = SERVICE_SPEC.max;
 
 /**
  * Passes write only what fits in a transaction by its estimated size, which for a port is several times the encoded

@@ -2,6 +2,7 @@
 
 import { errorText, invalid } from "../../base/errors.ts";
 import { VALUES_MAX, hasTooManyValues } from "../../base/value-limit.ts";
+import { SERVICE_SPEC, withinLimit } from "../../base/size-limits.ts";
 
 export const UNCONFINED = "unconfined";
 
@@ -25,7 +26,7 @@ export function seccompSetting(profile: string, readFile: (path: string) => stri
   }
   if (typeof json?.defaultAction !== "string")
     throw invalid(`invalid seccomp profile ${profile}: it has no defaultAction`);
-  return JSON.stringify(json);
+  return withinLimit(JSON.stringify(json), SERVICE_SPEC, `seccomp profile ${profile}`);
 }
 
 /** A profile is too long to print. */

@@ -3,6 +3,7 @@
 
 import { invalid } from "../../base/errors.ts";
 import type { BackupRepository } from "../../gen/backup-specs.ts";
+import { SSH_KEY } from "../../base/size-limits.ts";
 
 export interface SftpSettings {
   readonly user: string;
@@ -22,7 +23,6 @@ const HOST_KEY = /^(?:[^\s@]+ )?((?:ssh-ed25519|ssh-rsa|ecdsa-sha2-nistp\d{3}) A
 const PRIVATE_KEY = /^-----BEGIN (OPENSSH |RSA |EC |)PRIVATE KEY-----\n([A-Za-z\d+/=\n]+)-----END \1PRIVATE KEY-----$/;
 /** "openssh-key-v1" and the cipher "none", in base64. */
 const UNENCRYPTED = "b3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
-const KEY_CHARS_MAX = 16_384;
 const PORT_MAX = 65_535;
 
 export function isSftp({ url }: Pick<BackupRepository, "url">): boolean {
@@ -50,7 +50,7 @@ export function sftpSettingsOf({ ssh, url }: BackupRepository): SftpSettings {
 function privateKeyOf(text: string): string {
   if (text === "") throw invalid("an SFTP location needs the user's private key: use --ssh-key-file");
   const [key, kind, body = ""] = PRIVATE_KEY.exec(text.replaceAll("\r", "").trim()) ?? [];
-  if (key === undefined || text.length > KEY_CHARS_MAX || (kind === "OPENSSH " && !body.startsWith(UNENCRYPTED)))
+  if (key === undefined || text.length > SSH_KEY.max || (kind === "OPENSSH " && !body.startsWith(UNENCRYPTED)))
     throw invalid(
       `invalid --ssh-key-file: it must be a private key without a passphrase; create one with "ssh-keygen -t ed25519 -N ''"`,
     );
@@ -65,7 +65,6 @@ function hostKeysOf(text: string): readonly string[] {
     .filter((line) => line !== "" && !line.startsWith("#"));
   if (lines.length === 0) throw invalid(`an SFTP location needs the server's public key: use --host-key with ${where}`);
   const keys = lines.flatMap((line) => HOST_KEY.exec(line)?.[1] ?? []);
-  if (keys.length < lines.length || text.length > KEY_CHARS_MAX)
-    throw invalid(`invalid --host-key: it must be ${where}`);
+  if (keys.length < lines.length || text.length > SSH_KEY.max) throw invalid(`invalid --host-key: it must be ${where}`);
   return keys;
 }

@@ -7,6 +7,7 @@ import { addAbortSignal } from "node:stream";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { Stat } from "../../../../proto/gen/buildkit.ts";
 import { type BuildJob, isRemoteContext } from "../../../../proto/model/image/build-job.ts";
+import { DOCKERFILE, IGNORE_FILE, withinLimit } from "../../../../proto/base/size-limits.ts";
 import type { Context } from "../../context.ts";
 import { readBounded, readInput } from "../../../client/small-files.ts";
 import { type DirectoryLister, directoryLister } from "./walk.ts";
@@ -41,10 +42,17 @@ export async function openSources(context: Context, job: BuildJob): Promise<Sour
   let files: Files = [];
   if (input?.isArchive === false) {
     if (file !== "") throw invalid("ambiguous Dockerfile source: both stdin and flag correspond to Dockerfiles");
-    files = [["Dockerfile", await readInput(input.pieces)]];
+    files = [["Dockerfile", withinLimit(await readInput(input.pieces), DOCKERFILE, "stdin")]];
   } else if (job.dockerfileText !== undefined) files = [["Dockerfile", Buffer.from(job.dockerfileText)]];
-  else if (file === "-") files = [["Dockerfile", await readInput(addAbortSignal(context.signal, context.stdin))]];
+  else if (file === "-")
+    files = [
+      ["Dockerfile", withinLimit(await readInput(addAbortSignal(context.signal, context.stdin)), DOCKERFILE, "stdin")],
+    ];
   else if (dirs.has("context") || isAbsolute(file)) files = withIgnoreFile(file || defaultDockerfile(job.context));
+  // An ignore file beside the Dockerfile replaces that of the context.
+  const ignoreFile = join(job.context, ".dockerignore");
+  if (files.length < 2 && existsSync(ignoreFile))
+    withinLimit({ length: statSync(ignoreFile).size }, IGNORE_FILE, ignoreFile);
   options["filename"] = files[0]?.[0] ?? (file || "Dockerfile");
   if (files.length > 0) options["dockerfilekey"] = "dockerfile";
   dirs.set("dockerfile", inMemory(files));
@@ -82,7 +90,10 @@ function defaultDockerfile(dir: string): string {
 /** Reads the file immediately, because it may be a pipe or a symlink that points outside its directory. */
 function withIgnoreFile(path: string): Files {
   const ignoreFile = `${path}.dockerignore`;
-  return [path, ...(existsSync(ignoreFile) ? [ignoreFile] : [])].map((each) => [basename(each), readBounded(each)]);
+  return [path, ...(existsSync(ignoreFile) ? [ignoreFile] : [])].map((each) => [
+    basename(each),
+    withinLimit(readBounded(each), each === path ? DOCKERFILE : IGNORE_FILE, each),
+  ]);
 }
 
 function inMemory(files: Files): DirectoryLister {

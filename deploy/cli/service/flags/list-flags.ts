@@ -3,6 +3,7 @@
 import { type Command, Option } from "commander";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { checkServiceEntries } from "../../../../proto/base/size-limits.ts";
 import { collect, envFile } from "../../options.ts";
 import type { FlagValues, ListFlag, ShellEnv, FlagCommand } from "./types.ts";
 import { addCapabilityFlags, changedCapabilities } from "./capability.ts";
@@ -63,7 +64,11 @@ function collectChecked(check: (text: string) => void): typeof collect {
 
 /** Applies the repeatable flags to the spec. Throws InvalidArgument. */
 export function applyListFlags(spec: NormalizedServiceSpec, given: FlagValues, shell: ShellEnv): NormalizedServiceSpec {
-  const fromFiles = strings(given["envFile"]).flatMap((path) => envFile(path, shell));
+  const fromFiles = strings(given["envFile"]).flatMap((path) => {
+    const entries = envFile(path, shell);
+    checkServiceEntries(entries, `--env-file ${path}`);
+    return entries;
+  });
   const start = applyList(ENV, spec, { add: fromFiles, remove: [], shell });
   const changed = LIST_FLAGS.reduce((before, flag) => {
     const name = camel(flag.name);

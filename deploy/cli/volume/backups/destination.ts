@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { BackupDestinationRequest, ListedBackupDestination } from "../../../../proto/gen/backup-control.ts";
+import { BACKUP_CREDENTIAL } from "../../../../proto/base/size-limits.ts";
 import { checkScheduleOf } from "../../../../proto/model/volume/damage.ts";
 import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
@@ -87,7 +88,7 @@ async function requestOf(
   options: LocationOptions,
 ): Promise<BackupDestinationRequest> {
   const repository = await readRepository(context, location, options);
-  return { name, repository, passphrase: await readPassphrase(context, options.passphraseFile) };
+  return { name, repository, passphrase: await readPassphrase(context, options.passphraseFile, BACKUP_CREDENTIAL) };
 }
 
 function rowOf({ destination, error, scheduled }: ListedBackupDestination): Row {

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { cleanPath } from "../../../../proto/base/path.ts";
 import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
+import { BACKUP_CREDENTIAL, CA_BUNDLE, SSH_KEY, withinLimit } from "../../../../proto/base/size-limits.ts";
 import { isSftp } from "../../../../proto/model/volume/sftp.ts";
 import type { Context } from "../../context.ts";
 import { readContent } from "../../secrets/content.ts";
@@ -18,8 +19,6 @@ export interface LocationOptions {
   readonly hostKey?: string;
   readonly passphraseFile?: string;
 }
-
-const FILE_BYTES_MAX = 65_536;
 
 /** The command adds `--passphrase-file` itself. */
 export function addLocationFlags(command: Command): Command {
@@ -43,11 +42,14 @@ export async function readRepository(
   if ([caFile, passphraseFile, secretAccessKeyFile, sshKeyFile].filter((path) => path === "-").length > 1)
     throw invalid("only one file can be read from STDIN");
   const read = async (path: string | undefined, what: string): Promise<string> =>
-    path === undefined ? "" : (await readContent(context, path, { what, bytesMax: FILE_BYTES_MAX })).toString().trim();
+    path === undefined ? "" : (await readContent(context, path, { what, bytesMax: CA_BUNDLE.max })).toString().trim();
   const hasSsh = sshKeyFile !== undefined || hostKey !== undefined;
   if (hasSsh && location !== undefined && !isSftp({ url: location }))
     throw invalid("--ssh-key-file and --host-key need a location of the form sftp://USER@HOST/PATH");
-  const ssh = { privateKey: await read(sshKeyFile, "SSH key"), hostKey: hostKey ?? "" };
+  const ssh = {
+    privateKey: withinLimit(await read(sshKeyFile, "SSH key"), SSH_KEY, `--ssh-key-file ${sshKeyFile}`),
+    hostKey: hostKey ?? "",
+  };
   // An update would keep the stored key, and report success.
   if (hostKey === "" || (sshKeyFile !== undefined && ssh.privateKey === ""))
     throw invalid("--ssh-key-file and --host-key must not be empty");
@@ -55,7 +57,11 @@ export async function readRepository(
     url: urlOf(location, options),
     accessKeyId,
     region,
-    secretAccessKey: await read(secretAccessKeyFile, "secret access key"),
+    secretAccessKey: withinLimit(
+      await read(secretAccessKeyFile, "secret access key"),
+      BACKUP_CREDENTIAL,
+      `--secret-access-key-file ${secretAccessKeyFile}`,
+    ),
     caPem: await read(caFile, "CA file"),
     ssh: hasSsh ? ssh : undefined,
   });

@@ -1,6 +1,7 @@
 // Resolves the environment of services (from env files, `environment` and the shell) and of a project (from .env
 // files). text/env-file.ts parses the files.
 
+import { checkServiceEntries } from "../../../../proto/base/size-limits.ts";
 import { mapAll } from "../notes.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { errorAt, mapNamed, own, locationOf, withErrorContext } from "../location.ts";
@@ -28,7 +29,7 @@ function resolveEnvironment(service: Service, reading: ReadContext): Service {
   const env = isStack
     ? reading.env
     : { ...mapNamed(service.environment, (value) => value ?? undefined), ...reading.env };
-  const written = { ...entriesOf(envFiles, { ...reading, env }), ...service.environment };
+  const written = { ...entriesOf(envFiles, { ...reading, env }, service.environment ?? {}), ...service.environment };
   const environment = mapNamed(written, (value, name) => {
     if (value === null && reading.files.isPasted === true && own(reading.env, name) === undefined)
       throw errorAt(locationOf(written, name), `environment: ${notGiven(name)}`);
@@ -36,11 +37,12 @@ function resolveEnvironment(service: Service, reading: ReadContext): Service {
     return isStack && value === "" ? (own(reading.env, name) ?? value) : value;
   });
   if (isStack) return { ...service, environment };
-  const labels = { ...entriesOf(labelFiles, reading), ...service.labels };
+  const labels = { ...entriesOf(labelFiles, reading, service.labels ?? {}), ...service.labels };
   return { ...service, environment, labels, env_file: undefined, label_file: undefined };
 }
 
-function entriesOf(files: readonly EnvFile[], reading: ReadContext): Readonly<Record<string, string>> {
+/** `inline` is given for the files of a service, and has the entries that override theirs. */
+function entriesOf(files: readonly EnvFile[], reading: ReadContext, inline?: object): Readonly<Record<string, string>> {
   let all: Readonly<Record<string, string>> = {};
   for (const file of files) {
     const text = textOf(file, reading);
@@ -52,6 +54,10 @@ function entriesOf(files: readonly EnvFile[], reading: ReadContext): Readonly<Re
       ? rawEntries(source, reading)
       : dotEnvEntries(source, { ...reading, env: { ...all, ...reading.env } });
     if (isRaw && file.format !== "raw") noteComposeSyntax(source, reading);
+    if (inline !== undefined && reading.isDeploy) {
+      const used = [...entries].filter(([key]) => !Object.hasOwn(inline, key)).map((entry) => entry.join("="));
+      checkServiceEntries(used, source.file);
+    }
     // Each file copies the entries of the earlier ones.
     reading.spend(locationOf(file), Object.keys(all).length);
     all = { ...all, ...Object.fromEntries(entries) };

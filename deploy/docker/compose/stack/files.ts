@@ -3,7 +3,9 @@
 
 import { FileReference } from "../../../../proto/gen/specs.ts";
 import { StackFile, type StackSpec } from "../../../../proto/gen/stacks.ts";
+import { FILE_BYTES_MAX } from "../../../../proto/model/secrets/files.ts";
 import { checkStackSize } from "../../../../proto/model/service/stack-size.ts";
+import { withinLimit } from "../../../../proto/base/size-limits.ts";
 import { own, locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
 import type { ReadContext } from "../read-context.ts";
 import { routeFiles } from "../schema/routes.ts";
@@ -18,7 +20,13 @@ export function stackFiles(scope: StackScope, otherObjects: number): Pick<StackS
   checkStackSize({ objects: otherObjects + secrets.length + configs.length });
   let bytes = 0;
   const read = (kind: Kind, [key, each]: readonly [string, FileObject]): StackFile => {
-    const data = withErrorContext(locationOf(each, "file"), `${kind} ${key}`, () => contentOf(each, scope.reading));
+    const data = withErrorContext(locationOf(each, "file"), `${kind} ${key}`, () =>
+      withinLimit(
+        contentOf(each, scope.reading),
+        { what: `a ${kind}`, max: FILE_BYTES_MAX[kind] },
+        each.file ?? "its content",
+      ),
+    );
     bytes += data.length;
     checkStackSize({ bytes });
     return createMessage(StackFile, {

@@ -69,6 +69,39 @@ test("an endless file is read only up to its limit", async () => {
   assert.equal((await readBounded("/dev/zero")).length, 65_536);
 });
 
+test("a file over the limit of its content is named before anything is sent", async () => {
+  const text = (kib: number): string => "x".repeat(kib * 1_024 + 1);
+  const big = (kib: number): string => saved(`big-${kib}`, text(kib));
+  const env = saved("big.env", ["A", "B", "C"].map((key) => `${key}=${text(50)}\n`).join(""));
+  const profile = saved("big.json", JSON.stringify({ defaultAction: text(128) }));
+  const pem = saved("big.pem", `-----BEGIN CERTIFICATE-----${text(64)}-----END CERTIFICATE-----`);
+  const deploy = (name: string, service: object, rest = {}): string =>
+    `stack deploy -c ${saved(name, JSON.stringify({ services: { a: { image: "a", ...service } }, ...rest }))} s`;
+  saved(".dockerignore", text(1_024));
+  for (const [line, limit] of [
+    [`service create --env-file ${env} a`, "128KiB"],
+    [`service create --env-file ${saved("big-one.env", `A=${text(64)}`)} a`, "64KiB"],
+    [`service create --security-opt seccomp=${profile} a`, "128KiB"],
+    [deploy("1.yml", { env_file: env }), "128KiB"],
+    [deploy("2.yml", { label_file: env }), "128KiB"],
+    [deploy("3.yml", { secrets: ["a"] }, { secrets: { a: { file: big(500) } } }), "500KiB"],
+    [deploy("4.yml", { configs: ["a"] }, { configs: { a: { file: big(1_000) } } }), "1000KiB"],
+    [`build -f ${big(2_048)} ${dir}`, "2MiB"],
+    [`build -f ${saved("Dockerfile", "FROM scratch")} ${dir}`, "1MiB"],
+    [`swarm update --redis-ca ${pem}`, "64KiB"],
+    [`volume destination add --passphrase-file ${big(1)} a /backups`, "1KiB"],
+    [`volume destination add --passphrase-file ${big(0)} --secret-access-key-file ${big(1)} a s3://bucket`, "1KiB"],
+    [`volume destination add --passphrase-file ${big(0)} --ssh-key-file ${big(16)} a sftp://a@localhost/a`, "16KiB"],
+  ] as const) {
+    const { err } = await runCommand(line.split(" "), { control: {} });
+    assert.match(
+      err,
+      new RegExp(`/(big\\S+|.dockerignore) is too large: the limit for .* is ${limit}`),
+      `${line}: ${err}`,
+    );
+  }
+});
+
 test("an endless answer to a confirmation counts as no", async () => {
   let bytes = 0;
   const stdin = new Readable({
