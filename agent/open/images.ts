@@ -34,7 +34,8 @@ export interface ImageComponents {
   readonly loginsFor: (registry: string, signal: AbortSignal, serviceId?: string) => Promise<readonly RegistryLogin[]>;
 }
 
-type ImageUses = Pick<ImageStoreOptions, "inUse" | "named" | "keptLayers"> & Pick<ClusterNeedsOptions, "tasks">;
+type ImageUses = Pick<ImageStoreOptions, "inUse" | "named" | "namedByContainers" | "keptLayers"> &
+  Pick<ClusterNeedsOptions, "tasks">;
 
 export function createImages(options: SubsystemOptions, { tasks, ...uses }: ImageUses): ImageComponents {
   const { clock, hostCredentials, isMember, logger, random, stateDir } = options;

@@ -8,6 +8,7 @@ import { errorText } from "../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import type { AddressPool } from "../../proto/gen/specs.ts";
 import type { Strict } from "../../proto/model/strict.ts";
+import { isImageMount } from "../container/image-mounts.ts";
 import { testCommandRunner } from "../engine/test-command.ts";
 import { RedisSink } from "../redis/sink.ts";
 import { CacheRecords } from "../builder/cache/records.ts";
@@ -64,6 +65,11 @@ export async function openAgentComponents(
   const imageParts: ImageComponents = createImages(options, {
     inUse: () => executor.imagesInUse(engine.imagesInUse()),
     named: () => executor.imagesNamed(),
+    namedByContainers: () =>
+      engine
+        .list()
+        .map((container) => container.view().config.container)
+        .flatMap(({ image, mounts }) => [image, ...mounts.filter(isImageMount).map(({ source }) => source)]),
     tasks: () => executor.taskImages(),
     keptLayers: () => records.layers(),
   });

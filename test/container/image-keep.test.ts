@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clusterNeeds } from "../../agent/image/cleanup/cluster-needs.ts";
-import type { ImageStore } from "../../agent/image/store/image-store.ts";
+import type { ImageStore, ImageStoreOptions } from "../../agent/image/store/image-store.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { type ImageNeed, matchNeeds } from "../../proto/model/image/needs.ts";
 import { parseImageReference } from "../../proto/model/image/reference.ts";
@@ -23,10 +23,13 @@ interface Cluster {
 }
 
 /** A node with web:1 and web:2 loaded. */
-async function node(): Promise<{ store: ImageStore; cluster: Cluster; registry: FakeOrigin }> {
+async function node(
+  options: Partial<ImageStoreOptions> = {},
+): Promise<{ store: ImageStore; cluster: Cluster; registry: FakeOrigin }> {
   const cluster: Cluster = { isMember: true, needs: [], tasks: [] };
   const registry = new FakeOrigin();
   const { store } = await openStore(undefined, {
+    ...options,
     registryOf: () => registry,
     needed: clusterNeeds({
       isMember: () => cluster.isMember,
@@ -65,6 +68,24 @@ test("prune keeps an untagged image while a service can roll back to it, and say
   });
   cluster.needs = [];
   assert.equal((await store.prune({ all: false }, signal)).deleted[0], id);
+});
+
+test("prune removes the tags of an image in use, except those that something names, or the last", async () => {
+  const [used, named] = [new Map<string, number>(), ["docker.io/library/web:a"]];
+  const { store, cluster } = await node({ inUse: () => used, namedByContainers: () => named });
+  const { id, digest } = await store.inspect("web:1");
+  used.set(id, 1);
+  for (const tag of ["z", "b", "a"]) await store.tag(id, `web:${tag}`);
+  const untagged = async (all: boolean): Promise<unknown> => (await store.prune({ all }, signal)).untagged;
+  assert.deepEqual(await untagged(false), []);
+  cluster.failure = new SwarmError("Unavailable", "no session");
+  assert.deepEqual(await untagged(true), []);
+  delete cluster.failure;
+  cluster.needs = [need("web:1"), need(`web:b@${digest}`, digest, true)];
+  assert.deepEqual(await afterPrune(store), ["web:1", "web:a", "web:b"]);
+  cluster.needs = [];
+  named.pop();
+  assert.deepEqual(await untagged(true), ["web:1", "web:a"]);
 });
 
 test("a service that is not pinned keeps the image that has its name or id", async () => {

@@ -1,18 +1,34 @@
-// Selects the images that `image prune` removes, following Docker's rules. Pure.
+// Selects the images and tags that `image prune` removes, following Docker's rules. Pure.
 
 import type { Images, StoredImage } from "../store/image-index.ts";
 import type { PruneOptions } from "../store/api.ts";
 
-export function prunable(
-  images: Images,
-  options: PruneOptions & { readonly containers: (id: string) => number },
-): readonly StoredImage[] {
+type Options = PruneOptions & { readonly containers: (id: string) => number };
+
+export function prunable(images: Images, options: Options): readonly StoredImage[] {
+  return [...images.values()].filter((image) => options.containers(image.id) === 0 && isSelected(image, options));
+}
+
+/** The images that stay because they are in use, but may have spare tags. */
+export function usedWithSeveralTags(images: Images, options: Options): readonly StoredImage[] {
   return [...images.values()].filter(
-    (image) =>
-      options.containers(image.id) === 0 &&
-      (options.all || image.tags.length === 0) &&
-      (options.until === undefined || isOlder(image, options.until)) &&
-      (options.matchesLabels?.(image.document.config.Labels ?? {}) ?? true),
+    (image) => image.tags.length > 1 && options.containers(image.id) > 0 && isSelected(image, options),
+  );
+}
+
+/** The tags that are not in `named`. If that would be all, the last in alphabetical order stays. */
+export function spareTags({ tags }: StoredImage, named: ReadonlySet<string | undefined>): readonly string[] {
+  return tags
+    .filter((tag) => !named.has(tag))
+    .sort()
+    .slice(0, tags.length - 1);
+}
+
+function isSelected(image: StoredImage, { all, matchesLabels, until }: PruneOptions): boolean {
+  return (
+    (all || image.tags.length === 0) &&
+    (until === undefined || isOlder(image, until)) &&
+    (matchesLabels?.(image.document.config.Labels ?? {}) ?? true)
   );
 }
 

@@ -46,6 +46,12 @@ export class ServiceImages {
     return kept;
   }
 
+  /** The names under which services need these images. Without a manager, any of their tags may be one. */
+  async references(images: readonly StoredImage[], signal: AbortSignal): Promise<readonly string[]> {
+    const needs = await this.#needed(images.map(heldImage), signal);
+    return needs === "unknown" ? images.flatMap(({ tags }) => tags) : needs.map(({ image }) => image);
+  }
+
   /**
    * Throws FailedPrecondition if the removal deletes an image that must stay, or removes the tag by which a service
    * finds it.

@@ -18,7 +18,12 @@ import type { Random } from "../../../proto/base/random.ts";
 import type { InventoryImage, InventoryTag } from "../../../proto/gen/blobs.ts";
 import { Image, type ImageProgress, type LoadedBackupImage } from "../../../proto/gen/local.ts";
 import type { BackupImage, BackupSource, ExportedImages } from "../../../proto/model/image/backup.ts";
-import { familiarRepository, type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
+import {
+  type ImageReference,
+  familiarRepository,
+  parseImageReference,
+  tagOfImage,
+} from "../../../proto/model/image/reference.ts";
 import type { OwnedTag } from "../../../proto/model/users/images.ts";
 import { exportImages } from "../backup/export.ts";
 import { restoreImages } from "../backup/restore.ts";
@@ -49,7 +54,7 @@ import {
 import { mediaTypeOf } from "../manifest.ts";
 import { configPlatform, matchingPlatforms, type Platform, platformText, type TargetPlatform } from "../platform.ts";
 import { prepareOutgoing } from "../transfer/outgoing.ts";
-import { prunable } from "../cleanup/prune.ts";
+import { prunable, spareTags, usedWithSeveralTags } from "../cleanup/prune.ts";
 import { pullImage } from "../transfer/pull.ts";
 import { RegistryCheck } from "../cleanup/registry-check.ts";
 import { saveImages } from "../archive/save.ts";
@@ -72,6 +77,8 @@ export interface ImageStoreOptions extends Pick<ImageStorageOptions, "keptLayers
   readonly onChange?: () => void;
   /** The image references of this node's tasks, including finished ones. Defaults to none. */
   readonly named?: () => Iterable<string>;
+  /** The image references of this node's containers. A prune keeps these tags. */
+  readonly namedByContainers?: () => Iterable<string>;
   /** Reports which images the cluster's services need. Defaults to none. */
   readonly needed?: ClusterNeeds;
   /**
@@ -333,13 +340,33 @@ export class ImageStore {
       return ids.size === 0 ? images : new Map([...images].filter(([id]) => !ids.has(id)));
     });
     const layers = await this.#storage.discard(pruned);
+    const spare = await this.#removeSpareTags(
+      usedWithSeveralTags(this.#storage.images, { ...options, containers }),
+      signal,
+    );
     const after = await this.usage();
     return {
-      untagged: pruned.flatMap((image) => [...image.tags, ...repoDigests(image)]),
+      untagged: [...spare, ...pruned.flatMap((image) => [...image.tags, ...repoDigests(image)])],
       deleted: [...pruned.map(({ id }) => id), ...layers],
       freedBytes: Math.max(0, before.sizeBytes - after.sizeBytes),
       kept: [...kept.values()],
     };
+  }
+
+  async #removeSpareTags(used: readonly StoredImage[], signal: AbortSignal): Promise<readonly string[]> {
+    if (used.length === 0) return [];
+    const needed = await this.#services.references(used, signal);
+    const references = [...needed, ...(this.#options.namedByContainers?.() ?? [])];
+    const named = new Set(references.map((reference) => tagOfImage(reference.replace(/@.*/, ""))));
+    let spare: readonly string[] = [];
+    await this.#storage.change((images) => {
+      // An image that was tagged in the meantime was not checked.
+      spare = used
+        .filter(({ id, tags }) => String(images.get(id)?.tags) === String(tags))
+        .flatMap((image) => spareTags(image, named));
+      return spare.reduce((rest, ref) => planRemoval(rest, { ref, force: false, containers: () => 1 }).images, images);
+    });
+    return spare;
   }
 
   usage(): Promise<StoreUsage> {

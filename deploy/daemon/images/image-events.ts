@@ -47,9 +47,12 @@ export function withImageEvents(images: ImageHandlers, events: EventBus): ImageH
       return removed;
     },
     async pruneImages(request, context) {
-      const before = new Set((await images.listImages({}, context)).images.map(({ id }) => id));
+      const before = (await images.listImages({}, context)).images;
       const pruned = await images.pruneImages(request, context);
-      for (const id of pruned.deleted) if (before.has(id)) publish("delete", { id });
+      const removed = new Set([...pruned.deleted, ...pruned.untagged]);
+      for (const { id, tags } of before)
+        if (removed.has(id)) publish("delete", { id });
+        else for (const name of tags.filter((tag) => removed.has(tag))) publish("untag", { id, name });
       events.publish({
         type: "image",
         action: "prune",
