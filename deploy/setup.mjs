@@ -191,7 +191,10 @@ const RCLONE = { dir: "rclone", name: "rclone", version: "1.73.3" };
 const CONDA = {
   images: [{ dir: "buildx", name: "docker-buildx", version: "0.34.1" }],
   compose: [{ dir: "compose", name: "docker-compose", version: "5.5.1" }],
-  docker: [{ dir: "traefik", name: "traefik", version: "3.7.1" }],
+  docker: [
+    { dir: "traefik", name: "traefik", version: "3.7.1" },
+    { dir: "docker-cli", name: "docker-cli", program: "docker", version: "29.5.2" },
+  ],
   cluster: [RCLONE, { dir: "actionlint", name: "actionlint", version: "1.7.12" }],
   http: [{ dir: "oauth2-proxy", name: "oauth2-proxy", version: "7.15.1" }],
   volumes: [RCLONE],
@@ -361,9 +364,9 @@ async function installNext() {
   renameSync(draft, dir);
 }
 
-function fetchFromConda({ dir, name, version }) {
+function fetchFromConda({ dir, name, program = name, version }) {
   const prefix = join(STAMPS, dir);
-  if (existsSync(join(prefix, "bin", name))) return;
+  if (existsSync(join(prefix, "bin", program))) return;
   log(`installing ${name} ${version} from conda-forge`);
   const args = ["create", "-q", "-y", "-p", prefix, "--override-channels", "-c", "conda-forge", `${name}=${version}`];
   const { error, status, stderr } = spawnSync("micromamba", args, { encoding: "utf8", timeout: 300_000 });

@@ -6,6 +6,7 @@ import { Group } from "../proto/base/task-group.ts";
 import type { HeldImage, NeededImage } from "../proto/gen/blobs.ts";
 import { HistorySegmentsService } from "../proto/gen/history-segments.ts";
 import type { MetricFamily } from "../proto/model/monitoring/metrics.ts";
+import type { NormalizedServiceSpec } from "../proto/model/objects.ts";
 import type { Caller } from "../proto/rpc/caller.ts";
 import type { RpcServer } from "../proto/rpc/server.ts";
 import { ACCESS } from "./rpc/access.ts";
@@ -197,6 +198,10 @@ export class Manager implements GroupManager {
   neededImages(images: readonly HeldImage[]): readonly NeededImage[] | undefined {
     const isCurrent = this.#log.members().length === 1 && this.#log.appliedIndex >= this.#lastIndexAtStart;
     return isCurrent && !this.#log.isRemoved ? neededAmong(this.#store.view(), images) : undefined;
+  }
+
+  serviceSpec(id: string): NormalizedServiceSpec | undefined {
+    return this.#store.view().services.get(id)?.spec;
   }
 
   lookupState(): ImageLookupState {

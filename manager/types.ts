@@ -6,6 +6,7 @@ import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { NodeSpec_Availability } from "../proto/gen/specs.ts";
 import type { DiskLock } from "../proto/model/autolock/disk-lock.ts";
+import type { NormalizedServiceSpec } from "../proto/model/objects.ts";
 import type { RecordSink } from "../proto/model/redis/sink.ts";
 import type { HeldImage, NeededImage } from "../proto/gen/blobs.ts";
 import type { MetricFamily } from "../proto/model/monitoring/metrics.ts";
@@ -145,6 +146,8 @@ export interface GroupManager extends EventSource {
   metrics(signal: AbortSignal): Promise<readonly MetricFamily[]>;
   /** Reads this manager's copy of the state. Needs no leader. */
   lookupState(): ImageLookupState;
+  /** Also reads this manager's copy. */
+  serviceSpec(id: string): NormalizedServiceSpec | undefined;
   /**
    * Returns the images that services need, without a leader. Undefined unless this is the only manager and it has
    * applied its log.

@@ -1,5 +1,6 @@
 // Normalizes a container's configuration, merges in the image's as Docker does, and validates it.
 
+import { existsSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { invalid } from "../../proto/base/errors.ts";
 import { signalNumber } from "../../proto/base/signals.ts";
@@ -38,7 +39,7 @@ export function withImage(spec: ContainerSpec, image: ImageConfig): ContainerSpe
 }
 
 /** Validates a merged configuration. Throws InvalidArgument. */
-export function checkConfig({ autoRemove, container, limits, restart }: NormalizedConfig): void {
+export function checkConfig({ autoRemove, container, limits, options, restart }: NormalizedConfig): void {
   const { args, command, stopSignal } = container;
   if (command.length + args.length === 0) throw invalid("no command specified");
   if (stopSignal !== "" && signalNumber(stopSignal) === undefined) throw invalid(`invalid signal: ${stopSignal}`);
@@ -48,6 +49,19 @@ export function checkConfig({ autoRemove, container, limits, restart }: Normaliz
     throw invalid("log driver redis is only supported for services: use another one, such as json-file");
   logLimits(container);
   checkCpus(limits);
+  checkCpuset(options);
+}
+
+/** Checks the ends of each range, if the kernel lists its CPUs and memory nodes. */
+function checkCpuset(options: MachineOptions): void {
+  for (const [list, kind, noun] of [
+    [options.cpus, "cpu", "CPUs"],
+    [options.memoryNodes, "node", "memory nodes"],
+  ] as const) {
+    const has = (number: string): boolean => existsSync(`/sys/devices/system/${kind}/${kind}${Number(number)}`);
+    if (list !== "" && has("0") && !list.split(/[,-]/).every(has))
+      throw invalid(`Requested ${noun} are not available - requested ${list}`);
+  }
 }
 
 /** Throws InvalidArgument. */

@@ -27,6 +27,14 @@ export async function prepareRotation(
   current: RootCa,
   request: RootRotationRequest,
 ): Promise<(tx: WriteTx, cluster: NormalizedCluster) => void> {
+  // As in Docker, the current certificate without a key only sets the counter.
+  if (
+    request.forceRotate > 0 &&
+    request.caKeyPem === "" &&
+    request.caCertPem === Buffer.from(current.caCertPem).toString()
+  )
+    return (tx, cluster) =>
+      tx.clusters.update({ ...cluster, rootCa: { ...cluster.rootCa, forceRotate: request.forceRotate } });
   const isSupplied = request.caCertPem !== "" || request.caKeyPem !== "";
   const { caDigest, certPem, keyPem } = isSupplied
     ? await suppliedRoot(sources, request, Buffer.from(current.caCertPem).toString())

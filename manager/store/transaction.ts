@@ -197,6 +197,10 @@ export class Transactions {
         checkStates(kind, { before, after: object });
         this.#write(kind, object, this.#stamped(this.#admitted(kind, object), before.meta.createdAtMs));
       },
+      rewrite: (object) => {
+        const meta = { ...found(object.id).meta, version: PENDING_VERSION };
+        this.#write(kind, object, deepFreeze({ ...this.#admitted(kind, object), meta }));
+      },
       remove: (id) => {
         found(id);
         this.#write(kind, { id }, undefined);

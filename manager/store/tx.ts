@@ -36,6 +36,8 @@ export interface Writes<T> {
   create(object: T): void;
   /** Throws NotFound if the id does not exist. A task's states must not move backward. */
   update(object: T): void;
+  /** Like `update`, for a write without effect. It keeps `updatedAtMs`, from which passes measure their deadlines. */
+  rewrite(object: T): void;
   /** Throws NotFound. */
   remove(id: string): void;
 }

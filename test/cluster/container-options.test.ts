@@ -36,6 +36,42 @@ test("shares another container's namespaces, hostname and shared memory", async 
   assert.partialDeepStrictEqual(await api.ok(`POST /containers/${second}/wait`), { StatusCode: 137 });
 });
 
+test("a private IPC namespace cannot be joined, but the default one can", async () => {
+  const join = async (host: object): Promise<string> =>
+    scripts.run("echo joined", { IpcMode: `container:${await scripts.idle(host)}` });
+  await assert.rejects(join({ IpcMode: "private" }), /400 .*non-shareable IPC/);
+  assert.equal(await join({}), "joined");
+});
+
+test("API 1.52 changes responses only for clients that were written for it", async () => {
+  const id = await scripts.idle({});
+  const events = `events?since=1&until=${Date.now() / 1_000}`;
+  const text = async (path: string, headers = {}): Promise<string> =>
+    (await api.call(`GET /${path}`, undefined, headers)).text;
+  const removed = {
+    [`containers/${id}/json`]: /"HairpinMode"/,
+    "images/tsswarm/demo:1/json": /"Parent"/,
+    [events]: /"status"/,
+    info: /"KernelMemoryTCP"/,
+  };
+  for (const [path, field] of Object.entries(removed)) {
+    assert.match(await text(path), field);
+    assert.match(await text(`v1.52/${path}`, { "User-Agent": "docker-sdk-python/7.1.0" }), field);
+    assert.doesNotMatch(await text(`v1.52/${path}`), field);
+  }
+  const added = {
+    "containers/json": /"Health":\{"Status":"none"/,
+    "system/df": /"ImageUsage":\{"ActiveCount":1,/,
+    "networks/bridge": /"Status":\{"IPAM"/,
+  };
+  for (const [path, field] of Object.entries(added)) {
+    assert.doesNotMatch(await text(path), field);
+    assert.match(await text(`v1.52/${path}`), field);
+  }
+  const Accept = "application/x-ndjson;q=0.5, application/json-seq";
+  assert.ok((await text(`v1.52/${events}`, { Accept })).startsWith("\u001E{"));
+});
+
 test("a privileged container has every capability and device, and nothing is hidden from it", async () => {
   const look =
     "grep CapBnd /proc/self/status; grep -c ' /proc/' /proc/mounts; grep -c ' /sys sysfs rw' /proc/mounts; ls /dev/kmsg";
@@ -88,6 +124,11 @@ test("updates the limits of a running container, and stats and top report on it"
     await scripts.exec(id, `grep Cpus_allowed_list /proc/1/status; cat /sys/fs/cgroup/${quota}`),
     /\t0\n70000/,
   );
+  assert.match(await api.refusal(`POST /containers/${id}/update`, { NanoCpus: 1e9 }), /^409 /);
+  await api.ok(`POST /containers/${id}/update`, { CpuQuota: -1 });
+  assert.partialDeepStrictEqual(await api.ok(`GET /containers/${id}/json`), {
+    HostConfig: { PidsLimit: 0, CpuQuota: -1 },
+  });
   const stats = await api.ok<{ pids_stats: object; cpu_stats: { cpu_usage: { total_usage: number } } }>(
     `GET /containers/${id}/stats?stream=0&one-shot=1`,
   );

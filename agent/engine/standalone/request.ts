@@ -1,7 +1,7 @@
 // Builds the ContainerRequest for a standalone container. Joined containers are resolved here, because their PIDs are
 // known only at start time.
 
-import { preconditionError } from "../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../proto/base/errors.ts";
 import type { ContainerRequest, JoinedContainer } from "../../container/request.ts";
 import type { NetworkRequest } from "../../network/request.ts";
 import { peerOf } from "../config.ts";
@@ -34,6 +34,16 @@ export function networkRequestOf({ config, name }: Stored): NetworkRequest {
   const { container, networkMode: mode, places: attachments, ports } = config;
   const standalone = { mode, places: attachments, ports, name, hostname: container.hostname };
   return { taskId: "", networks: [], ports: [], dnsServers: container.dnsServers, standalone };
+}
+
+/** Throws InvalidArgument if the container joins an IPC namespace that was declared private. */
+export function checkSharedIpc({ directory }: EngineDeps, { config }: Stored): void {
+  const ref = peerOf(config.options.ipc);
+  const other = ref === undefined ? undefined : directory.find(ref).view();
+  if (other === undefined || !["private", "none"].includes(other.config.options.ipc)) return;
+  throw invalid(
+    `failed to join IPC namespace: container ${other.name}: non-shareable IPC (hint: use IpcMode:shareable for the donor container)`,
+  );
 }
 
 function peer({ directory }: EngineDeps, mode: string): JoinedContainer | undefined {

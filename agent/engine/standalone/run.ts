@@ -18,7 +18,7 @@ import type { TerminalSize } from "../types.ts";
 import type { StandaloneContainer } from "./container.ts";
 import { imagesOf } from "./images.ts";
 import { withNetworks } from "./networks.ts";
-import { networkRequestOf, requestOf } from "./request.ts";
+import { checkSharedIpc, networkRequestOf, requestOf } from "./request.ts";
 
 const NOT_STARTED_EXIT_CODE = 128;
 
@@ -53,6 +53,8 @@ async function launch(
 ): Promise<void> {
   const { live, deps } = standalone;
   const { clock, network, signal } = deps;
+  // A container that an older release let join must still restart.
+  if (standalone.view().state.startedAtMs === 0) checkSharedIpc(deps, standalone.stored);
   const { places: attachments } = standalone.stored.config;
   if (attachments.some((attachment) => network.nameOf(attachment.network) === undefined))
     await standalone.store(await withNetworks(deps, standalone.stored, attachments));

@@ -27,6 +27,7 @@ export interface Call {
   readonly archive?: AsyncIterable<Uint8Array>;
 }
 
+/** The newest version that every released daemon serves. */
 const VERSION = "/v1.51";
 const FINISH_MS = 10_000;
 /** Without a server name, Node derives one with an IPv6 pattern that takes milliseconds to compile. */

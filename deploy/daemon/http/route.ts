@@ -8,6 +8,7 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";
 import type { LocalService } from "../../../proto/gen/local.ts";
 import type { EventSource } from "../../../proto/model/monitoring/events.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { CheckedResponses } from "../../docker/json/responses.ts";
 import type { Gate } from "../access/gate.ts";
@@ -16,6 +17,11 @@ import type { DaemonOptions } from "../settings/options.ts";
 import type { ApiResponse, JsonResponse } from "./server/response.ts";
 import type { Peer } from "./server/peer.ts";
 import type { ApiRequest } from "./server/request.ts";
+
+interface LocalManager extends EventSource {
+  readonly nodeId: string;
+  serviceSpec(id: string): NormalizedServiceSpec | undefined;
+}
 
 /** Handlers are called in-process with the request as their context: `control.getCluster({}, request)`. */
 export interface Backend {
@@ -27,7 +33,7 @@ export interface Backend {
   /** Does no I/O. */
   readonly role: () => "none" | "worker" | "manager" | "locked";
   /** Undefined on a node that is not a manager. */
-  readonly manager: () => (EventSource & { readonly nodeId: string }) | undefined;
+  readonly manager: () => LocalManager | undefined;
   /** Serves another connection to this API. */
   readonly acceptAs: (socket: Socket, peer: Peer) => void;
   readonly options: DaemonOptions;

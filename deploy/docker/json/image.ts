@@ -3,7 +3,7 @@
 import { notFound } from "../../../proto/base/errors.ts";
 import type { Image, ImageStep } from "../../../proto/gen/local.ts";
 import { normalizeArchitecture } from "../../../proto/model/image/architecture.ts";
-import { type Json, isoTime } from "./value.ts";
+import { type Json, compact, isoTime } from "./value.ts";
 
 type JsonObject = Readonly<Record<string, Json>>;
 
@@ -74,6 +74,23 @@ export function imageDetailsJson(image: Image, version: number): JsonObject {
     Metadata: { LastTagTime: "0001-01-01T00:00:00Z" },
     ...(version < 44 ? { VirtualSize: image.sizeBytes } : {}),
     ...(version < 45 ? { Container: "", ContainerConfig: LEGACY_CONFIG_DEFAULTS } : {}),
+  };
+}
+
+/** API 1.52 omits these fields of an image's details if they are empty. */
+export function withoutEmptyDetails({
+  Author,
+  Comment,
+  Config,
+  DockerVersion,
+  Parent,
+  ...rest
+}: JsonObject): JsonObject {
+  const config = Object.entries(Config ?? {}).filter(([, value]) => value !== null);
+  return {
+    ...rest,
+    ...compact({ Author, Comment, DockerVersion, Parent }),
+    Config: compact(Object.fromEntries(config)),
   };
 }
 

@@ -7,7 +7,7 @@ import type { ListedNetwork } from "./network.ts";
 /** Routes whose handlers are checked against this table (`Routes`). For a stream, the type is that of one line. */
 export interface CheckedResponses {
   "GET /info": JsonObject;
-  "GET /system/df": { readonly BuildCache: readonly BuildCacheRecord[] | null };
+  "GET /system/df": { readonly BuildCache?: readonly BuildCacheRecord[] | null };
   "POST /build/prune": { readonly CachesDeleted: readonly string[] | null; readonly SpaceReclaimed: number };
   "POST /commit": Created;
   "POST /containers/create": Created & Warned;

@@ -98,8 +98,9 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     if (canary > 0 || splitsTraffic) checkCanaryBase(tx, changed);
     addServiceCredentials(tx, changed, logins);
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: change.action };
-    if (changed !== before)
-      tx.services.update(hasSameSettings(changed.spec, before.spec) ? changed : addRevision(tx, changed, revision));
+    if (!hasSameSettings(changed.spec, before.spec)) tx.services.update(addRevision(tx, changed, revision));
+    else if (changed.updateStatus !== before.updateStatus) tx.services.update(changed);
+    else if (changed !== before || request.raisesVersion === true) tx.services.rewrite(changed);
     const service = findService(tx, before.id);
     const warnings = [
       ...ignored,

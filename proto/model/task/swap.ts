@@ -9,7 +9,10 @@ export function swapOf({ memoryBytes, memorySwapBytes }: Resources): number | un
 
 /** Sets the memory limit and keeps the swap allowance. Removing the memory limit also removes the swap limit. */
 export function withMemoryLimit(limits: Resources, memoryBytes: number): Resources {
-  const swap = swapOf(limits);
-  const memorySwapBytes = memoryBytes === 0 || swap === undefined ? undefined : swap < 0 ? -1 : memoryBytes + swap;
-  return { ...limits, memoryBytes, memorySwapBytes };
+  return withSwap({ ...limits, memoryBytes }, memoryBytes === 0 ? undefined : swapOf(limits));
+}
+
+/** The inverse of `swapOf`. */
+export function withSwap(limits: Resources, swap: number | undefined): Resources {
+  return { ...limits, memorySwapBytes: swap === undefined || swap < 0 ? swap : limits.memoryBytes + swap };
 }

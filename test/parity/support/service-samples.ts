@@ -283,8 +283,19 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
     mebibytes(1),
   ),
   // The flag takes the swap alone, as Docker's does. Compose's key takes memory and swap together.
-  "limits.memorySwapBytes": { ...sample("--memory-swap - memswap_limit", { cli: "32m", stack: "96m" }), needs: MEMORY },
-  "limits.memorySwappiness": sample("--memory-swappiness - mem_swappiness", 0, 101),
+  "limits.memorySwapBytes": {
+    ...sample("--memory-swap TaskTemplate.Resources.SwapBytes memswap_limit", {
+      cli: "32m",
+      api: 2 ** 25,
+      stack: "96m",
+    }),
+    needs: MEMORY,
+  },
+  "limits.memorySwappiness": sample(
+    "--memory-swappiness TaskTemplate.Resources.MemorySwappiness mem_swappiness",
+    0,
+    101,
+  ),
   "limits.pids": sample(`--limit-pids ${LIMITS}.Pids deploy.resources.limits.pids`, 9, 4_194_305),
   "reservations.nanoCpus": sample(
     `--reserve-cpu ${RESERVATIONS}.NanoCPUs deploy.resources.reservations.cpus`,

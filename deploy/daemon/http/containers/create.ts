@@ -55,10 +55,16 @@ async function createContainer(
   if (network.ports.length < creation.config.ports.length)
     warnings.push(`Published ports are discarded when using ${network.networkMode} network mode`);
   const hosts = await withGateway(container.hosts, components);
-  warnings.push(...mountWarnings(container));
+  warnings.push(...mountWarnings(container), ...ipcWarnings(options, components));
+  const ipc = options.ipc || (request.version < 40 ? "shareable" : "");
   const mounts = mountsForVersion(container.mounts, request.version);
   const args = await argumentsOf(body, container, components);
-  const config = { ...creation.config, ...network, container: { ...container, args, hosts, mounts } };
+  const config = {
+    ...creation.config,
+    ...network,
+    container: { ...container, args, hosts, mounts },
+    options: { ...options, ipc },
+  };
   const { volumesFrom } = creation.requested;
   const { id } = await components.engine.create({ name: query.string("name"), config, volumesFrom }, signal);
   return json({ Id: id, Warnings: warnings }, 201);
@@ -149,6 +155,13 @@ async function withGateway(hosts: readonly string[], components: AgentComponents
   if (!hosts.some(isGateway)) return hosts;
   const address = await components.localNetworks.hostGateway();
   return hosts.map((line) => (isGateway(line) ? line.replace(HOST_GATEWAY, address) : line));
+}
+
+/** The default mode reads as private, but stays joinable for scripts that rely on it. */
+function ipcWarnings({ ipc }: MachineOptions, { engine }: AgentComponents): string[] {
+  const other = ipc.startsWith("container:") ? engine.find(ipc.slice("container:".length)).view() : undefined;
+  if (other?.owner !== "person" || other.config.options.ipc !== "") return [];
+  return [`Docker would not share the IPC namespace of ${other.name}: create that container with --ipc shareable`];
 }
 
 /** Only the default lists, or two empty ones, are supported. */

@@ -85,7 +85,8 @@ export const EXEC_ROUTES: Routes = {
   "POST /exec/{ref}/start": start,
   "GET /exec/{ref}/json": inspect,
   "POST /exec/{ref}/resize": ({ query, ref }, { components }) => {
-    components.engine.findExec(ref).resize(terminalSize(query));
+    const size = terminalSize(query);
+    components.engine.findExec(ref).resize(size);
     return empty(200);
   },
 };

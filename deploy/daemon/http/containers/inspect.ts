@@ -17,17 +17,21 @@ import { cleanTarget } from "../../../docker/json/container/read-mounts.ts";
 import { healthcheckJson } from "../../../docker/json/health.ts";
 import { mountTypeName } from "../../../docker/json/mount.ts";
 import type { ContainerDetails, ContainerSummary } from "../../../docker/json/responses.ts";
+import { apiSpecJson } from "../../../docker/json/swarm/api-spec.ts";
+import { valueAt } from "../../../docker/json/swarm/json-paths.ts";
 import { type JsonObject, type Json, compact, isoTime } from "../../../docker/json/value.ts";
 import { json } from "../server/response.ts";
-import type { CheckedRoute } from "../route.ts";
+import type { Backend, CheckedRoute } from "../route.ts";
 import { dockerDetails } from "./docker-form.ts";
 import { exposedOf, networkModeOf, networkSettingsJson } from "./network-json.ts";
 import { stateJson } from "./state-json.ts";
+import { detailsForVersion } from "./versions.ts";
 
 export const STORAGE_DRIVER = "overlay2";
 
 /** Only the tsswarm CLI sends `tsswarm-form`. */
-export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ query, ref, signal }, { components }) => {
+export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async (request, { components, manager }) => {
+  const { query, ref, signal } = request;
   const view = components.engine.find(ref).view();
   const { container, options } = view.config;
   const requested = requestedConfigOf(view.config);
@@ -59,8 +63,17 @@ export const inspect: CheckedRoute<"GET /containers/{ref}/json"> = async ({ quer
     NetworkSettings: networkSettingsJson(view, requested),
     ...(query.boolean("size") ? await sizesOf(view, components, signal) : {}),
   };
-  return json(query.boolean("tsswarm-form") ? details : dockerDetails(details, { view, requested }));
+  if (query.boolean("tsswarm-form")) return json(details);
+  const HostConfig = { ...details.HostConfig, ...(hasInitOff(view, manager) && { Init: false }) };
+  return json(detailsForVersion(dockerDetails({ ...details, HostConfig }, { view, requested }), view, request));
 };
+
+/** A task does not record whether Init was false or absent. Its service does, and managers have a copy of that. */
+function hasInitOff({ config: { container }, owner }: ContainerView, manager: Backend["manager"]): boolean {
+  if (owner !== "task" || container.init) return false;
+  const spec = manager()?.serviceSpec(container.labels["com.docker.swarm.service.id"] ?? "");
+  return spec !== undefined && valueAt(apiSpecJson(spec), ["TaskTemplate", "ContainerSpec", "Init"]) === false;
+}
 
 function filesJson({ dir, id, logPath, state }: ContainerView): JsonObject {
   const written = (name: string): string => (state.startedAtMs === 0 ? "" : join(dir, name));

@@ -8,6 +8,7 @@ import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
 import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import type { JsonObject } from "../../../docker/json/value.ts";
 import type { ContainerSummary } from "../../../docker/json/responses.ts";
+import type { ApiRequest } from "../server/request.ts";
 import { JSON_TYPE, json } from "../server/response.ts";
 import type { Backend, CheckedRoute, Route } from "../route.ts";
 import { dockerSummary } from "./docker-form.ts";
@@ -15,13 +16,15 @@ import { filterContainers } from "./filters.ts";
 import { mountsJson, sizesOf } from "./inspect.ts";
 import { networkModeOf, networksJson, portsJson } from "./network-json.ts";
 import { isRunning, statusText } from "./state-json.ts";
+import { summaryForVersion } from "./versions.ts";
 
 /**
  * Caches each summary's JSON without the closing brace. A stopped container's view keeps its identity until it changes.
  */
-const cachedSummaries = new WeakMap<ContainerView, string>();
+const cachedSummaries = new WeakMap<ContainerView, { readonly version: number; readonly text: string }>();
 
-export const list: Route = async ({ query, signal }, backend) => {
+export const list: Route = async (request, backend) => {
+  const { query, version } = request;
   const filters = query.filters();
   for (const key of ["since", "before"])
     if (query.string(key) !== "") filters.push({ key, values: [query.string(key)] });
@@ -32,11 +35,12 @@ export const list: Route = async ({ query, signal }, backend) => {
   const views = (await filterContainers(all, filters, backend.components))
     .filter(({ state }) => wantsAll || isRunning(state))
     .slice(0, limit > 0 ? limit : undefined);
-  if (query.boolean("size")) return json(await sizedSummaries(views, backend, signal));
+  if (query.boolean("size")) return json(await sizedSummaries(views, backend, request));
   const nowMs = backend.clock.now();
   const texts = views.map((view) => {
-    const text = cachedSummaries.get(view) ?? JSON.stringify(summaryJson(view)).slice(0, -1);
-    if (!isRunning(view.state)) cachedSummaries.set(view, text);
+    const cached = cachedSummaries.get(view);
+    const text = cached?.version === version ? cached.text : JSON.stringify(summaryJson(view, version)).slice(0, -1);
+    if (!isRunning(view.state)) cachedSummaries.set(view, { version, text });
     return `${text},"Names":${JSON.stringify(namesOf(view))},"Status":"${statusText(view.state, nowMs)}"}`;
   });
   return { kind: "whole", status: 200, headers: JSON_TYPE, body: `[${texts.join(",")}]\n` };
@@ -45,14 +49,14 @@ export const list: Route = async ({ query, signal }, backend) => {
 export async function sizedSummaries(
   views: readonly ContainerView[],
   backend: Backend,
-  signal: AbortSignal,
+  { signal, version }: ApiRequest,
 ): Promise<ContainerSummary[]> {
   const summaries: ContainerSummary[] = [];
   const namesOf = namesAmong(backend.components.engine.list().map((container) => container.view()));
   for (const view of views) {
     const sizes = await sizesOf(view, backend.components, signal);
     summaries.push({
-      ...summaryJson(view),
+      ...summaryJson(view, version),
       ...sizes,
       Names: namesOf(view),
       Status: statusText(view.state, backend.clock.now()),
@@ -70,6 +74,7 @@ function namesAmong(all: readonly ContainerView[]): (view: ContainerView) => rea
 /** Omits Status, which depends on the current time, and Names, which depends on other containers. */
 function summaryJson(
   view: ContainerView,
+  version: number,
 ): Omit<ContainerSummary, "Status" | "Names"> & { readonly ImageID: string; readonly HostConfig: JsonObject } {
   const { args, command, image, labels } = view.config.container;
   const requested = requestedConfigOf(view.config);
@@ -86,7 +91,7 @@ function summaryJson(
     NetworkSettings: { Networks: networksJson(view) },
     Mounts: mountsJson(view, requested),
   };
-  return dockerSummary(summary, { view, requested });
+  return summaryForVersion(dockerSummary(summary, { view, requested }), view, version);
 }
 
 /** Skips task containers, which the cluster removes. */

@@ -2,9 +2,9 @@
 
 import type { EngineContainer, StopOptions, WaitCondition } from "../../../../agent/index.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
-import { requestedConfigOf } from "../../../docker/json/container/requested.ts";
+import { requestedConfigOf, updatedDescription } from "../../../docker/json/container/requested.ts";
 import { listOrNull } from "../../../docker/json/container/host-config.ts";
-import { withLimits } from "../../../docker/json/container/read-limits.ts";
+import { withUpdatedLimits } from "../../../docker/json/container/read-limits.ts";
 import { graceMsOf, readSignal } from "../../../docker/json/container/read-process.ts";
 import { checkUnsupported, discarded } from "../../../docker/json/container/unsupported.ts";
 import { Fields } from "../../../docker/json/fields.ts";
@@ -45,6 +45,14 @@ function remove(container: EngineContainer, query: Query): Promise<void> {
   return container.remove({ force: query.boolean("force"), volumes: query.boolean("v") });
 }
 
+const start: Route = async (request, { components }) => {
+  // Docker allows for bodies such as "null".
+  if (Number(request.header("Content-Length")) > 7)
+    throw invalid("a start takes no request body: send the settings when you create the container");
+  const container = components.engine.find(request.ref);
+  return empty((await container.start({ size: requestedConfigOf(container.view().config).size })) ? 204 : 304);
+};
+
 /** Clients start the container only after they receive this response's headers. */
 const wait: CheckedRoute<"POST /containers/{ref}/wait"> = ({ query, ref, signal, version }, { components }) => {
   const condition = Fields.of({ condition: query.string("condition") }).choice("condition", CONDITIONS);
@@ -61,10 +69,14 @@ const wait: CheckedRoute<"POST /containers/{ref}/wait"> = ({ query, ref, signal,
 };
 
 const update: CheckedRoute<"POST /containers/{ref}/update"> = async (request, { components }) => {
-  const body = await request.json();
+  const sent = await request.json();
+  // Before API 1.40, the limit cannot be updated, and clients always send 0.
+  const body = request.version < 40 ? Fields.of({ ...sent.json, PidsLimit: undefined }) : sent;
   const fixed = ["Devices", "Ulimits"].filter((key) => body.objects(key).length > 0);
   const warnings = [...checkUnsupported(body), ...fixed.map((key) => discarded(`an update of ${key}`))];
-  await components.engine.find(request.ref).update((config) => withLimits(config, body));
+  await components.engine
+    .find(request.ref)
+    .update((config) => ({ ...withUpdatedLimits(config, body), description: updatedDescription(config, body) }));
   return json({ Warnings: listOrNull([...warnings, ...memoryWarnings(body, components)]) });
 };
 
@@ -77,9 +89,7 @@ export const CONTAINER_ROUTES: Routes = {
   "POST /containers/{ref}/attach": attach,
   "POST /containers/{ref}/wait": wait,
   "POST /containers/{ref}/update": update,
-  "POST /containers/{ref}/start": actionRoute((container) =>
-    container.start({ size: requestedConfigOf(container.view().config).size }),
-  ),
+  "POST /containers/{ref}/start": start,
   "POST /containers/{ref}/stop": actionRoute((container, query) => container.stop(stopOptions(query))),
   "POST /containers/{ref}/restart": actionRoute((container, query) => container.restart(stopOptions(query))),
   "POST /containers/{ref}/kill": actionRoute((container, query) =>

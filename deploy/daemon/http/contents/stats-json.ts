@@ -19,6 +19,7 @@ export function statsJson(
   return {
     name: `/${name}`,
     id,
+    os_type: "linux",
     read: timeJson(now),
     preread: timeJson(before),
     pids_stats: now === undefined ? {} : { current: now.pids.current, limit: now.pids.limit || undefined },

@@ -7,10 +7,13 @@ import type { Filter } from "../../../../proto/gen/control.ts";
 import { compileFilters } from "../../../../proto/model/filters.ts";
 import { limitedUser } from "../../../../proto/model/users/permissions.ts";
 import type { EventMessage, Responses } from "../../../docker/json/responses.ts";
-import { JSON_TYPE, stream } from "../server/response.ts";
+import { stream } from "../server/response.ts";
 import type { Route } from "../route.ts";
+import { knowsApi52 } from "../server/versions.ts";
 import { EVENT_FILTERS, byAuthor } from "./filters.ts";
 import { streamEvents } from "./stream.ts";
+
+const STREAM_TYPES = /(application\/(?:x-ndjson|json-seq))(?: ?; ?q=([\d.]+))?/g;
 
 export const events: Route = (request, { clock, components, gate, manager }) => {
   const { query, signal } = request;
@@ -30,6 +33,9 @@ export const events: Route = (request, { clock, components, gate, manager }) => 
   const withHistory = query.string("since") + query.string("until") !== "";
   const isInPeriod = ({ atUs }: EngineEvent): boolean =>
     atUs >= Math.round(sinceMs * 1_000) && atUs <= Math.round(untilMs * 1_000);
+  const hasOldFields = !knowsApi52(request);
+  const type = streamType(request.version < 52 || isExtended ? "" : request.header("Accept"));
+  const separator = type === "application/json-seq" ? "\u001E" : "";
   async function* lines(): AsyncGenerator<string> {
     const sources = {
       bus: components.engine.events,
@@ -40,11 +46,21 @@ export const events: Route = (request, { clock, components, gate, manager }) => 
     for await (const item of user === undefined ? all : gate.events.visible(user, all)) {
       if ("warning" in item) {
         if (isExtended) yield noticeLine({ Warning: item.warning, Reason: item.reason?.code ?? "" });
-      } else if (isInPeriod(item) && holds(item) && (isExtended || !misleadsTools(item))) yield eventLine(item);
+      } else if (isInPeriod(item) && holds(item) && (isExtended || !misleadsTools(item)))
+        yield separator + eventLine(item, { hasOldFields });
     }
   }
-  return stream(isExtended ? withError(lines()) : lines(), JSON_TYPE);
+  return stream(isExtended ? withError(lines()) : lines(), { "Content-Type": type });
 };
+
+/** The type with the highest weight in an Accept header. */
+function streamType(accepted: string): string {
+  const offers = Array.from(accepted.matchAll(STREAM_TYPES), ([, type, weight = 1]) => ({
+    type,
+    weight: Number(weight),
+  }));
+  return offers.filter(({ weight }) => weight > 0).sort((a, b) => b.weight - a.weight)[0]?.type ?? "application/json";
+}
 
 /** Most tools only want local events, and then put no load on the manager. */
 function isLocal({ key, values }: Filter): boolean {
@@ -75,9 +91,14 @@ function noticeLine(notice: Exclude<Responses["GET /events"], EventMessage>): st
   return `${JSON.stringify(notice)}\n`;
 }
 
-function eventLine({ type, action, id, attributes, scope = "local", atUs }: EngineEvent): string {
+function eventLine(
+  { type, action, id, attributes, scope = "local", atUs }: EngineEvent,
+  { hasOldFields }: { readonly hasOldFields: boolean },
+): string {
   const text = JSON.stringify({
-    ...(type === "container" || type === "image" ? { status: action, id, from: attributes["image"] } : {}),
+    ...(hasOldFields && (type === "container" || type === "image")
+      ? { status: action, id, from: attributes["image"] }
+      : {}),
     Type: type,
     Action: action,
     Actor: { ID: id, Attributes: attributes },

@@ -26,7 +26,10 @@ export function withTag(name: string, { query }: ApiRequest): string {
 
 /** Returns a platform such as "linux/arm64", or an empty string for any. Some routes receive it as JSON. */
 export function platformOf({ query }: ApiRequest): string {
-  const text = query.string("platform");
+  return parsePlatform(query.string("platform"));
+}
+
+function parsePlatform(text: string): string {
   if (!text.startsWith("{")) return text === "linux" ? "" : text;
   const platform = Fields.of(parseJson(text, "platform"), "platform");
   return `${platform.string("os")}/${platform.string("architecture")}`;
@@ -36,8 +39,8 @@ export function platformOf({ query }: ApiRequest): string {
 export async function findImage(ref: string, request: ApiRequest, { local }: Backend): Promise<Image> {
   const { image } = await local.inspectImage({ ref }, request);
   if (image === undefined) throw noSuchImage(ref);
-  const platform = platformOf(request);
-  if (platform !== "") checkImagePlatform(image, { platform, ref });
+  for (const platform of request.query.strings("platform").map(parsePlatform))
+    if (platform !== "") checkImagePlatform(image, { platform, ref });
   return image;
 }
 

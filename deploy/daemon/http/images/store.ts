@@ -5,10 +5,11 @@ import { ImageUploadHeader, type RemoveImageResponse } from "../../../../proto/g
 import { selectImages } from "../../../../proto/model/image/filter.ts";
 import { imageUpload } from "../../../../proto/rpc/image-upload.ts";
 import { pruneRequest } from "../../../docker/json/image-requests.ts";
-import { imageDetailsJson, imageStepJson, imageSummaryJson } from "../../../docker/json/image.ts";
+import { imageDetailsJson, imageStepJson, imageSummaryJson, withoutEmptyDetails } from "../../../docker/json/image.ts";
 import { type ApiResponse, prefetchFirst, empty, json, progressStream, stream } from "../server/response.ts";
 import type { ApiRequest } from "../server/request.ts";
 import type { Backend, Routes } from "../route.ts";
+import { knowsApi52 } from "../server/versions.ts";
 import { findImage, platformOf, withTag } from "./request.ts";
 
 export const IMAGE_ROUTES: Routes = {
@@ -22,8 +23,10 @@ export const IMAGE_ROUTES: Routes = {
     );
     return json(shown.map((image) => imageSummaryJson(image, version)));
   },
-  "GET /images/{ref}/json": async (request, backend) =>
-    json(imageDetailsJson(await findImage(request.ref, request, backend), request.version)),
+  "GET /images/{ref}/json": async (request, backend) => {
+    const details = imageDetailsJson(await findImage(request.ref, request, backend), request.version);
+    return json(knowsApi52(request) ? withoutEmptyDetails(details) : details);
+  },
   "GET /images/{ref}/history": async (request, backend) => {
     const image = await findImage(request.ref, request, backend);
     const { steps } = await backend.local.imageHistory({ ref: image.id }, request);
@@ -56,7 +59,8 @@ async function* load(request: ApiRequest, { local }: Backend): AsyncGenerator<ob
 }
 
 async function save(refs: readonly string[], request: ApiRequest, backend: Backend): Promise<ApiResponse> {
-  if (request.query.strings("platform").length > 1) throw invalid("multiple platform parameters not supported");
+  if (request.version < 52 && request.query.strings("platform").length > 1)
+    throw invalid("multiple platform parameters not supported");
   if (platformOf(request) !== "") for (const ref of refs) await findImage(ref, request, backend);
   async function* archive(): AsyncGenerator<Uint8Array> {
     for await (const { chunk } of backend.local.saveImages({ refs }, request)) yield chunk;

@@ -1,6 +1,6 @@
 // The routes for local and cluster networks.
 
-import { notFound } from "../../../../proto/base/errors.ts";
+import { isSwarmError, notFound, rewrap } from "../../../../proto/base/errors.ts";
 import type { PortConfig } from "../../../../proto/gen/specs.ts";
 import { isPredefined } from "../../../../proto/model/network/filters.ts";
 import { auxiliaryWarnings } from "../../../../proto/model/network/ipam.ts";
@@ -18,6 +18,7 @@ import { createClusterNetwork, createLocalNetwork, pruneNetworks, removeNetwork 
 import type { Backend, CheckedRoute, Routes } from "../route.ts";
 import type { ApiRequest } from "../server/request.ts";
 import { empty, json } from "../server/response.ts";
+import { networkStatus } from "./status.ts";
 
 /** Only the tsswarm CLI sends `cluster-view`. */
 const list: CheckedRoute<"GET /networks"> = async (request, backend) => {
@@ -40,8 +41,12 @@ export const NETWORK_ROUTES: Routes = {
   "GET /networks/": list,
   "GET /networks/{ref}": async (request, backend) => {
     const network = await findNetwork(backend, { ...lookupOf(request), isLimited: isLimited(request) }, request);
-    const shown = scopedJson(network, containersJson(network, request, backend), request);
-    if (!request.query.boolean("verbose") || network.scope === "local" || backend.role() !== "manager")
+    const Status = request.version < 52 ? undefined : await networkStatus(network, request, backend);
+    const shown = {
+      ...scopedJson(network, containersJson(network, request, backend), request),
+      ...compact({ Status }),
+    };
+    if (!request.query.strictBoolean("verbose") || network.scope === "local" || backend.role() !== "manager")
       return json(shown);
     const details = await backend.control.getNetwork({ ref: network.id }, request);
     if (details.services.length === 0) return json(shown);
@@ -57,7 +62,10 @@ export const NETWORK_ROUTES: Routes = {
         },
         201,
       );
-    const { network, warnings } = await createClusterNetwork(backend, { spec }, request);
+    const { network, warnings } = await createClusterNetwork(backend, { spec }, request).catch((error: unknown) => {
+      const isSecondIngress = isSwarmError(error, "InvalidArgument") && (spec.ingress || spec.name === "ingress");
+      throw isSecondIngress ? rewrap(error, error.message, "AlreadyExists") : error;
+    });
     return json({ Id: network?.id ?? "", Warning: [...auxiliaryWarnings(auxiliary), ...warnings].join("\n") }, 201);
   },
   "POST /networks/prune": async (request, backend) =>

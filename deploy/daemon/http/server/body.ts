@@ -1,7 +1,7 @@
 // Reads a request body into memory, up to a size limit.
 
 import { readAtMost } from "../../../../proto/base/bytes.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { VALUES_MAX, hasTooManyValues } from "../../../../proto/base/value-limit.ts";
 import { Fields } from "../../../docker/json/fields.ts";
 import { HttpError } from "./errors.ts";
@@ -9,8 +9,13 @@ import { HttpError } from "./errors.ts";
 /** Twice the kernel's usual limit on a process's arguments and environment. */
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
 
-export async function readFields(body: AsyncIterable<Uint8Array>): Promise<Fields> {
-  return Fields.of(parseJson(await readText(body), "request body"));
+/** Besides JSON, the types of a client that chose none, such as `curl --data`. */
+const JSON_TYPES = /^(application\/(json|x-www-form-urlencoded))?\s*(;|$)/i;
+
+export async function readFields(body: AsyncIterable<Uint8Array>, contentType = ""): Promise<Fields> {
+  const text = await readText(body);
+  if (text === "" || JSON_TYPES.test(contentType)) return Fields.of(parseJson(text, "request body"));
+  throw invalid(`unsupported Content-Type header (${contentType.slice(0, 80)}): must be 'application/json'`);
 }
 
 export async function readText(body: AsyncIterable<Uint8Array>): Promise<string> {

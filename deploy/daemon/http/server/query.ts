@@ -33,6 +33,13 @@ export class Query {
     return this.#values.has(key) ? !FALSE.has(this.string(key).trim().toLowerCase()) : absent;
   }
 
+  /** For the few parameters whose spelling Docker checks. */
+  strictBoolean(key: string): boolean {
+    const text = this.string(key);
+    if (/^(1|t|true|yes|0|f|false|no|none)?$/i.test(text)) return /^[1ty]/i.test(text);
+    throw invalid(`invalid ${key} "${text.slice(0, 80)}": it must be true or false`);
+  }
+
   integer(key: string): number | undefined {
     return this.#number(key, /^[+-]?\d{1,15}$/, "an integer");
   }

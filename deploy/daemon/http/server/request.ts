@@ -8,7 +8,7 @@ import type { Query } from "./query.ts";
 /** The signal aborts when the client disconnects, the daemon stops, or the response is complete. */
 export interface ApiRequest extends CallContext {
   readonly peer: Peer;
-  /** The client's minor API version, from 24 to 51. */
+  /** The client's minor API version, from 24 to 52. */
   readonly version: number;
   /** The value of `{ref}` in the route's path. */
   readonly ref: string;

@@ -5,13 +5,7 @@ import type { Route, Routes } from "../route.ts";
 import { HttpError } from "./errors.ts";
 import { Query } from "./query.ts";
 import type { ApiRequest } from "./request.ts";
-
-const OLDEST = 24;
-const NEWEST = 51;
-export const API_VERSIONS: { readonly oldest: string; readonly newest: string } = {
-  oldest: `1.${OLDEST}`,
-  newest: `1.${NEWEST}`,
-};
+import { parseVersion } from "./versions.ts";
 
 export interface Routed extends Pick<ApiRequest, "version" | "ref" | "query"> {
   readonly route: Route;
@@ -28,7 +22,7 @@ export function createRouter(routes: Routes): Router {
     .map(([key, route]) => ({ form: new RegExp(`^${key.replace("{ref}", "(.+)")}$`), route }));
   return ({ method = "", url = "" }) => {
     const [, requested, path = "", search = ""] = /^(?:https?:\/\/[^/]*)?(?:\/v([\d.]+))?([^?]*)(.*)$/s.exec(url) ?? [];
-    const common = { version: versionOf(requested), query: new Query(search) };
+    const common = { version: parseVersion(requested), query: new Query(search) };
     const target = `${method} ${decoded(path)}`;
     const plain = exact.get(target.replace(/\/$/, ""));
     if (plain !== undefined) return { ...common, route: plain, ref: "" };
@@ -38,18 +32,6 @@ export function createRouter(routes: Routes): Router {
     }
     throw new HttpError(404, "page not found", { reason: because("unimplemented") });
   };
-}
-
-function versionOf(requested: string | undefined): number {
-  if (requested === undefined) return NEWEST;
-  const [major = 0, minor = 0] = requested.split(".").map(Number);
-  if (major === 1 && minor >= OLDEST && minor <= NEWEST) return minor;
-  throw new HttpError(
-    400,
-    major > 1 || (major === 1 && minor > NEWEST)
-      ? `client version ${requested} is too new. Maximum supported API version is ${API_VERSIONS.newest}`
-      : `client version ${requested} is too old. Minimum supported API version is ${API_VERSIONS.oldest}, please upgrade your client to a newer version`,
-  );
 }
 
 function decoded(path: string): string {

@@ -17,7 +17,7 @@ import {
   json,
 } from "./response.ts";
 import { afterHeader } from "./header-read.ts";
-import { API_VERSIONS } from "./router.ts";
+import { API_VERSIONS } from "./versions.ts";
 
 const KEEP_ALIVE_MS = 30_000;
 const WRITE_BYTES = 65_536;

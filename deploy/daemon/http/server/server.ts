@@ -143,7 +143,8 @@ export class ApiServer {
       peer,
       caller: peer.caller,
       header: (name) => String(message.headers[name.toLowerCase()] ?? ""),
-      json: () => withDeadline(deadline, (until) => abortable(readFields(body), until)),
+      json: () =>
+        withDeadline(deadline, (until) => abortable(readFields(body, message.headers["content-type"]), until)),
     };
     const backend = await this.#options.backend;
     return attributeEventsTo(eventAuthor(peer.caller), () => route(request, backend));

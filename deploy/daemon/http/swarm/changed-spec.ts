@@ -4,11 +4,11 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { unlessInvalid } from "../../../../proto/base/errors.ts";
-import type { ContainerSpec, Placement } from "../../../../proto/gen/specs.ts";
+import type { ContainerSpec, Placement, Resources } from "../../../../proto/gen/specs.ts";
 import { fullReference, parseImageReference } from "../../../../proto/model/image/reference.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../../proto/model/objects.ts";
 import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
-import { withMemoryLimit } from "../../../../proto/model/task/swap.ts";
+import { swapOf, withMemoryLimit } from "../../../../proto/model/task/swap.ts";
 import { Fields } from "../../../docker/json/fields.ts";
 import { apiSpecJson } from "../../../docker/json/swarm/api-spec.ts";
 import { readServiceSpec } from "../../../docker/json/swarm/read-service.ts";
@@ -33,11 +33,12 @@ const SETS = new Set([
   "constraints",
 ]);
 
-/** `requested` must refer to networks by ID. */
+/** `requested` must refer to networks by ID. Only a client that `knowsSwap` clears those settings by omitting them. */
 export function changedSpec({
+  knowsSwap = false,
   requested,
   stored,
-}: Omit<Versions<NormalizedServiceSpec>, "shown">): NormalizedServiceSpec {
+}: Omit<Versions<NormalizedServiceSpec>, "shown"> & { readonly knowsSwap?: boolean }): NormalizedServiceSpec {
   const shown = readServiceSpec(Fields.of(apiSpecJson(stored)));
   const spec = merged({ stored, shown, requested }, "") as NormalizedServiceSpec;
   const tasks = { stored: stored.task, shown: shown.task, requested: requested.task };
@@ -47,7 +48,7 @@ export function changedSpec({
   const task = {
     ...spec.task,
     container: { ...container, image, imageDigest, localImage },
-    limits: withMemoryLimit({ ...limits, memoryBytes: stored.task.limits.memoryBytes }, limits.memoryBytes),
+    limits: { ...limits, ...changedSwap(tasks, knowsSwap) },
     placement: { ...placement, ...changedPlatforms(tasks, isSameImage) },
     networks: changedNetworks(tasks),
   };
@@ -75,6 +76,14 @@ function comparable(value: unknown, name: string): unknown {
 
 function withSortedKeys(_key: string, value: unknown): unknown {
   return isObject(value) ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))) : value;
+}
+
+function changedSwap({ requested, stored }: Versions<NormalizedTaskSpec>, knowsSwap: boolean): Partial<Resources> {
+  const [before, after] = [stored.limits, requested.limits];
+  const omitted = knowsSwap ? after : before;
+  const swap = swapOf(after) ?? swapOf(omitted);
+  const { memorySwapBytes } = swap === swapOf(before) ? withMemoryLimit(before, after.memoryBytes) : after;
+  return { memorySwapBytes, memorySwappiness: after.memorySwappiness ?? omitted.memorySwappiness };
 }
 
 /** Clients shorten docker.io/library/web to web:latest. */

@@ -16,13 +16,17 @@ export function readRotation(spec: Fields, rootCa: RootCa): RootRotationRequest 
   const request = {
     caCertPem: ca.string("SigningCACert"),
     caKeyPem: ca.string("SigningCAKey"),
-    forceRotate: ca.integer("ForceRotate", { min: 0, max: Number.MAX_SAFE_INTEGER }),
+    forceRotate: readForceRotate(spec),
   };
   const isForced = request.forceRotate !== 0 && request.forceRotate !== rootCa.forceRotate;
   return isForced || request.caCertPem !== "" || request.caKeyPem !== "" ? request : undefined;
 }
 
-/** Docker can create a swarm with a given root. ForceRotate means nothing there, because the root is new. */
+export function readForceRotate(spec: Fields): number {
+  return spec.object("CAConfig").integer("ForceRotate", { min: 0, max: Number.MAX_SAFE_INTEGER });
+}
+
+/** Docker can create a swarm with a given root. */
 export function rejectInitialRoot(spec: Fields): void {
   if (spec.object("CAConfig").string("SigningCACert") === "") return;
   throw invalid("a new swarm cannot be given a root CA: rotate to it after creating the swarm");

@@ -1,5 +1,6 @@
 // The /swarm routes: init, join, leave, settings and tokens.
 
+import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import type { SwarmJoinRequest } from "../../../../proto/gen/local.ts";
 import { ClusterSpec } from "../../../../proto/gen/specs.ts";
 import { checkRotationAccepted } from "../../../../proto/model/ca-rotation.ts";
@@ -14,7 +15,7 @@ import type { Route, Routes } from "../route.ts";
 import { HttpError } from "../server/errors.ts";
 import { empty, json } from "../server/response.ts";
 import { withStatuses } from "../server/statuses.ts";
-import { readRotation, rejectInitialRoot } from "./cluster-ca.ts";
+import { readForceRotate, readRotation, rejectInitialRoot } from "./cluster-ca.ts";
 import { clusterJson } from "./cluster-json.ts";
 import { mutationRoute, versionOf } from "./request.ts";
 
@@ -38,6 +39,7 @@ export const CLUSTER_ROUTES: Routes = {
     const body = await request.json();
     rejectUnsupported(body.object("Spec"));
     rejectInitialRoot(body.object("Spec"));
+    const forceRotate = readForceRotate(body.object("Spec"));
     const fixed = {
       name: "default",
       addressPools: readPools(body),
@@ -51,6 +53,7 @@ export const CLUSTER_ROUTES: Routes = {
     );
     // A cluster that is forced from existing state retains its settings.
     if (spec.autolock === true && unlockKey === "") await enableAutolock(request, backend);
+    if (forceRotate > 0 && !body.boolean("ForceNewCluster")) await storeForceRotate(forceRotate, request, backend);
     return json(nodeId);
   }),
   "POST /swarm/join": mutationRoute(async (request, { local }) => {
@@ -116,4 +119,11 @@ async function enableAutolock(...[request, backend]: Parameters<Route>): Promise
   const tokens = { rotateWorkerToken: false, rotateManagerToken: false };
   await backend.control.updateCluster({ version: meta.version, spec: { ...spec, autolock: true }, ...tokens }, request);
   await untilKeyApplied(request, backend);
+}
+
+/** The root is new, so it is not rotated. */
+async function storeForceRotate(forceRotate: number, ...[request, { control }]: Parameters<Route>): Promise<void> {
+  const { meta, rootCa } = normalizeCluster(await control.getCluster({}, request));
+  const rotateRoot = { caCertPem: Buffer.from(rootCa.caCertPem).toString(), forceRotate };
+  await control.updateCluster(UpdateClusterRequest.create({ version: meta.version, rotateRoot }), request);
 }

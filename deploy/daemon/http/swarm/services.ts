@@ -24,6 +24,7 @@ import { type ApiResponse, empty, json, jsonList } from "../server/response.ts";
 import type { ApiRequest } from "../server/request.ts";
 import { requestCredentials } from "../images/request.ts";
 import type { Backend, Routes } from "../route.ts";
+import { knowsApi52 } from "../server/versions.ts";
 import { mutationRoute, versionOf } from "./request.ts";
 import { changedSpec } from "./changed-spec.ts";
 import { networksById } from "./networks-by-id.ts";
@@ -39,7 +40,7 @@ export const SERVICE_ROUTES: Routes = {
   "GET /services/{ref}": async (request, backend) => {
     const service = withoutPastUpdate(await settledService(request, backend));
     const { spec: cluster } = await backend.control.getCluster({}, request);
-    const withDefaults = request.query.boolean("insertDefaults");
+    const withDefaults = request.query.strictBoolean("insertDefaults");
     const shown = request.query.boolean("tsswarm-form")
       ? ownServiceJson(service)
       : withUnsetOrders(apiServiceJson(service, { withDefaults }), service.spec, request);
@@ -87,7 +88,11 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const requested = await withNetworkIds(readServiceSpec(body), request, backend);
   const before = normalizeService(await control.getService({ ref: request.ref }, request));
   const { id, spec: stored } = before;
-  const changed = changedSpec({ stored, requested: withKnownSeccomp(requested, { stored, version: request.version }) });
+  const changed = changedSpec({
+    stored,
+    requested: withKnownSeccomp(requested, { stored, version: request.version }),
+    knowsSwap: knowsApi52(request),
+  });
   // `docker stack deploy` omits the count if its file does. The default of 1 would be a request to scale.
   const isCountOmitted = !body.object("Mode").object("Replicated").has("Replicas");
   const counted = isCountOmitted ? withScaledCount(changed, stored) : changed;
@@ -106,6 +111,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
       logins: { logins: offered.logins },
       imageResolved: true,
       knowsFiles: true,
+      raisesVersion: true,
     },
     request,
   );

@@ -16,6 +16,7 @@ import { genericJson } from "../../../docker/json/spec.ts";
 import { STORAGE_DRIVER } from "../containers/inspect.ts";
 import { json } from "../server/response.ts";
 import type { CheckedRoute } from "../route.ts";
+import { knowsApi52 } from "../server/versions.ts";
 import { swarmInfo } from "./swarm-info.ts";
 import { ENGINE_VERSION } from "./version.ts";
 
@@ -45,7 +46,6 @@ const BUILT_IN = {
   RuncCommit: NO_COMMIT,
   InitCommit: NO_COMMIT,
   SecurityOptions: ["name=seccomp,profile=builtin", "name=cgroupns"],
-  KernelMemoryTCP: false,
   NGoroutines: 0,
 };
 
@@ -67,6 +67,7 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
     ContainersPaused: paused.length,
     ContainersStopped: states.length - running.length - paused.length,
     ...BUILT_IN,
+    ...(!knowsApi52(request) && { KernelMemoryTCP: false }),
     Plugins: {
       ...BUILT_IN.Plugins,
       Volume: [...BUILT_IN.Plugins.Volume, ...((await components.volumes.plugins?.drivers()) ?? [])],

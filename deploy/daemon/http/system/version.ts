@@ -2,11 +2,11 @@
 
 import { VERSION } from "../../../version.ts";
 import { json } from "../server/response.ts";
-import { API_VERSIONS } from "../server/router.ts";
+import { API_VERSIONS } from "../server/versions.ts";
 import type { Route } from "../route.ts";
 
 /** Tools reject engines with a low version, so this starts with the first Docker version that had this API version. */
-export const ENGINE_VERSION: string = `28.3.0+tsswarm.${VERSION}`;
+export const ENGINE_VERSION: string = `29.0.0+tsswarm.${VERSION}`;
 
 export const version: Route = async (request, { local }) => {
   const { gitCommit, kernelVersion, nodeVersion, platform } = await local.version({}, request);

@@ -1,9 +1,9 @@
 // Reads the settings that both create and update accept: resource limits and the restart policy. A value of 0 leaves
 // the setting unchanged.
 
-import { invalid } from "../../../../proto/base/errors.ts";
-import { type MachineOptions, type RestartRule, RestartRule_Condition } from "../../../../proto/gen/containers.ts";
-import type { Resources } from "../../../../proto/gen/specs.ts";
+import { type ErrorCode, SwarmError } from "../../../../proto/base/errors.ts";
+import { MachineOptions, type RestartRule, RestartRule_Condition } from "../../../../proto/gen/containers.ts";
+import { Resources } from "../../../../proto/gen/specs.ts";
 import type { Fields } from "../fields.ts";
 
 export interface UpdatableConfig {
@@ -21,17 +21,35 @@ export const RESTART_POLICIES: Readonly<Record<string, RestartRule_Condition>> =
 
 const MEMORY_BYTES_MIN = 6 * 1024 * 1024;
 
+/** Throws InvalidArgument. */
 export function withLimits<T extends UpdatableConfig>(before: T, host: Fields): T {
+  return checked(changed(before, host), "InvalidArgument");
+}
+
+/** Also throws FailedPrecondition, if the update conflicts only with the container's other settings. */
+export function withUpdatedLimits<T extends UpdatableConfig>(before: T, update: Fields): T {
+  const alone = changed({ ...before, limits: Resources.create(), options: MachineOptions.create() }, update);
+  return checked(changed(before, update), conflictOf(alone) === undefined ? "FailedPrecondition" : "InvalidArgument");
+}
+
+function changed<T extends UpdatableConfig>(before: T, host: Fields): T {
   const policy = host.object("RestartPolicy");
-  const after = {
+  return {
     ...before,
     limits: readResources(before.limits, host),
     options: readShares(before.options, host),
     restart: policy.string("Name") === "" ? before.restart : readRestart(policy),
   };
-  const conflict = memoryConflict(after) ?? otherConflict(after);
-  if (conflict !== undefined) throw invalid(conflict);
-  return after;
+}
+
+function checked<T extends UpdatableConfig>(config: T, code: ErrorCode): T {
+  const conflict = conflictOf(config);
+  if (conflict !== undefined) throw new SwarmError(code, conflict);
+  return config;
+}
+
+function conflictOf(config: UpdatableConfig): string | undefined {
+  return memoryConflict(config) ?? otherConflict(config);
 }
 
 function readResources(before: Resources, host: Fields): Resources {

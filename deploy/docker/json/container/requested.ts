@@ -74,3 +74,14 @@ export function requestedConfigOf({ description, container }: ContainerConfig): 
   const securityOptions = noNewPrivileges ? ["no-new-privileges"] : [];
   return { ...EMPTY, mounts: mounts.map(mountJson), extraHosts, logOptions, securityOptions };
 }
+
+/** The description after an update. Docker shows a lifted limit differently from one that was never set. */
+export function updatedDescription(config: ContainerConfig, update: Fields): string {
+  const { verbatim, ...requested } = requestedConfigOf(config);
+  if (verbatim === undefined) return config.description;
+  const lifted = {
+    ...(update.has("PidsLimit") && { PidsLimit: 0 }),
+    ...(update.integer("CpuQuota") < 0 && { CpuQuota: -1 }),
+  };
+  return JSON.stringify({ ...requested, verbatim: { ...verbatim, host: { ...verbatim.host, ...lifted } } });
+}

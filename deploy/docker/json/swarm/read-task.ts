@@ -11,6 +11,7 @@ import {
   type Resources,
   type TaskSpec,
 } from "../../../../proto/gen/specs.ts";
+import { withSwap } from "../../../../proto/model/task/swap.ts";
 import { readMessage } from "../field-json.ts";
 import type { Fields } from "../fields.ts";
 import { readTaskContainer } from "./read-container.ts";
@@ -22,10 +23,10 @@ export function readTaskSpec(service: Fields): TaskSpec {
   // Old clients send the networks next to the template instead of inside it.
   const networks = (task.objects("Networks").length > 0 ? task : service).objects("Networks");
   const resources = task.object("Resources");
-  const [limits, reservations] = [resources.object("Limits"), resources.object("Reservations")];
+  const reservations = resources.object("Reservations");
   return readMessage(TASK, task, {
     container,
-    limits: readMessage(LIMITS, limits, readCounts(limits)),
+    limits: readLimits(resources),
     reservations: readMessage(RESERVATIONS, reservations, readCounts(reservations)),
     restart: readMessage(RESTART, task.object("RestartPolicy"), {}),
     placement: readPlacement(task.object("Placement"), { isPinned: container.imageDigest !== "" }),
@@ -39,6 +40,14 @@ export function readTaskSpec(service: Fields): TaskSpec {
       }),
     ),
   });
+}
+
+function readLimits(resources: Fields): Resources {
+  const given = (key: string): number | undefined =>
+    resources.has(key) ? resources.integer(key, { min: -1 }) : undefined;
+  const [limits, swappiness] = [resources.object("Limits"), given("MemorySwappiness")];
+  const memorySwappiness = swappiness === -1 ? undefined : swappiness;
+  return withSwap(readMessage(LIMITS, limits, { ...readCounts(limits), memorySwappiness }), given("SwapBytes"));
 }
 
 function readCounts(resources: Fields): Pick<Resources, "pids" | "generic"> {

@@ -284,3 +284,10 @@ async function anyWrite(group: ManagerGroup): Promise<UpdateClusterRequest> {
   const { meta } = await group.leader().control.getCluster({}, LOCAL);
   return UpdateClusterRequest.create({ version: meta?.version ?? 0, rotateWorkerToken: true });
 }
+
+test("the current certificate without a key sets the counter, and keeps the root and the tokens", async (t) => {
+  const { nodes } = await open(t);
+  const before = await nodes.rootCa();
+  const after = await nodes.start({ caCertPem: Buffer.from(before.caCertPem).toString(), forceRotate: 6 });
+  assert.deepEqual(after, { ...before, forceRotate: 6 });
+});

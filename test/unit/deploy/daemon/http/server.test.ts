@@ -50,11 +50,23 @@ test("routes are found under every version, and errors are JSON of exactly that 
   assert.deepEqual(await api.ok("GET /v1.24/things/a/b%3A1"), { ref: "a/b:1", version: 24 });
   assert.deepEqual(await api.ok("GET /things/a"), { ref: "a", version: 51 });
   assert.match(await api.refusal("GET /v1.23/things/a"), /^400 client version 1.23 is too old/);
-  assert.match(await api.refusal("GET /v1.52/things/a"), /^400 client version 1.52 is too new/);
+  assert.match(await api.refusal("GET /v1.53/things/a"), /^400 client version 1.53 is too new/);
   assert.match(await api.refusal("GET /things/%"), /^400 invalid path/);
   assert.equal(await api.refusal("POST /containers/other/attach"), "404 page not found");
   const { status, headers } = await api.call("PUT /things");
-  assert.deepEqual([status, headers["content-type"], headers["api-version"]], [404, "application/json", "1.51"]);
+  assert.deepEqual([status, headers["content-type"], headers["api-version"]], [404, "application/json", "1.52"]);
+});
+
+test("a body that is declared as another type is not read as JSON", async (t) => {
+  const { api } = await served(t, ROUTES);
+  for (const [type, status] of [
+    ["text/plain", 400],
+    ["application/jsonl", 400],
+    ["Application/JSON; charset=utf-8", 200],
+    ["application/x-www-form-urlencoded", 200],
+  ] as const)
+    assert.equal((await api.call("POST /things", {}, { "Content-Type": type })).status, status, type);
+  assert.equal((await api.call("POST /things", undefined, { "Content-Type": "text/plain" })).status, 200);
 });
 
 test("filters come in two forms, and every label must match", async (t) => {
