@@ -55,10 +55,11 @@ test("prune removes dangling or all unused images, according to the filters", as
   assert.deepEqual((await store.prune({ all: true, until: made }, signal)).deleted, []);
   used.set((await store.inspect("web:2")).id, 1);
   const matchesLabels = (labels: Readonly<Record<string, string>>): boolean => labels["keep"] !== "yes";
-  assert.deepEqual((await store.prune({ all: true, until: made + 1, matchesLabels }, signal)).deleted, []);
+  const inUse = await store.prune({ all: true, until: made + 1, matchesLabels }, signal);
+  assert.deepEqual([inUse.untagged, inUse.deleted], [["web:1"], []]);
   used.clear();
   const all = await store.prune({ all: true, until: made + 1, matchesLabels }, signal);
-  assert.deepEqual(all.untagged, ["web:1", "web:2"]);
+  assert.deepEqual(all.untagged, ["web:2"]);
   assert.deepEqual(
     (await store.list()).flatMap(({ tags }) => tags),
     ["keep:1"],

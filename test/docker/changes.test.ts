@@ -10,7 +10,22 @@ const IMAGE = "tsswarm/demo:1";
 const SLEEP = ["sleep", "600"];
 const daemons = await openDaemons("change");
 
-type Json = Readonly<Record<string, any>>;
+type Json = Readonly<Record<string, unknown>>;
+
+/** The fields that these tests read. Each response has some of them. */
+interface Answer {
+  readonly Id: string;
+  readonly ID: string;
+  readonly Containers: number;
+  readonly HostConfig: Json;
+  readonly NetworkSettings: { readonly Networks: { readonly own: { readonly Aliases: unknown } } };
+  readonly Status: { readonly State: string; readonly ContainerStatus?: { readonly ContainerID: string } };
+  readonly Spec: { readonly TaskTemplate: { readonly Resources: unknown }; readonly CAConfig: unknown };
+  readonly Version: { readonly Index: number };
+  readonly ImagesDeleted: readonly { readonly Untagged?: string }[];
+  readonly Swarm: { readonly NodeAddr: string };
+  readonly RootRotationInProgress: boolean;
+}
 
 function compare(
   title: string,
@@ -22,26 +37,27 @@ function compare(
 
 async function create(api: ApiClient, HostConfig: object, version = ""): Promise<string> {
   const body = { Image: IMAGE, Cmd: SLEEP, HostConfig: { NetworkMode: "none", ...HostConfig } };
-  return (await api.ok<Json>(`POST ${version}/containers/create`, body)).Id;
+  return (await api.ok<Answer>(`POST ${version}/containers/create`, body)).Id;
 }
 
 async function hostConfig(api: ApiClient, id: string, keys: readonly string[]): Promise<Json> {
-  const { HostConfig } = await api.ok<Json>(`GET /containers/${id}/json`);
+  const { HostConfig } = await api.ok<Answer>(`GET /containers/${id}/json`);
   return Object.fromEntries(keys.map((key) => [key, HostConfig[key]]));
 }
 
 /** The containers of a service's tasks, once the first one runs. */
 async function containersOf(api: ApiClient, service: string): Promise<string[]> {
   for (let attempt = 0; attempt < 300; attempt++) {
-    const tasks = await api.ok<Json[]>(`GET /tasks?${filtersQuery({ service: [service] })}`);
-    if (tasks[0]?.Status.State === "running") return tasks.map(({ Status }) => Status.ContainerStatus?.ContainerID);
+    const tasks = await api.ok<Answer[]>(`GET /tasks?${filtersQuery({ service: [service] })}`);
+    if (tasks[0]?.Status.State === "running")
+      return tasks.map(({ Status }) => Status.ContainerStatus?.ContainerID ?? "");
     await sleep(100);
   }
   throw new Error(`${service} did not start`);
 }
 
 async function createService(api: ApiClient, Name: string, container: object, task: object = {}): Promise<string> {
-  const { Id } = await api.ok<Json>(`GET /images/${IMAGE}/json`);
+  const { Id } = await api.ok<Answer>(`GET /images/${IMAGE}/json`);
   const ContainerSpec = { Image: Id, Args: SLEEP, StopGracePeriod: 1e6, ...container };
   await api.ok("POST /services/create", { Name, TaskTemplate: { ContainerSpec, ...task } });
   return (await containersOf(api, Name)).join();
@@ -84,16 +100,16 @@ compare(
         version,
       );
       await api.ok(`POST ${version}/containers/${id}/update`, { PidsLimit: 0 });
-      const [listed] = await api.ok<Json[]>(`GET ${version}/containers/json?all=1&${filtersQuery({ id: [id] })}`);
+      const [listed] = await api.ok<Answer[]>(`GET ${version}/containers/json?all=1&${filtersQuery({ id: [id] })}`);
       await api.call("POST /networks/create", { Name: "own" });
       const attached = await create(api, { NetworkMode: "own" });
-      const { NetworkSettings } = await api.ok<Json>(`GET ${version}/containers/${attached}/json`);
-      const [image] = await api.ok<Json[]>(`GET ${version}/images/json`);
+      const { NetworkSettings } = await api.ok<Answer>(`GET ${version}/containers/${attached}/json`);
+      const [image] = await api.ok<Answer[]>(`GET ${version}/images/json`);
       seen[version] = {
         ...(await hostConfig(api, id, ["IpcMode", "PidsLimit", "Annotations", "ConsoleSize", "AutoRemove"])),
         listed: listed?.HostConfig,
         aliases: JSON.stringify(NetworkSettings.Networks.own.Aliases).replace(attached.slice(0, 12), "ID"),
-        isCounted: image?.Containers >= 0,
+        isCounted: image?.Containers !== -1,
       };
     }
     return seen;
@@ -132,7 +148,7 @@ compare("a task's container reads back its service's settings", async (api) => {
     [false, -1],
   ]) {
     const id = await createService(api, `init-${Init}`, { Init }, { Resources: { Limits: { Pids } } });
-    const { TaskTemplate } = (await api.ok<Json>(`GET /services/init-${Init}`)).Spec;
+    const { TaskTemplate } = (await api.ok<Answer>(`GET /services/init-${Init}`)).Spec;
     seen[String(Init)] = { ...(await hostConfig(api, id, ["Init", "PidsLimit"])), resources: TaskTemplate.Resources };
   }
   return seen;
@@ -141,16 +157,16 @@ compare("a task's container reads back its service's settings", async (api) => {
 compare("an update that changes nothing raises the version and replaces no task", async (api) => {
   const container = await createService(api, "same", {});
   for (const kind of ["secrets", "configs"]) await api.ok(`POST /${kind}/create`, { Name: "same", Data: "YQ==" });
-  const [node] = await api.ok<Json[]>("GET /nodes");
+  const [node] = await api.ok<Answer[]>("GET /nodes");
   const seen: Record<string, Json> = {};
   for (const path of ["services/same", "secrets/same", "configs/same", `nodes/${node?.ID}`, "swarm"]) {
-    const { Spec, Version } = await api.ok<Json>(`GET /${path}`);
+    const { Spec, Version } = await api.ok<Answer>(`GET /${path}`);
     const update = async (): Promise<number> =>
       (await api.call(`POST /${path}/update?version=${Version.Index}`, Spec)).status;
     const statuses = [await update(), await update()];
     seen[path.replace(/\/.*/, "")] = {
       statuses,
-      isRaised: (await api.ok<Json>(`GET /${path}`)).Version.Index > Version.Index,
+      isRaised: (await api.ok<Answer>(`GET /${path}`)).Version.Index > Version.Index,
     };
   }
   return { seen, isKept: (await containersOf(api, "same")).join() === container };
@@ -161,14 +177,14 @@ compare(
   async (api) => {
     const source = await create(api, {});
     for (const repo of ["by-id", "by-first", "by-last"]) {
-      const { Id } = await api.ok<Json>(`POST /commit?container=${source}&repo=${repo}&tag=h&comment=${repo}`);
+      const { Id } = await api.ok<Answer>(`POST /commit?container=${source}&repo=${repo}&tag=h&comment=${repo}`);
       for (const tag of ["z", "a"]) await api.ok(`POST /images/${Id}/tag?repo=${repo}&tag=${tag}`);
       await api.ok("POST /containers/create", {
         Image: { "by-first": `${repo}:a`, "by-last": `${repo}:z` }[repo] ?? Id,
       });
     }
-    const { ImagesDeleted } = await api.ok<Json>(`POST /images/prune?${filtersQuery({ dangling: ["false"] })}`);
-    const names: string[] = ImagesDeleted.map(({ Untagged = "" }) => Untagged);
+    const { ImagesDeleted } = await api.ok<Answer>(`POST /images/prune?${filtersQuery({ dangling: ["false"] })}`);
+    const names = ImagesDeleted.map(({ Untagged = "" }) => Untagged);
     return Object.fromEntries(names.filter((name) => name.startsWith("by-")).map((name) => [name, "removed"]));
   },
   { "the tag that a container names stays": [/^\.by-first:a: absent/, /^\.by-first:z: "removed"/] },
@@ -177,14 +193,14 @@ compare(
 compare(
   "a new swarm reads back ForceRotate",
   async (api) => {
-    const { NodeAddr } = (await api.ok<Json>("GET /info")).Swarm;
+    const { NodeAddr } = (await api.ok<Answer>("GET /info")).Swarm;
     await api.ok("POST /swarm/leave?force=1");
     await api.ok("POST /swarm/init", {
       ListenAddr: `${NodeAddr}:2377`,
       AdvertiseAddr: NodeAddr,
       Spec: { CAConfig: { ForceRotate: 6 } },
     });
-    const { RootRotationInProgress, Spec } = await api.ok<Json>("GET /swarm");
+    const { RootRotationInProgress, Spec } = await api.ok<Answer>("GET /swarm");
     return { RootRotationInProgress, CAConfig: Spec.CAConfig };
   },
   { "a new root is not rotated": [/^\.RootRotationInProgress: false/] },

@@ -14,7 +14,9 @@ export const WANTED: Readonly<Record<string, readonly RegExp[]>> = {
   "local images have a digest without a registry": [/ GET \/distribution\/(busybox|nginx)\S+ status 200, not 500/],
   "the image is looked up before the push starts": [/^push .* \[\]\.status: absent/],
   "the routing mesh needs no virtual IP": [/^s28_(service_(?!logs)|svc_|task_logs2).*\.Endpoint\.VirtualIPs: absent/],
-  "an update that changes nothing is not stored": [/^s28_(stack_\w+|service_logs|task_logs) .*\.PreviousSpec: absent/],
+  "an update that changes nothing raises only `Version.Index`": [
+    /^s28_(stack_\w+|service_logs|task_logs) .*\.PreviousSpec: absent/,
+  ],
   "networks are created and removed in one step": [
     /^s28_stack_rm_wait (GET \/networks \S+ no item|DELETE \S+ status 404, not 500)/,
     /^s28_events .*\.Action: "(create|remove)", not "update"/,
