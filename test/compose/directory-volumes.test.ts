@@ -14,7 +14,7 @@ const deploy = { placement: { constraints: ["node.role==worker"] }, update_confi
 const base = { image: "tsswarm/demo:1", stop_grace_period: "0s", deploy };
 const healthcheck = { test: "sleep 0.5", interval: "200ms" };
 const services = {
-  db: { ...base, volumes: ["./data:/data"] },
+  db: { ...base, healthcheck, volumes: ["./data:/data"] },
   web: { ...base, restart: "no", volumes: ["./data/conf:/conf:ro"] },
 };
 const project = new Project(lab, "shop", {
@@ -91,7 +91,7 @@ test("its replica gets the new files, and it outlives down", async () => {
   await eventually(
     async () => (await labelsOn(other)) === expected || undefined,
     () => "a replica",
-    { stepMs: 500, boundMs: 40_000 },
+    { stepMs: 500 },
   );
   await project.run("down");
   await lab.run("volume", "failover", VOLUME, "--force");

@@ -80,6 +80,7 @@ const REQUESTS: Record<string, Call[]> = {
   "rotating the root CA": [["updateCluster", { rotateRoot: {} }]],
   "--on-volume-unavailable": [...service({ onVolumeUnavailable: 1 }), ...cluster({ onVolumeUnavailable: 1 })],
   "a volume plugin": mount({ volumeDriver: "rclone" }),
+  "a volume for a project's directory": [...mount({ volumeSeed: {} }), ...mount({ volumeCreateSubpath: true })],
   "a restore test": schedule({ test: {} }),
   "an SFTP destination": calls([...DESTINATION_CALLS, "fetchClusterState"], { repository: { ssh: {} } }),
   "moving, replicating or restoring a volume": [["updateNode", { spec: { drainMovesVolumes: true } }]],
