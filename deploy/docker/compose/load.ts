@@ -11,13 +11,13 @@ import { withEnvFiles } from "./project/environment.ts";
 import { checkProject, resolveResources } from "./project/references.ts";
 import { skippedVariables } from "./project/skipped-variables.ts";
 import { type Source, Sources } from "./project/sources.ts";
-import { type Dialect, type Files, type ReadContext, type Variables, valuesMaxOf } from "./read-context.ts";
+import { type Dialect, type Files, type ReadContext, type Variables, attempt, valuesMaxOf } from "./read-context.ts";
 import { member } from "./schema/field.ts";
 import { text } from "./schema/values.ts";
 import { countServices } from "./text/count.ts";
 import type { Model } from "./types.ts";
 
-export interface LoadRequest {
+export interface LoadRequest extends Pick<ReadContext, "obstacles"> {
   /** As typed by the user. "-" is stdin. */
   readonly paths: readonly string[];
   readonly envFiles: readonly string[];
@@ -54,7 +54,7 @@ export function loadProject(request: LoadRequest): Project {
     const env = { COMPOSE_PROJECT_NAME: request.name ?? projectName(files, how), ...how.reading.env };
     const reading = { ...how.reading, env };
     const model = combineForCompose(files, { ...how, reading });
-    checkProject(model);
+    attempt(reading, () => checkProject(model));
     return { model: resolveResources(model, { keepsUnused: false }), reading };
   } catch (error) {
     if (!isSwarmError(error)) throw error;
@@ -89,9 +89,9 @@ function checkServiceCount(texts: readonly string[]): void {
 }
 
 function begin(request: LoadRequest, sources: Sources, dialect: Dialect): CombineContext {
-  const { cwd, files, interpolates, isUp = false } = request;
+  const { cwd, files, interpolates, isUp = false, obstacles } = request;
   const directory = dirname(resolve(cwd, request.paths[0] ?? "-"));
-  const notes = { warnings: new Notes(), hints: new Notes(), skipped: new Notes() };
+  const notes = { obstacles, warnings: new Notes(), hints: new Notes(), skipped: new Notes() };
   const dotEnv = resolve(directory, ".env");
   const skipped = isUp || request.envFiles.length > 0 ? undefined : { path: dotEnv, name: sources.nameOf(dotEnv) };
   const variables = { env: request.env, envByFile: new Map(), hintForUnset: skippedVariables(files, skipped) };

@@ -37,11 +37,17 @@ export class Obstacles extends Notes {
     try {
       return work();
     } catch (error) {
-      if (!isSwarmError(error) || isSwarmError(error, "ResourceExhausted")) throw error;
-      this.#first ??= error;
-      for (const line of errorText(error).split("\n")) this.add(undefined, line);
+      if (isSwarmError(error, "ResourceExhausted")) throw error;
+      this.addError(error);
       return undefined;
     }
+  }
+
+  /** Rethrows a bug or a cancellation. */
+  addError(error: unknown): void {
+    if (!isSwarmError(error) || error.code === "Cancelled") throw error;
+    this.#first ??= error;
+    for (const line of errorText(error).split("\n")) this.add(undefined, line);
   }
 
   /** Throws SwarmError with one line for each obstacle, if there are any. */

@@ -3,7 +3,7 @@
 
 import { join, resolve } from "node:path";
 import { VALUES_MAX } from "../../../proto/base/value-limit.ts";
-import { type Notes, mapAll } from "./notes.ts";
+import { type Notes, type Obstacles, mapAll } from "./notes.ts";
 import { type SourceLocation, own } from "./location.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -51,6 +51,8 @@ export interface ReadContext {
   readonly hints: Notes;
   /** The hints from `hintForUnset`, which may explain an error. */
   readonly skipped: Notes;
+  /** Takes the errors that leave the rest of the project usable, and the caller checks it. Otherwise they are thrown. */
+  readonly obstacles?: Obstacles | undefined;
   /** Counts produced values, and throws if aliases, ranges or includes expand to too many. */
   spend(at: SourceLocation | undefined, values: number): void;
 }
@@ -61,6 +63,11 @@ export const CHARACTERS_PER_VALUE = 64;
 /** Stops at the first error, as Docker does. `tsswarm up` reports them all. */
 export function readEach<T, U>({ isUp }: ReadContext, items: readonly T[], read: (item: T) => U): U[] {
   return isUp ? mapAll(items, read) : items.map((item) => read(item));
+}
+
+/** Returns undefined if `work` has failed with what is now one of the `obstacles`. */
+export function attempt<T>({ obstacles }: ReadContext, work: () => T): T | undefined {
+  return obstacles === undefined ? work() : obstacles.attempt(work);
 }
 
 /** Looks up a variable that the file uses at `at`. */

@@ -39,6 +39,9 @@ export type Service = Mapping<
       "x-pre-deploy": boolean;
       "x-tsswarm": Extension;
       build: Build;
+      /** Under `up`, the service runs its `image` although it has `build`. */
+      skipsBuild: boolean;
+      pull_policy: unknown;
       provider: unknown;
       container_name: string;
       hostname: string;

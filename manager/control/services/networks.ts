@@ -25,6 +25,7 @@ import { invalidField, fieldError } from "../validate/fields.ts";
 import { checkRouteConflicts } from "../routes/conflicts.ts";
 import { checkSources } from "../routes/sources.ts";
 import { checkPortCount } from "./older-nodes.ts";
+import { UP_LABEL } from "../../../proto/model/service/stack.ts";
 
 /**
  * Replaces network names with IDs, and merges attachments to the same network. Throws if a network does not exist or
@@ -93,9 +94,10 @@ export function checkClaims(view: ReadTx, id: string, spec: NormalizedServiceSpe
   if (attachments.length + ports.size === 0) return;
   for (const other of view.services.all()) {
     if (other.id === id || other.pendingDelete) continue;
-    const named = `service '${other.spec.name}' (${other.id})`;
+    // A service that is only planned has no ID yet.
+    const named = `service '${other.spec.name}'${other.id.startsWith(":") ? "" : ` (${other.id})`}`;
     for (const theirs of [...other.spec.endpoint.ports, ...(other.endpoint?.ports ?? [])])
-      checkPort(ports.get(printPort(theirs)), { theirs, named });
+      checkPort(ports.get(printPort(theirs)), { theirs, named }, spec);
     for (const attachment of attachments) checkSlots(attachment, other.spec, named);
   }
 }
@@ -181,18 +183,30 @@ function checkReservedPorts(
   for (const { port, protocol, use } of reservedPortsOf(view)) {
     const name = `${port}/${protocol}`;
     if (published.includes(name) && !had.has(name))
-      throw fieldError("endpoint.ports", `port ${name} is reserved by the cluster (${use}): publish a different port`);
+      throw fieldError(
+        portPath(spec, name),
+        `port ${name} is reserved by the cluster (${use}): publish a different port`,
+      );
   }
 }
 
 function checkPort(
   port: PortConfig | undefined,
   { theirs, named }: { readonly theirs: PortConfig; readonly named: string },
+  spec: NormalizedServiceSpec,
 ): void {
   // The scheduler handles host ports: two services may use the same one on different nodes.
   if (port === undefined || (!isIngressPort(port) && !isIngressPort(theirs))) return;
   const as = isIngressPort(theirs) ? "an ingress port" : "a host-published port";
-  throw fieldError("endpoint.ports", `port '${port.publishedPort}' is already in use by ${named} as ${as}`);
+  const fix = UP_LABEL in spec.labels ? ": publish a different port" : "";
+  throw fieldError(
+    portPath(spec, printPort(port)),
+    `port '${port.publishedPort}' is already in use by ${named} as ${as}${fix}`,
+  );
+}
+
+function portPath({ endpoint }: NormalizedServiceSpec, printed: string): string {
+  return `endpoint.ports[${endpoint.ports.map(printPort).indexOf(printed)}]`;
 }
 
 function checkSlots(attachment: NetworkAttachmentConfig, other: NormalizedServiceSpec, named: string): void {

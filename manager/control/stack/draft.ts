@@ -12,6 +12,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { applyStep } from "./apply.ts";
 import { newStep } from "./deployments.ts";
 import { stagedContent } from "./secrets.ts";
+import type { StackObstacle } from "../../../proto/gen/stacks.ts";
 
 export interface DraftStep {
   readonly step: NormalizedStep;
@@ -42,6 +43,7 @@ interface DraftOptions {
   readonly deployment: NormalizedDeployment;
   readonly clock: Clock;
   readonly signal: AbortSignal;
+  readonly listsObstacles: boolean;
 }
 
 export class Draft {
@@ -52,6 +54,10 @@ export class Draft {
   readonly view: ReadTx;
   readonly steps: DraftStep[] = [];
   readonly warnings: string[] = [];
+  /** Undefined if the first error ends the plan. */
+  readonly obstacles: StackObstacle[] | undefined;
+  /** The titles of the objects that the rest of the plan skips because of an obstacle. */
+  readonly rejected: Set<string> = new Set();
   readonly #options: DraftOptions;
   readonly #tables = new Tables();
   readonly #transactions = new Transactions(this.#tables);
@@ -61,6 +67,7 @@ export class Draft {
   constructor(options: DraftOptions) {
     this.#options = options;
     this.stack = options.deployment.stack;
+    this.obstacles = options.listsObstacles ? [] : undefined;
     this.real = options.real;
     this.store = options.store;
     this.view = { ...this.#tables.reads, version: 0 };
@@ -83,14 +90,18 @@ export class Draft {
   /** Maps the objects without blocking the event loop. Errors are prefixed with the object's title. */
   async map<T, R>(objects: readonly T[], titleOf: (object: T) => string, action: (object: T) => R): Promise<R[]> {
     const results: R[] = [];
-    for (const object of objects) {
+    for (const [index, object] of objects.entries()) {
+      const subject = titleOf(object);
       try {
-        results.push(action(object));
+        if (!this.rejected.has(subject)) results.push(action(object));
       } catch (error) {
         if (!isSwarmError(error)) throw error;
-        throw rewrap(error, `${titleOf(object)}: ${error.message}`);
+        const message = `${subject}: ${error.message}`;
+        if (this.obstacles === undefined) throw rewrap(error, message);
+        this.obstacles.push({ subject, message, field: error.details["field"] ?? "" });
+        this.rejected.add(subject);
       }
-      if (results.length % BATCH_SIZE === 0) await this.#options.clock.sleep(0, this.#options.signal);
+      if ((index + 1) % BATCH_SIZE === 0) await this.#options.clock.sleep(0, this.#options.signal);
     }
     return results;
   }
@@ -100,12 +111,23 @@ export class Draft {
     const steps = this.steps.slice(this.#tried).map(({ step }) => step);
     this.#tried = this.steps.length;
     await this.map(steps, stepTitle, (step) => {
-      const tx = this.#transactions.begin({ version: 0, atMs: 0 });
+      const follows = step.service?.task?.placement?.follows ?? [];
+      if (follows.some((name) => this.rejected.has(stepTitle({ ...step, name })))) this.rejected.add(stepTitle(step));
+      else this.#apply(step);
+    });
+  }
+
+  #apply(step: NormalizedStep): void {
+    const tx = this.#transactions.begin({ version: 0, atMs: 0 });
+    try {
       // No real name or ID has this prefix, so a reference that matches only these IDs can never match anything else.
       applyStep({ tx, deployment: this.#options.deployment, newId: () => `:${(this.#ids += 1)}` }, step);
       if (!tx.fits(Infinity, [])) throw invalid("it is too large: shorten its environment or labels");
-      this.#transactions.close();
-    });
+    } catch (error) {
+      this.#transactions.rollback();
+      throw error;
+    }
+    this.#transactions.close();
   }
 
   #put<K extends Kind>(kind: K, object: Objects[K]): void {

@@ -1,6 +1,6 @@
 // Rejects a service of a stack that could not reach its peers, or would wait in vain for an address.
 
-import { preconditionError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { NetworkAttachmentConfig } from "../../../proto/gen/specs.ts";
 import { BRIDGE_DRIVER } from "../../../proto/model/network/driver.ts";
@@ -31,8 +31,11 @@ function checkPortAddresses({ view }: Draft, { endpoint }: NormalizedServiceSpec
   const addresses = requiredAddresses(endpoint.ports);
   const constraints = addresses.map((address) => parseConstraint(`${ANY_ADDRESS}==${address}`));
   if (addresses.length === 0 || view.nodes.all().some((node) => meetsConstraints(node, constraints))) return;
-  throw preconditionError(
+  const index = endpoint.ports.findLastIndex(({ hostIp = "" }) => addresses.includes(hostIp));
+  throw new SwarmError(
+    "FailedPrecondition",
     `no node has the address ${addresses.join(" together with ")}: publish its ports on one node's address, on 127.0.0.1, or without an address`,
+    { details: { field: `endpoint.ports[${index}].host_ip` } },
   );
 }
 

@@ -20,8 +20,10 @@ import { stepFileKind } from "./secrets.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import { addServiceWarnings, planServices } from "./plan-services.ts";
 import { checkNetworking } from "./plan-networking.ts";
+import { missingExternals } from "./service-change.ts";
+import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 
-/** Throws for the first invalid object, naming it. */
+/** Throws for the first invalid object, naming it, unless the draft lists obstacles. */
 export async function planStack(draft: Draft, stack: StackSpec, options: { readonly prune: boolean }): Promise<void> {
   const each = async <T extends { readonly name: string }>(
     kind: StepKind,
@@ -50,6 +52,7 @@ export async function planStack(draft: Draft, stack: StackSpec, options: { reado
   await each(StepKind.SECRET, stack.secrets, (file) => planFile(draft, StepKind.SECRET, file));
   await each(StepKind.CONFIG, stack.configs, (file) => planFile(draft, StepKind.CONFIG, file));
   await draft.rehearse();
+  if (await listsMissing(draft, stack)) return;
   await planServices(draft, stack.services, options);
   await draft.rehearse();
   const names = stack.services.map(({ spec }) => spec?.name ?? "");
@@ -59,6 +62,23 @@ export async function planStack(draft: Draft, stack: StackSpec, options: { reado
     (name) => checkNetworking(draft, name),
   );
   await addServiceWarnings(draft, stack.services);
+}
+
+/** Services cannot be planned without their networks, secrets and configs. */
+async function listsMissing(draft: Draft, { services }: StackSpec): Promise<boolean> {
+  const { obstacles, rejected, view } = draft;
+  if (obstacles === undefined) return false;
+  const specs = services.map(({ spec }) => normalizeServiceSpec(spec));
+  const missing = await draft.map(
+    specs,
+    ({ name }) => `service ${name}`,
+    (spec) => missingExternals(view, spec),
+  );
+  for (const obstacle of missing.flat()) {
+    if (!rejected.has(obstacle.subject)) obstacles.push(obstacle);
+    rejected.add(obstacle.subject);
+  }
+  return obstacles.length > 0;
 }
 
 function planNetwork(draft: Draft, requested: NetworkSpec): void {

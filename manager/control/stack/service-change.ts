@@ -3,7 +3,7 @@
 import { SwarmError, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { FILE_KIND_NAMES } from "../../../proto/model/secrets/files.ts";
+import { FILE_KIND_NAMES, type FileKindName } from "../../../proto/model/secrets/files.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { imageWithDigest } from "../../../proto/model/image/service-image.ts";
 import { modeOf } from "../../../proto/model/service/mode.ts";
@@ -23,6 +23,7 @@ import { preparedSpec } from "../services/prepare.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import type { OrderedService } from "./order.ts";
+import type { StackObstacle } from "../../../proto/gen/stacks.ts";
 
 export interface ServiceChange extends OrderedService {
   readonly action: Action;
@@ -36,7 +37,8 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
   const before = liveServiceNamed(view, requested.spec.name);
   const written = { ...requested, spec: withExplicitSharing(labelled(requested.spec, stack)) };
   const meant = checkedScaling(preparedSpec(view, written, { before: before?.spec, store }), before?.spec);
-  checkExternal(view, meant);
+  const [missing] = missingExternals(view, meant);
+  if (missing !== undefined) throw notFound(missing.message);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
   const spec = before === undefined ? meant : withoutCosmeticChanges(withSameImage(meant, before), before);
   const stored = resolveReferences(view, spec);
@@ -116,19 +118,25 @@ function checkSuccessor(
 }
 
 /** The stack's own objects are already in the view, so anything missing is external. */
-function checkExternal(view: ReadTx, { task }: NormalizedServiceSpec): void {
-  const missing = (title: string, how = ""): SwarmError =>
-    notFound(`${title} is declared as external, but could not be found: create it before the stack is deployed${how}`);
-  for (const { target } of task.networks) {
+export function missingExternals(view: ReadTx, { task }: NormalizedServiceSpec): readonly StackObstacle[] {
+  const missing = (noun: "network" | FileKindName, name: string): StackObstacle => {
+    const how = noun === "network" ? `, with "tsswarm network create -d overlay ${name}"` : "";
+    const message = `${noun} "${name}" is declared as external, but could not be found: create it before the stack is deployed${how}`;
+    return { subject: `${noun} ${name}`, field: "external", message };
+  };
+  const networks = task.networks.flatMap(({ target }) => {
     try {
       findNetwork(view, target);
+      return [];
     } catch (error) {
-      throw isSwarmError(error, "NotFound")
-        ? missing(`network "${target}"`, `, with "tsswarm network create -d overlay ${target}"`)
-        : error;
+      if (isSwarmError(error, "NotFound")) return missing("network", target);
+      throw error;
     }
-  }
-  for (const noun of FILE_KIND_NAMES)
-    for (const { name } of task.container[`${noun}s`])
-      if (view[`${noun}s`].byName(name).length === 0) throw missing(`${noun} "${name}"`);
+  });
+  const files = FILE_KIND_NAMES.flatMap((noun) =>
+    task.container[`${noun}s`].flatMap(({ name }) =>
+      view[`${noun}s`].byName(name).length > 0 ? [] : missing(noun, name),
+    ),
+  );
+  return [...networks, ...files];
 }

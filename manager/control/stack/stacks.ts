@@ -63,7 +63,15 @@ export async function* deployStack(
   const logins = checkedCredentials(options.logins?.logins ?? [], deps.random, context);
   const info = deploymentMetadata(deps, options, context);
   const deployment = nextDeployment(real, { ...info, noRollback });
-  const draft = new Draft({ real, store: deps.store, deployment, clock: deps.clock, signal: context.signal });
+  const listsObstacles = dryRun && options.listObstacles === true;
+  const draft = new Draft({
+    real,
+    listsObstacles,
+    store: deps.store,
+    deployment,
+    clock: deps.clock,
+    signal: context.signal,
+  });
   const plan = async (): Promise<void> => {
     await planStack(draft, stack, options);
     // A deployer may use no plugin, and is told that instead.
@@ -76,7 +84,8 @@ export async function* deployStack(
     changes = dataChanges(real, stack.name, specs);
     deps.admitStack?.(real, draft);
     // The draft accepts features that the real store rejects until all managers are upgraded.
-    for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
+    if (draft.rejected.size === 0)
+      for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
   } else if (deploymentOf(real, info) === undefined) {
     checkIdle(real, stack.name);
     await plan();
@@ -91,10 +100,12 @@ export async function* deployStack(
   }
   yield {
     steps: [],
+    obstacles: draft.obstacles?.slice(0, WARNINGS_MAX) ?? [],
     warnings: [...changes, ...draft.warnings].slice(0, WARNINGS_MAX),
     ...(changes.length > 0 && { dataChanges: summaryOf(changes) }),
   };
-  if (dryRun) for (const steps of batchesOf(plannedSteps(draft), PlannedStep)) yield { steps, warnings: [] };
+  if (dryRun)
+    for (const steps of batchesOf(plannedSteps(draft), PlannedStep)) yield { steps, warnings: [], obstacles: [] };
 }
 
 /** Also ends a deployment in progress. Throws NotFound if the stack has no objects. */

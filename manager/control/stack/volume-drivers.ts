@@ -11,6 +11,7 @@ import { type NodeQueryDeps, queryEach, queryNode } from "../nodes/query-nodes.t
 import { serviceWithCounts } from "../services/counts.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
+import type { StackObstacle } from "../../../proto/gen/stacks.ts";
 
 const RESPONSE_TIMEOUT_MS = 5_000;
 /** The host directories through which a container can add a plugin. */
@@ -23,14 +24,16 @@ export async function checkVolumeDrivers(deps: NodeQueryDeps, draft: Draft, sign
   const described = nodes.flatMap((node) => (isDown(node) ? [] : (node.description.volumeSupport?.drivers ?? [])));
   const uses = services
     .filter(({ spec }) => belongsTo(spec, draft.stack))
-    .flatMap((service) => service.spec.task.container.mounts.map(({ volumeDriver: driver }) => ({ service, driver })))
+    .flatMap((service) =>
+      service.spec.task.container.mounts.map(({ source, volumeDriver: driver }) => ({ service, source, driver })),
+    )
     .filter(({ driver }) => isPlugin(driver) && !described.includes(driver));
   if (uses.length === 0) return;
   const answers = await Array.fromAsync(
     queryEach(nodes, async (node) => ({ node, drivers: await driversOf(deps, node, signal) })),
   );
   const provider = services.find((service) => mayStartPlugin(draft, service));
-  const errors: string[] = [];
+  const errors: StackObstacle[] = [];
   for (const [driver, users] of Map.groupBy(uses, (use) => use.driver)) {
     const possible = answers.filter(({ drivers }) => drivers?.includes(driver) ?? true);
     if (possible.some(({ drivers, node }) => drivers !== undefined && !isDown(node))) continue;
@@ -39,10 +42,12 @@ export async function checkVolumeDrivers(deps: NodeQueryDeps, draft: Draft, sign
     const advice = `${problem}: start its plugin first, or change the driver (${PLUGIN_GUIDE})`;
     if (provider !== undefined)
       draft.warnings.push(`${problem}: its tasks wait until ${provider.spec.name} provides it`);
-    else if (possible.length === 0 && users.some(({ service }) => startsTasks(draft, service))) errors.push(advice);
+    else if (possible.length === 0 && users.some(({ service }) => startsTasks(draft, service)))
+      errors.push({ subject: `volume ${users[0]?.source}`, field: "driver", message: advice });
     else draft.warnings.push(advice);
   }
-  if (errors.length > 0) throw preconditionError(errors.join("\n"));
+  if (draft.obstacles !== undefined) draft.obstacles.push(...errors);
+  else if (errors.length > 0) throw preconditionError(errors.map(({ message }) => message).join("\n"));
 }
 
 /** Queries the node, because its description lacks a plugin that has just started. Undefined if it is unknown. */

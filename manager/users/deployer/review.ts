@@ -8,6 +8,7 @@ import { denied, ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { StackNames } from "./names.ts";
+import type { StackObstacle } from "../../../proto/gen/stacks.ts";
 
 export interface Labelled {
   readonly name: string;
@@ -40,10 +41,11 @@ export class Review {
   readonly original: ReadTx;
   readonly user: NormalizedUser;
   readonly names: StackNames;
-  readonly #problems = new Set<string>();
+  /** The values are the outermost subjects. */
+  readonly #problems = new Map<string, string>();
   /** The flags of `user update` that would fix problems. */
   readonly #flags = new Set<string>();
-  #subject = "";
+  readonly #subjects: string[] = [];
 
   constructor(view: ReadTx, user: NormalizedUser, original: ReadTx = view) {
     this.view = view;
@@ -54,14 +56,13 @@ export class Review {
 
   /** Attributes the problems that `check` finds to an object, such as "service shop_web". */
   about(subject: string, check: () => void): void {
-    const outer = this.#subject;
-    this.#subject = `${outer}${subject}: `;
+    this.#subjects.push(subject);
     check();
-    this.#subject = outer;
+    this.#subjects.pop();
   }
 
   reject(problem: string): void {
-    this.#problems.add(`${this.#subject}${problem}`.slice(0, TEXT_LENGTH_MAX));
+    this.#problems.set([...this.#subjects, problem].join(": ").slice(0, TEXT_LENGTH_MAX), this.#subjects[0] ?? "");
   }
 
   adminOnly(what: string): void {
@@ -94,12 +95,22 @@ export class Review {
 
   /** Throws PermissionDenied if there are problems. `action` continues "may not ...". */
   finish(action: string): void {
-    const problems = [...this.#problems];
+    const problems = [...this.#problems.keys()];
     if (problems.length === 0) return;
     const lines = truncateLines(problems, PROBLEMS_SHOWN_MAX);
+    throw denied(this.user, [`may not ${action}:`, ...lines.map((line) => `  ${line}`), ...this.#fix()].join("\n"));
+  }
+
+  /** What `finish` would throw, for a stack's dry run. */
+  obstacles(): readonly StackObstacle[] {
+    return [
+      ...[...this.#problems].map(([message, subject]) => ({ subject, field: "", message })),
+      ...this.#fix().map((message) => ({ subject: "", field: "", message })),
+    ];
+  }
+
+  #fix(): readonly string[] {
     const flags = [...this.#flags].slice(0, FLAGS_SHOWN_MAX).join(" ");
-    const fix =
-      flags === "" ? "" : `\nan admin can allow this with \`tsswarm user update ${flags} ${this.user.spec.name}\``;
-    throw denied(this.user, `may not ${action}:${lines.map((line) => `\n  ${line}`).join("")}${fix}`);
+    return flags === "" ? [] : [`an admin can allow this with \`tsswarm user update ${flags} ${this.user.spec.name}\``];
   }
 }

@@ -5,7 +5,7 @@ import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { DeployStackRequest, DeployStackResponse, StackSpec } from "../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { FILE_KIND_NAMES } from "../../../proto/model/secrets/files.ts";
-import { Action, type NormalizedStep, StepKind, isRemoval } from "../../../proto/model/service/stack.ts";
+import { Action, type NormalizedStep, StepKind, isRemoval, stepTitle } from "../../../proto/model/service/stack.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
@@ -97,6 +97,7 @@ function checkPlan(review: Review, draft: Draft, nowMs: number): void {
   requireStack(review.user, draft.stack);
   const changes: SpecChange[] = [];
   for (const { step } of draft.steps) {
+    if (draft.rejected.has(stepTitle(step))) continue;
     if (step.kind === StepKind.SERVICE) {
       const change = changeOfStep({ ...view, atMs: nowMs }, step, draft);
       checkService(review, change, draft.view);
@@ -111,7 +112,8 @@ function checkPlan(review: Review, draft: Draft, nowMs: number): void {
   }
   checkTotals(review, changes);
   checkStoredSize(review, changes);
-  review.finish(`deploy stack ${draft.stack}`);
+  if (draft.obstacles === undefined) review.finish(`deploy stack ${draft.stack}`);
+  else for (const obstacle of review.obstacles()) draft.obstacles.push(obstacle);
 }
 
 function changeOfStep(view: ReadTx & { readonly atMs: number }, step: NormalizedStep, draft: Draft): SpecChange {

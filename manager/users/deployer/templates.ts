@@ -15,7 +15,7 @@ const SHOWN_MAX = 60;
 const OPERAND = String.raw`(?:[.\d][\w.]*|"[^"\\{}]*")`;
 const CALL = String.raw`(?:eq|ne|not|and|or|index|lower|upper|secret|config|env)(?: +${OPERAND}){1,4}`;
 const SIMPLE_ACTION = new RegExp(
-  String.raw`\{\{-? *(?:else|end|(?:(?:else +)?if +)?(?:${OPERAND}|${CALL})) *-?\}\}`,
+  String.raw`\{\{-? *(?:else|end|"\{\{"|(?:(?:else +)?if +)?(?:${OPERAND}|${CALL})) *-?\}\}`,
   "g",
 );
 

@@ -20,12 +20,13 @@ import { familiarReference, parseImageReference } from "../../../proto/model/ima
 import { imageDigestOf, withPinnedImage } from "../../../proto/model/image/service-image.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
-import { type VerifyImage, imageDenied, imageGrant, mayUseTag } from "../../../proto/model/users/images.ts";
+import { type VerifyImage, imageDenied, imageGrant, isOwnTag, mayUseTag } from "../../../proto/model/users/images.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { Store } from "../../store/store.ts";
 import { isDeployed, nameOf } from "./deployed.ts";
-import { namingStack } from "./names.ts";
+import { claimTag, namingStack } from "./names.ts";
 import { imageRightsOf } from "./rights.ts";
+import { PLANNED_DIGEST } from "../../../proto/model/image/project-files.ts";
 
 export interface AdmissionDeps {
   readonly store: Store;
@@ -50,18 +51,25 @@ export class Admission {
   readonly #user: NormalizedUser;
   readonly #logins: readonly RegistryLogin[];
   readonly #signal: AbortSignal;
+  readonly #isDryRun: boolean;
   readonly #pins = new Map<string, Promise<Pin>>();
   readonly #lookups = new Semaphore(LOOKUPS_AT_ONCE);
 
   /** `logins` are the credentials that came with the request. */
   constructor(
     deps: AdmissionDeps,
-    request: { readonly user: NormalizedUser; readonly logins: readonly RegistryLogin[]; readonly signal: AbortSignal },
+    request: {
+      readonly user: NormalizedUser;
+      readonly logins: readonly RegistryLogin[];
+      readonly signal: AbortSignal;
+      readonly dryRun?: boolean;
+    },
   ) {
     this.#deps = deps;
     this.#user = request.user;
     this.#logins = request.logins;
     this.#signal = request.signal;
+    this.#isDryRun = request.dryRun === true;
   }
 
   /** Returns the spec with its images pinned. `before` is the service's current spec. Throws PermissionDenied. */
@@ -112,6 +120,13 @@ export class Admission {
     const user = this.#user;
     const { image } = wanted;
     const digest = imageDigestOf(wanted);
+    // The image has yet to be built, so only its name can be checked.
+    if (this.#isDryRun && wanted.imageDigest === PLANNED_DIGEST) {
+      const tag = nameOf(image);
+      const current = this.#deps.managerTags?.().find((each) => each.tag.tag === tag && isOwnTag(user, each.tag))?.tag;
+      claimTag(this.#deps.store.view(), user, { tag, current });
+      return undefined;
+    }
     // Validation rejects a missing image.
     if (image === "" || isGranted(user, { kind: "image", value: "*" })) return undefined;
     if (isDeployed(this.#deps.store.view(), user, wanted)) return undefined;

@@ -17,6 +17,10 @@ import { findService } from "../../control/services/services.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import { stackLabelHint } from "../deployer/review.ts";
 import { Admission, type AdmissionDeps } from "./admit.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { StackObstacle } from "../../../proto/gen/stacks.ts";
+import { PLANNED_DIGEST } from "../../../proto/model/image/project-files.ts";
+import { imageDigestOf, withPinnedImage } from "../../../proto/model/image/service-image.ts";
 
 /** `control` checks everything else, including that the user owns the service. */
 export function admitImages(
@@ -49,18 +53,39 @@ export function admitImages(
       const { options, stack } = await receiveStack(requests);
       requireStack(user, stack.name);
       const lookups = childSignal(context.signal);
-      const admission = new Admission(deps, { user, logins: options.logins?.logins ?? [], signal: lookups.signal });
+      const admission = new Admission(deps, {
+        user,
+        dryRun: options.dryRun,
+        logins: options.logins?.logins ?? [],
+        signal: lookups.signal,
+      });
+      const denials: StackObstacle[] = [];
       const services = await Promise.all(
         stack.services.map(async (service) => {
           if (service.spec === undefined) return service;
           const before = liveServiceNamed(deps.store.view(), service.spec.name)?.spec;
-          return { ...service, spec: await admission.admit(normalizeServiceSpec(service.spec), before) };
+          const requested = normalizeServiceSpec(service.spec);
+          const spec = await admission.admit(requested, before).catch((error: unknown) => {
+            if (!options.dryRun || options.listObstacles !== true || !isSwarmError(error, "PermissionDenied"))
+              throw error;
+            denials.push({
+              subject: `service ${requested.name}`,
+              field: "task.container.image",
+              message: error.message,
+            });
+            return withPinnedImage(requested, {
+              digest: imageDigestOf(requested.task.container) ?? PLANNED_DIGEST,
+              platforms: [],
+            });
+          });
+          return { ...service, spec };
         }),
       ).finally(() => {
         lookups.abort();
         lookups.release();
       });
-      yield* control.deployStack(stackMessages({ ...stack, services }, options), context);
+      for await (const response of control.deployStack(stackMessages({ ...stack, services }, options), context))
+        yield { ...response, obstacles: [...denials.splice(0), ...response.obstacles] };
     },
 
     async *sendImage(request, context) {

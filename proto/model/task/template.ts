@@ -48,6 +48,11 @@ export function isTemplate(text: string): boolean {
   return text.includes("{{");
 }
 
+/** Returns a template that renders as the text itself. */
+export function escapeTemplate(text: string): string {
+  return text.replaceAll("{{", '{{"{{"}}');
+}
+
 /** Throws InvalidArgument for bad syntax or an unknown field. */
 export function checkTemplate(text: string): void {
   if (isTemplate(text)) checkTemplateFields(compile(text));

@@ -6,7 +6,7 @@ import { invalid } from "../../../../proto/base/errors.ts";
 import { asUtf8 } from "../../../../proto/base/text-file.ts";
 import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
 import { type Project, loadProject } from "../../../docker/compose/load.ts";
-import type { Files } from "../../../docker/compose/read-context.ts";
+import { type Files, type ReadContext, attempt } from "../../../docker/compose/read-context.ts";
 import { hostPathNotes } from "../../../docker/compose/stack/host-paths.ts";
 import { type ConvertedStack, stackOf } from "../../../docker/compose/stack/stack.ts";
 import { type OnProgress, reportWarnings } from "../../operation.ts";
@@ -46,16 +46,17 @@ export function loadStack(
   reportWarnings(onProgress, [...warnings.lines(), ...hints.lines()]);
   const stack = stackOf(project, name, { build, allow: ALLOWANCES.filter((each) => source.allow?.includes(each)) });
   reportWarnings(onProgress, [...stack.notes, ...hostPathNotes(project, existsSync)]);
-  for (const path of stack.builds.flatMap(({ job }) => pathsOf(job))) project.paths.check(path);
+  for (const path of stack.builds.flatMap(({ job }) => pathsOf(job)))
+    attempt(project.reading, () => project.paths.check(path));
   return stack;
 }
 
 /** @internal `paths` checks the other paths that the project names. */
 export function readProject(
-  source: StackSource & { readonly name?: string; readonly interpolates?: boolean },
+  source: StackSource & Pick<ReadContext, "obstacles"> & { readonly name?: string; readonly interpolates?: boolean },
   onProgress: OnProgress,
 ): Project & { readonly paths: ProjectPaths } {
-  const { allow = [], envFiles = [], files = [], interpolates = true, name, profiles = [], text } = source;
+  const { allow = [], envFiles = [], files = [], interpolates = true, name, obstacles, profiles = [], text } = source;
   if ((source.files === undefined) === (text === undefined)) throw invalid('a stack needs either "files" or "text"');
   const paths = new ProjectPaths({ composeFiles: files, envFiles, allow, object: objectionOf(source, onProgress) });
   const origin =
@@ -63,7 +64,16 @@ export function readProject(
       ? { paths: files, cwd: resolve(), files: paths.guard(source.disk ?? diskFiles(source.stdin)) }
       : { paths: ["-"], cwd: resolve("/"), files: pastedFiles(text) };
   return {
-    ...loadProject({ ...origin, envFiles, profiles, interpolates, name, isUp: source.up, env: source.variables ?? {} }),
+    ...loadProject({
+      ...origin,
+      envFiles,
+      profiles,
+      interpolates,
+      name,
+      obstacles,
+      isUp: source.up,
+      env: source.variables ?? {},
+    }),
     paths,
   };
 }

@@ -13,6 +13,7 @@ import { anonymousKey, isKeptAnonymous } from "../../../../proto/model/volume/pr
 import { isSingleReplica } from "../../../../proto/model/volume/storage.ts";
 import { sortedBy } from "../../../docker/compose/location.ts";
 import type { OnProgress } from "../../operation.ts";
+import { PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
 
 export function withKeptVolumes(
   service: StackService,
@@ -24,13 +25,15 @@ export function withKeptVolumes(
   onProgress: OnProgress,
 ): StackService {
   const spec = normalizeServiceSpec(service.spec);
-  const { mounts } = spec.task.container;
-  const had = (deployed.find((each) => each.spec.name === spec.name)?.spec.task.container.mounts ?? [])
+  const { image, imageDigest, mounts } = spec.task.container;
+  const before = deployed.find((each) => each.spec.name === spec.name)?.spec.task.container;
+  const had = (before?.mounts ?? [])
     .filter(({ source: name }) => isKeptAnonymous({ name, stack }))
     .map(({ target }) => target);
   // A service that is scaled up keeps what it has.
   if (!isShared && (isJob(spec) || (!isSingleReplica(spec) && had.length === 0))) return service;
-  if (service.imageVolumes === undefined && had.length === 0) {
+  const isNewImage = image !== before?.image && imageDigest !== PLANNED_DIGEST;
+  if (isNewImage && service.imageVolumes === undefined && had.length === 0) {
     const message = `service ${spec.name}: the VOLUME paths of its image are unknown, so data there is lost with the task: list them under volumes`;
     onProgress({ kind: "warning", message });
   }

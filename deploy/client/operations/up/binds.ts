@@ -1,23 +1,19 @@
-// Loads a project for `up`: plans its relative binds against the cluster's volumes, and scans what has to be sent.
+// Plans a project's relative binds against the cluster's volumes, and scans what has to be sent.
 
-import { assert } from "../../../../proto/base/assert.ts";
 import { errorText, isSwarmError } from "../../../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import { directoryKey, directoryOfVolume } from "../../../../proto/model/volume/project-volumes.ts";
 import { hasPlainStorage } from "../../../../proto/model/volume/sized.ts";
 import { own } from "../../../docker/compose/location.ts";
-import { Notes, Obstacles } from "../../../docker/compose/notes.ts";
 import { type StackScope, fullName } from "../../../docker/compose/stack/scope.ts";
-import type { ConvertedStack } from "../../../docker/compose/stack/stack.ts";
 import { type BindPlan, type LocalSource, planBinds, relativeBinds } from "../../../docker/compose/up/binds.ts";
-import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import type { OperationClient } from "../../operation.ts";
 import { directoryVolumes } from "../../queries/directory-volumes.ts";
-import { deployedServices } from "../stack/deployed.ts";
-import { type StackSource, loadStack, readProject } from "../stack/load.ts";
-import { type LocalPaths, localPaths } from "./local-paths.ts";
+import type { LocalPaths } from "./local-paths.ts";
 import { volumeToReplace } from "./replace.ts";
 import type { ScannedFiles } from "./scan-files.ts";
 import { withSidecars } from "../../../docker/compose/up/sidecars.ts";
+import type { NormalizedService } from "../../../../proto/model/objects.ts";
 
 export interface ScannedBinds extends BindPlan {
   readonly local: LocalPaths;
@@ -29,35 +25,26 @@ export interface ScannedBinds extends BindPlan {
 
 type Scope = StackScope & { readonly local: LocalPaths };
 
-/** Like `loadStack`. Under `up`, the stack's mounts are incomplete until `withStoredBinds`. */
-export async function loadWithBinds(
+/** Returns undefined if the project has no relative binds. */
+export async function scanBinds(
   client: OperationClient,
-  request: StackSource & {
-    readonly name: string;
-    readonly build: boolean;
-    readonly replace?: readonly string[] | undefined;
-  },
-  onProgress: OnProgress,
-): Promise<ConvertedStack & { readonly binds?: ScannedBinds }> {
-  const project = readProject(request, onProgress);
-  const { model, paths, reading } = project;
-  const { name: stack, replace = [] } = request;
-  if (!reading.isUp || relativeBinds(model.services).length + replace.length === 0)
-    return loadStack(request, onProgress, project);
-  const local = localPaths(reading.directory, paths, client.signal);
-  const scope = { ...project, local, stack, notes: new Notes(), obstacles: new Obstacles(), allowed: [] };
+  scope: Scope,
+  { deployed, replace }: { readonly deployed: readonly NormalizedService[]; readonly replace: readonly string[] },
+): Promise<ScannedBinds | undefined> {
+  const { local, model, stack } = scope;
+  if (relativeBinds(model.services).length + replace.length === 0) return undefined;
   const stored = (await directoryVolumes(client, stack)).filter(
     ({ name, path }) => name === fullName(scope, directoryKey(path), own(model.volumes, directoryKey(path))),
   );
   // A node may be about to create the volume of a deployed service.
-  const mounted = (await deployedServices(client, stack))
+  const mounted = deployed
     .flatMap(({ spec }) => spec.task.container.mounts)
     .flatMap(({ source: name }) => directoryOfVolume({ name, stack }) ?? []);
   const plan = planBinds(
     { ...scope, model: withSidecars(scope) },
     { ...local, existing: [...new Set([...stored.map(({ path }) => path), ...mounted])] },
   );
-  const requested = replace.map((path) => volumeToReplace(path, plan, local));
+  const requested = replace.map((path) => scope.obstacles.attempt(() => volumeToReplace(path, plan, local)));
   const replaced = stored.map(({ name }) => name).filter((name) => requested.includes(name));
   const needed = [...plan.files.values()];
   for (const [name, source] of plan.volumes) {
@@ -75,12 +62,7 @@ export async function loadWithBinds(
   }
   for (const { name, path } of stored.filter((each) => !plan.volumes.has(each.name)))
     scope.notes.add(undefined, `volume ${name} keeps the data of ${path}, which no enabled service binds`);
-  const scans = await scanAll(needed, scope);
-  const loaded = scope.obstacles.attempt(() => loadStack(request, onProgress, { ...project, model: plan.model }));
-  scope.obstacles.check();
-  assert(loaded !== undefined, "a failed conversion is an obstacle");
-  reportWarnings(onProgress, scope.notes.lines());
-  return { ...loaded, binds: { ...plan, local, scans, replaced } };
+  return { ...plan, local, replaced, scans: await scanAll(needed, scope) };
 }
 
 /** Returns whether the new volume needs a seed. */

@@ -50,9 +50,11 @@ export async function withStoredBinds(
       volumeCreateSubpath: binds.local.inspect(`${volume.path}/${mount.volumeSubpath}`).kind !== "file",
     };
   };
+  // Files that could not be scanned are an obstacle already.
+  const isScanned = ({ source }: Mount): boolean => !binds.files.has(source) || stored.has(binds.files.get(source));
   const services = stack.services.map((service) => {
     const spec = normalizeServiceSpec(service.spec);
-    return { ...service, spec: withMounts(spec, spec.task.container.mounts.map(completed)) };
+    return { ...service, spec: withMounts(spec, spec.task.container.mounts.filter(isScanned).map(completed)) };
   });
   return { ...stack, services };
 }

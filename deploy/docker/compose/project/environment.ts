@@ -2,10 +2,16 @@
 // files). text/env-file.ts parses the files.
 
 import { checkServiceEntries } from "../../../../proto/base/size-limits.ts";
-import { mapAll } from "../notes.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { errorAt, mapNamed, own, locationOf, withErrorContext } from "../location.ts";
-import { CHARACTERS_PER_VALUE, type ReadContext, type Variables, notGiven, variableAt } from "../read-context.ts";
+import {
+  CHARACTERS_PER_VALUE,
+  type ReadContext,
+  type Variables,
+  attempt,
+  notGiven,
+  variableAt,
+} from "../read-context.ts";
 import { dotEnvEntries, noteComposeSyntax, rawEntries } from "../text/env-file.ts";
 import type { EnvFile, Model, Service } from "../types.ts";
 
@@ -18,8 +24,6 @@ export function withEnvFiles(files: readonly EnvFile[], reading: ReadContext): V
 }
 
 export function resolveEnvironments(model: Model, reading: ReadContext): Model {
-  const envFiles = Object.values(model.services ?? {}).flatMap((service) => service.env_file ?? []);
-  if (reading.isUp) mapAll(envFiles, (file) => textOf(file, reading).length);
   return { ...model, services: mapNamed(model.services, (service) => resolveEnvironment(service, reading)) };
 }
 
@@ -45,7 +49,7 @@ function resolveEnvironment(service: Service, reading: ReadContext): Service {
 function entriesOf(files: readonly EnvFile[], reading: ReadContext, inline?: object): Readonly<Record<string, string>> {
   let all: Readonly<Record<string, string>> = {};
   for (const file of files) {
-    const text = textOf(file, reading);
+    const text = attempt(reading, () => textOf(file, reading)) ?? "";
     const lines = text.match(/^[ \t]*[^\s#]/gm)?.length ?? 0;
     reading.spend(locationOf(file), lines + text.length / CHARACTERS_PER_VALUE);
     const isRaw = reading.dialect === "stack" || file.format === "raw";

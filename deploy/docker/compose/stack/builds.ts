@@ -7,7 +7,7 @@ import { type ReadContext, absolutePath } from "../read-context.ts";
 import type { Build, Service } from "../types.ts";
 import { imageOf } from "./container.ts";
 import { contentOf } from "./files.ts";
-import { type StackScope, warnIgnored, isSet } from "./scope.ts";
+import { type StackScope, convertEach, warnIgnored, isSet } from "./scope.ts";
 
 export interface ServiceBuild {
   readonly service: string;
@@ -45,13 +45,14 @@ export function buildsOf(scope: StackScope): readonly ServiceBuild[] {
   const visit = (key: string): string | undefined => {
     const service = own(services, key);
     if (service?.build === undefined || images.has(key)) return images.get(key);
+    if (service.skipsBuild === true) return imageOf(key, asBuilt(key, service, scope));
     images.set(key, undefined);
-    const { build, platform } = service;
+    const { build, platform = "" } = service;
     const image = imageOf(key, asBuilt(key, service, scope));
     const job = {
       ...jobOf(build, scope),
       tags: [image, ...(build.tags ?? [])],
-      platform: platform === undefined ? build.platforms : [platform],
+      platform: platform === "" ? build.platforms : [platform],
       contexts: contextsOf(build, scope, visit),
     };
     const same = byImage.get(image);
@@ -64,7 +65,7 @@ export function buildsOf(scope: StackScope): readonly ServiceBuild[] {
     images.set(key, image);
     return image;
   };
-  for (const key of Object.keys(services)) visit(key);
+  convertEach(scope, Object.keys(services), visit);
   return [...byImage.values()];
 }
 

@@ -14,19 +14,24 @@ import { messageOf } from "./field-values.ts";
 import { fileReferences } from "./files.ts";
 import { mountsOf } from "./mounts.ts";
 import { privilegesOf } from "./privileges.ts";
-import { type StackScope, stackLabels } from "./scope.ts";
+import { type StackScope, convertEach, isSet, orDefault, stackLabels } from "./scope.ts";
 import { hasNoNewPrivileges } from "./unsupported.ts";
+import { attempt } from "../read-context.ts";
+import { escapeTemplate, templateFieldsOf } from "../../../../proto/model/task/template.ts";
 
 export function containerOf(key: string, service: Service, scope: StackScope): ContainerSpec {
   const variables = Object.entries(service.environment ?? {});
+  // Under `up`, a missing image is an obstacle already.
+  const isReported = scope.reading.obstacles !== undefined && !isSet(service.image);
+  const image = isReported ? undefined : attempt(scope.reading, () => imageOf(key, service));
   return messageOf(CONTAINER, service, {
-    image: imageOf(key, service),
+    image: image ?? placeholderImage(scope.stack),
     ...commandOf(service, scope),
-    env: variables.map(([name, value]) => (value === null ? name : `${name}=${value}`)).sort(),
+    env: variables.map(([name, value]) => (value === null ? name : `${name}=${valueOf(value, scope)}`)).sort(),
     labels: stackLabels(scope, service.labels),
     noNewPrivileges: hasNoNewPrivileges(service),
     ...privilegesOf(service, scope),
-    ...capabilitiesOf(service),
+    ...capabilitiesOf(service, scope),
     mounts: mountsOf(service, scope),
     secrets: fileReferences("secret", service, scope),
     configs: fileReferences("config", service, scope),
@@ -36,9 +41,20 @@ export function containerOf(key: string, service: Service, scope: StackScope): C
         ? { name, soft: limit, hard: limit }
         : { name, soft: limit.soft ?? 0, hard: limit.hard ?? 0 },
     ),
-    healthcheck: healthOf(service),
+    healthcheck: orDefault(scope, service, healthOf),
     ...loggingOf(service, scope),
   });
+}
+
+/** Stands in for an image that is an obstacle. It is never looked up. */
+export function placeholderImage(stack: string): string {
+  return `${stack}-placeholder:invalid`;
+}
+
+/** Compose has no templates, so under `up` those that read none of Swarm's fields are the application's own. */
+function valueOf(value: string, { reading }: StackScope): string {
+  const isOurs = (field: string): boolean => /^(?:Service|Node|Task)\./.test(field);
+  return !reading.isUp || templateFieldsOf(value).some(isOurs) ? value : escapeTemplate(value);
 }
 
 /** The familiar form that the Docker CLI sends: "nginx:latest" for "docker.io/library/nginx". */
@@ -72,9 +88,9 @@ function commandOf(service: Service, { reading, notes }: StackScope): Pick<Conta
 }
 
 /** A capability that is both added and dropped is added. */
-function capabilitiesOf(service: Service): Pick<ContainerSpec, "capabilityAdd" | "capabilityDrop"> {
+function capabilitiesOf(service: Service, scope: StackScope): Pick<ContainerSpec, "capabilityAdd" | "capabilityDrop"> {
   const names = (key: "cap_add" | "cap_drop"): readonly string[] => {
-    const all = (service[key] ?? []).map((written) => {
+    const all = convertEach(scope, service[key] ?? [], (written) => {
       const name = capabilityName(written.trim());
       if (name === null) throw errorAt(locationOf(service, key), `${key}: unknown capability "${written}"`);
       return name;

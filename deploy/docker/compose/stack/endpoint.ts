@@ -12,7 +12,7 @@ import { locationOf, sortedBy } from "../location.ts";
 import { hasHostIp } from "../schema/ports.ts";
 import type { Port, Service } from "../types.ts";
 import { messageOf } from "./field-values.ts";
-import { type StackScope, choice, createMessage } from "./scope.ts";
+import { type StackScope, choice, convertEach, createMessage } from "./scope.ts";
 
 const PROTOCOLS = { tcp: PortConfig_Protocol.TCP, udp: PortConfig_Protocol.UDP, sctp: PortConfig_Protocol.SCTP };
 const PUBLISH_MODES = { ingress: PortConfig_PublishMode.INGRESS, host: PortConfig_PublishMode.HOST };
@@ -20,7 +20,9 @@ const PUBLISH_MODES = { ingress: PortConfig_PublishMode.INGRESS, host: PortConfi
 export function endpointOf(service: Service, scope: StackScope): EndpointSpec {
   const { ports = [] } = service;
   // "0.0.0.0:80:80" and "[::]:80:80" are the same port here.
-  const once = new Map(ports.map((port) => portOf(port, scope)).map((port) => [JSON.stringify(port), port]));
+  const once = new Map(
+    convertEach(scope, ports, (port) => portOf(port, scope)).map((port) => [JSON.stringify(port), port]),
+  );
   return messageOf(ENDPOINT, service, {
     ports: sortedBy([...once.values()], ({ publishedPort }) => publishedPort),
   });

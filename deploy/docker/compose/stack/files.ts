@@ -7,7 +7,7 @@ import { FILE_BYTES_MAX } from "../../../../proto/model/secrets/files.ts";
 import { checkStackSize } from "../../../../proto/model/service/stack-size.ts";
 import { withinLimit } from "../../../../proto/base/size-limits.ts";
 import { own, locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
-import type { ReadContext } from "../read-context.ts";
+import { type ReadContext, attempt } from "../read-context.ts";
 import { routeFiles } from "../schema/routes.ts";
 import type { FileObject, Service } from "../types.ts";
 import { type StackScope, fullName, isSet, createMessage, stackLabels } from "./scope.ts";
@@ -20,13 +20,15 @@ export function stackFiles(scope: StackScope, otherObjects: number): Pick<StackS
   checkStackSize({ objects: otherObjects + secrets.length + configs.length });
   let bytes = 0;
   const read = (kind: Kind, [key, each]: readonly [string, FileObject]): StackFile => {
-    const data = withErrorContext(locationOf(each, "file"), `${kind} ${key}`, () =>
-      withinLimit(
-        contentOf(each, scope.reading),
-        { what: `a ${kind}`, max: FILE_BYTES_MAX[kind] },
-        each.file ?? "its content",
-      ),
-    );
+    const content = (): Uint8Array =>
+      withErrorContext(locationOf(each, "file"), `${kind} ${key}`, () =>
+        withinLimit(
+          contentOf(each, scope.reading),
+          { what: `a ${kind}`, max: FILE_BYTES_MAX[kind] },
+          each.file ?? "its content",
+        ),
+      );
+    const data = attempt(scope.reading, content) ?? Buffer.from("placeholder");
     bytes += data.length;
     checkStackSize({ bytes });
     return createMessage(StackFile, {

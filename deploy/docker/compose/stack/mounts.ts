@@ -7,16 +7,16 @@ import { isTmpfsOption, parseTmpfs } from "../../../../proto/model/volume/tmpfs.
 import { checkDriverOptions, checkVolumeDriver } from "../../../../proto/model/volume/drivers.ts";
 import { type SourceLocation, own, locationOf, errorAt, withErrorContext } from "../location.ts";
 import type { Service, ServiceMount } from "../types.ts";
-import { type StackScope, choice, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
+import { type StackScope, choice, convertEach, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
 
 const TYPES = { bind: Mount_Type.BIND, volume: Mount_Type.VOLUME, tmpfs: Mount_Type.TMPFS, image: Mount_Type.IMAGE };
 /** Options that every tmpfs has anyway. Earlier releases did not store them, so storing them would replace tasks. */
 const DEFAULT_TMPFS_OPTIONS: readonly string[] = ["noexec", "nosuid", "nodev"];
 
 export function mountsOf(service: Service, scope: StackScope): readonly Mount[] {
-  const mounts = (service.volumes ?? []).map((each) => mountOf(each, scope));
+  const mounts = convertEach(scope, service.volumes ?? [], (each) => mountOf(each, scope));
   const at = locationOf(service, "tmpfs");
-  const inMemory = (service.tmpfs ?? []).map((each) =>
+  const inMemory = convertEach(scope, service.tmpfs ?? [], (each) =>
     withErrorContext(at, `tmpfs ${each}`, () => tmpfsOf(each, at, scope)),
   );
   // Docker ignores `tmpfs`, so files written for it often repeat the mount under `volumes`.
@@ -31,7 +31,7 @@ function mountOf(mount: ServiceMount, scope: StackScope): Mount {
   for (const path of isBind ? [source, target] : [target])
     if (!path.startsWith("/"))
       throw errorAt(locationOf(mount), `invalid mount: "${path}" is not an absolute Linux path`);
-  warnIgnored(scope, bind, { selinux: "SELinux relabeling is not supported" });
+  if (!scope.reading.isUp) warnIgnored(scope, bind, { selinux: "SELinux relabeling is not supported" });
   return createMessage(Mount, {
     type,
     source: isBind ? withoutDots(source) : source,

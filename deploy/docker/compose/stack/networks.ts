@@ -7,7 +7,7 @@ import { ipamOptionsOf, missingProtection } from "../../../../proto/model/networ
 import { type Named, mapNamed, own, locationOf, errorAt, sortedBy } from "../location.ts";
 import { networksOf } from "../schema/model.ts";
 import type { Attachment, Network, Service } from "../types.ts";
-import { type StackScope, fullName, warnIgnored, isSet, createMessage, stackLabels } from "./scope.ts";
+import { type StackScope, fullName, warnIgnored, isSet, createMessage, orDefault, stackLabels } from "./scope.ts";
 
 const NO_SETTING = "service network attachments do not support this setting";
 /** A host in a URL, after an option or before a port. A bare word would also match the user in `pg_isready -U postgres`. */
@@ -20,7 +20,9 @@ export function networkSpecs(used: ReadonlySet<string>, scope: StackScope): read
   const made = [...byName].filter(
     ([name, { external }]) => used.has(name) && external !== true && !PREDEFINED_NETWORKS.includes(name),
   );
-  return sortedBy(made, ([name]) => name).map(([name, network]) => networkSpec(name, network, scope));
+  return sortedBy(made, ([name]) => name).map(([name, network]) =>
+    orDefault(scope, network, (each) => networkSpec(name, each, scope)),
+  );
 }
 
 function networkSpec(name: string, network: Network, scope: StackScope): NetworkSpec {

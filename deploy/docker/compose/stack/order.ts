@@ -47,7 +47,7 @@ export function dependencies(scope: StackScope): ReadonlyMap<string, readonly St
     const kept = Object.entries(dependenciesOf(service)).flatMap(([other, entry]) => {
       warnIgnored(scope, entry, { restart: "a service restarts only when it has changed" });
       if (own(services, other) === undefined) {
-        if (entry.required !== false)
+        if (entry.required !== false && !scope.reading.isUp)
           scope.notes.add(at, `depends_on ${other} is ignored: the stack has no such service`);
         return [];
       }

@@ -7,6 +7,7 @@ import type { Project } from "../load.ts";
 import type { Notes, Obstacles } from "../notes.ts";
 import { type Named, type Located, own, locationOf, errorAt } from "../location.ts";
 import type { Resource } from "../types.ts";
+import { attempt } from "../read-context.ts";
 
 export interface StackScope extends Project {
   readonly stack: string;
@@ -44,6 +45,20 @@ export function choice<K extends string, T>(
       `invalid ${key} "${written}": valid values are ${Object.keys(meanings).join(", ")}`,
     );
   return meaning;
+}
+
+/** After an obstacle, converts an empty mapping instead, so that the rest of the project can still be checked. */
+export function orDefault<M extends Located, T>(
+  { reading }: StackScope,
+  mapping: M,
+  convert: (mapping: Partial<M>) => T,
+): T {
+  return attempt(reading, () => convert(mapping)) ?? convert({});
+}
+
+/** Leaves out the items that are obstacles. */
+export function convertEach<T, U>({ reading }: StackScope, items: readonly T[], convert: (item: T) => U): U[] {
+  return items.flatMap((item) => attempt(reading, () => [convert(item)]) ?? []);
 }
 
 /** Whether a value is set and not empty, zero or false. */

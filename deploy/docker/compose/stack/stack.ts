@@ -27,11 +27,12 @@ import { awaitedServices, dependencies } from "./order.ts";
 import { modeOf, placementOf, resourcesOf, restartOf, updatesOf } from "./policies.ts";
 import { withheldPrivileges } from "./privileges.ts";
 import { routeListOf } from "./routes.ts";
-import { type StackScope, fullName, warnIgnored, createMessage, stackLabels } from "./scope.ts";
+import { type StackScope, fullName, warnIgnored, createMessage, orDefault, stackLabels } from "./scope.ts";
 import { warnUnsupported } from "./unsupported.ts";
 import { withExtension } from "./x-tsswarm.ts";
 import { autoscaleOf } from "./scaling.ts";
 import { withSidecars } from "../up/sidecars.ts";
+import { attempt } from "../read-context.ts";
 
 const IMAGE_LABEL = "com.docker.stack.image";
 
@@ -46,28 +47,27 @@ export interface ConvertedStack {
   readonly volumesFrom: readonly { readonly from: string; readonly to: string; readonly readOnly: boolean }[];
 }
 
-/** Throws SwarmError, naming the file and the line. */
+/** Throws SwarmError, naming the file and the line, unless the project collects obstacles. With any, the result is incomplete. */
 export function stackOf(
   project: Project,
   name: string,
   { build = false, allow = [] }: { readonly build?: boolean; readonly allow?: readonly Allowance[] } = {},
 ): ConvertedStack {
-  const written = { ...project, stack: name, notes: new Notes(), obstacles: new Obstacles(), allowed: allow };
+  const { reading } = project;
+  const { obstacles = new Obstacles() } = reading;
+  const written = { ...project, stack: name, notes: new Notes(), obstacles, allowed: allow };
   checkStackSize({ objects: Object.keys(project.model.services ?? {}).length });
-  const model = project.reading.isUp
-    ? withClusterNetworks({ ...written, model: withSidecars(written) })
-    : project.model;
+  const model = reading.isUp ? withClusterNetworks({ ...written, model: withSidecars(written) }) : project.model;
   const scope = { ...written, model };
-  if (project.reading.files.isPasted === true) checkNoBuilds(scope);
-  checkReferences(model);
+  if (reading.files.isPasted === true) checkNoBuilds(scope);
+  attempt(reading, () => checkReferences(model));
   const awaited = awaitedServices(model);
-  const waits = dependencies(scope);
+  const waits = attempt(reading, () => dependencies(scope));
   const services = sortedBy(Object.entries(model.services ?? {}), ([key]) => key).map(([key, service]) => ({
-    spec: serviceSpec(
-      { key, service: build ? asBuilt(key, service, scope) : service, isAwaited: awaited.has(key) },
-      scope,
+    spec: orDefault(scope, build || reading.isUp ? asBuilt(key, service, scope) : service, (each) =>
+      serviceSpec({ key, service: each, isAwaited: awaited.has(key) }, scope),
     ),
-    dependsOn: waits.get(key),
+    dependsOn: waits?.get(key),
     preDeploy: service["x-pre-deploy"],
   }));
   const used = new Set(services.flatMap(({ spec }) => spec.task?.networks ?? []).map(({ target }) => target));
@@ -80,8 +80,9 @@ export function stackOf(
       withheldPrivileges(service, allow),
     ]),
   );
-  const spec = createMessage(StackSpec, { name, services: withBackups(services, scope), networks, ...files });
-  scope.obstacles.check();
+  const scheduled = attempt(reading, () => withBackups(services, scope)) ?? services;
+  const spec = createMessage(StackSpec, { name, services: scheduled, networks, ...files });
+  if (reading.obstacles === undefined) obstacles.check();
   const volumesFrom = Object.entries(model.services ?? {}).flatMap(([to, { volumesOf = [] }]) =>
     volumesOf.map(({ key, readOnly }) => ({ from: fullName(scope, key), to: fullName(scope, to), readOnly })),
   );
@@ -93,9 +94,10 @@ function serviceSpec(
   scope: StackScope,
 ): ServiceSpec {
   const { deploy = {}, follows = [], networkOf } = service;
+  const part = <T>(convert: (service: Service) => T): T => orDefault(scope, service, convert);
   const container = containerOf(key, service, scope);
   warnUnsupported(service, scope);
-  const mode = modeOf(service, isAwaited);
+  const mode = part((each) => modeOf(each, isAwaited));
   const isJob = mode.$case.endsWith("Job");
   const runsAgain = "jobs are run again instead of updated";
   if (isJob) warnIgnored(scope, deploy, { update_config: runsAgain, rollback_config: runsAgain });
@@ -110,10 +112,10 @@ function serviceSpec(
     task: messageOf(TASK, service, {
       container,
       discovery: scope.reading.isUp ? discoveryOf(service, scope) : undefined,
-      ...resourcesOf(service),
-      restart: restartOf(service, { isAwaited, isUp: scope.reading.isUp }),
+      ...part(resourcesOf),
+      restart: part((each) => restartOf(each, { isAwaited, isUp: scope.reading.isUp })),
       placement: {
-        ...placementOf(service, mode.$case.startsWith("global")),
+        ...part((each) => placementOf(each, mode.$case.startsWith("global"))),
         follows: follows.map((other) => fullName(scope, other)),
       },
       networkOf: networkOf && { service: fullName(scope, networkOf.key), awaitsHealth: networkOf.awaitsHealth },
@@ -121,12 +123,13 @@ function serviceSpec(
     }),
     // Always set, because an absent value would keep the service's current policy.
     onVolumeUnavailable: VolumePolicy.DEFAULT,
-    endpoint: endpointOf(service, scope),
-    autoscale: autoscaleOf(service),
-    routes: routeListOf(service, scope),
+    endpoint: part((each) => endpointOf(each, scope)),
+    autoscale: part(autoscaleOf),
+    routes: part((each) => routeListOf(each, scope)),
     // Always set, for the same reason. `withBackups` adds the schedules.
     backups: { schedules: [] },
-    ...updatesOf(isJob ? {} : service),
+    ...orDefault(scope, isJob ? {} : service, updatesOf),
   });
-  return withSingleCopies(withExtension(normalizeServiceSpec(spec), service, scope), service, scope);
+  const extended = part((each) => withExtension(normalizeServiceSpec(spec), each, scope));
+  return withSingleCopies(extended, service, scope);
 }

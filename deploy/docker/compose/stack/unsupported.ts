@@ -57,6 +57,9 @@ const IGNORED_UNLESS_UP: Readonly<Record<string, string>> = {
   links: LINKS,
 };
 
+/** `up` handles these, or they have no effect on `docker compose up` either. */
+const SILENT_UNDER_UP = { develop: false, expose: false, provider: false, pull_policy: false };
+
 /** Runtimes that isolate no more than tsswarm's own. */
 const PLAIN_RUNTIME = /^(|runc|crun|nvidia|io\.containerd\.runc\.v\d)$/;
 const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=](true|false|1|0))?$/;
@@ -85,7 +88,12 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
     else scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
   }
   if (!scope.reading.isUp) warnIgnored(scope, service, IGNORED_UNLESS_UP);
-  warnIgnored(scope, service, { ...IGNORED, runtime: "tsswarm uses its own runtime" });
+  if (scope.reading.isUp && service.provider !== undefined)
+    scope.obstacles.add(locationOf(service, "provider"), "provider is not supported: replace it with an image");
+  warnIgnored(scope, scope.reading.isUp ? { ...service, ...SILENT_UNDER_UP } : service, {
+    ...IGNORED,
+    runtime: "tsswarm uses its own runtime",
+  });
   warnIgnored(scope, service.deploy?.resources?.reservations, { devices: GPUS });
 }
 

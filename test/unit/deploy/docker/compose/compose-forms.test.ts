@@ -23,7 +23,7 @@ test("a .env that is not read is named where one of its variables is used", () =
     const texts = { "compose.yml": text, ".env": "export USER=2\nPASSED=p\n#OTHER=o", other: "" };
     assert.deepEqual(printedWeb(texts), { user: "1", hostname: "h", environment: { PASSED: null } });
     assert.deepEqual(hintsOf(texts), [
-      "compose.yml:4: a variable is set only in .env, which is not read: to use it, add --env-file .env (also line 6)",
+      'compose.yml:4: a variable is set only in .env, which is not read: to use it, add --env-file .env, or deploy with "tsswarm up" (also line 6)',
     ]);
     for (const more of [{ envFiles: [".env"] }, { envFiles: ["other"] }, { env: { USER: "3", PASSED: "" } }])
       assert.deepEqual(hintsOf(texts, more), []);

@@ -1,0 +1,81 @@
+// Turns the files of `stack deploy` into the stack that the managers get. up/prepare.ts does the same for `up`.
+
+import type { DeployOptions, StackSpec } from "../../../../proto/gen/stacks.ts";
+import {
+  type NormalizedService,
+  type NormalizedServiceSpec,
+  normalizeServiceSpec,
+} from "../../../../proto/model/objects.ts";
+import type { ServiceBuild } from "../../../docker/compose/stack/builds.ts";
+import { checkRequests } from "../../compatibility.ts";
+import type { OnProgress, OperationClient } from "../../operation.ts";
+import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
+import { type ImageOptions, prepareSpecs } from "../service/prepare.ts";
+import type { Replacement } from "../up/replace.ts";
+import { allowedStack } from "./allow.ts";
+import { consentedBuilds } from "./build-consent.ts";
+import { deployedServices } from "./deployed.ts";
+import { type StackSource, loadStack } from "./load.ts";
+import { withStorableOptions } from "./older-managers.ts";
+
+export interface StackOptions extends StackSource, ImageOptions {
+  /** Removes the services that the files no longer have. */
+  readonly prune?: boolean | undefined;
+  /** With `up`, the writable directories whose copy in the cluster is replaced with the local one. */
+  readonly replace?: readonly string[] | undefined;
+  /** @internal Runs the builds and returns their images by name. Without it, nothing is built. */
+  readonly build?: ((builds: readonly ServiceBuild[]) => Promise<ReadonlyMap<string, Pinned>>) | undefined;
+}
+
+export type PrepareRequest = StackOptions & { readonly name: string; readonly plan: boolean };
+
+export interface PreparedStack extends Pick<DeployOptions, "logins"> {
+  readonly spec: StackSpec;
+  readonly unchecked: readonly string[];
+  readonly replacements?: readonly Replacement[];
+}
+
+interface PinRequest extends ImageOptions {
+  readonly stack: StackSpec;
+  readonly deployed: readonly NormalizedService[];
+  /** Returns undefined for an image that is to be looked up. */
+  readonly pinOf: (spec: NormalizedServiceSpec, before: NormalizedServiceSpec | undefined) => Pinned | undefined;
+}
+
+export async function prepareStack(
+  client: OperationClient,
+  request: PrepareRequest,
+  onProgress: OnProgress<ImageKept>,
+): Promise<PreparedStack> {
+  const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress);
+  const allowed = await allowedStack(client, { ...loaded, allowed: request.allow ?? [] }, onProgress);
+  const stack = await withStorableOptions(client, allowed, onProgress);
+  if (loaded.builds.length > 0) await checkRequests(client, "deployStack", [{ part: stack }]);
+  const builds = consentedBuilds(loaded.builds, request, onProgress);
+  const built = builds.length === 0 ? undefined : await request.build?.(builds);
+  // Without a digest, the services of a skipped build keep their current image.
+  const pinned = new Map(loaded.builds.map(({ image }) => [image, built?.get(image) ?? UNPINNED]));
+  const deployed = request.resolveImage === "never" ? [] : await deployedServices(client, stack.name);
+  const options = { ...request, withRegistryAuth: !request.plan && request.withRegistryAuth };
+  return pinImages(
+    client,
+    { ...options, stack, deployed, pinOf: ({ task }) => pinned.get(task.container.image) },
+    onProgress,
+  );
+}
+
+export async function pinImages(
+  client: OperationClient,
+  request: PinRequest,
+  onProgress: OnProgress<ImageKept>,
+): Promise<PreparedStack> {
+  const { deployed, pinOf, stack } = request;
+  const changes = stack.services.map((service) => {
+    const spec = normalizeServiceSpec(service.spec);
+    const before = deployed.find((each) => each.spec.name === spec.name);
+    return { spec, before, pinned: pinOf(spec, before?.spec) };
+  });
+  const prepared = await prepareSpecs(client, { ...request, services: changes }, onProgress);
+  const services = stack.services.map((service, index) => ({ ...service, ...prepared.services[index] }));
+  return { ...prepared, spec: { ...stack, services } };
+}

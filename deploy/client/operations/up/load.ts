@@ -1,0 +1,44 @@
+// Loads a project for `up`. It continues past obstacles, so the result is complete only if there are none.
+
+import { existsSync } from "node:fs";
+import type { NormalizedService } from "../../../../proto/model/objects.ts";
+import { Notes, Obstacles } from "../../../docker/compose/notes.ts";
+import type { StackScope } from "../../../docker/compose/stack/scope.ts";
+import type { ConvertedStack } from "../../../docker/compose/stack/stack.ts";
+import { withChosenBuilds } from "../../../docker/compose/up/builds.ts";
+import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { consentedBuilds } from "../stack/build-consent.ts";
+import { deployedServices } from "../stack/deployed.ts";
+import { loadStack, readProject } from "../stack/load.ts";
+import type { PrepareRequest } from "../stack/prepare.ts";
+import { type ScannedBinds, scanBinds } from "./binds.ts";
+import { localPaths } from "./local-paths.ts";
+
+/** The mounts in its spec are incomplete until `withStoredBinds`. */
+export interface LoadedProject extends ConvertedStack {
+  readonly scope: StackScope;
+  readonly binds: ScannedBinds | undefined;
+  readonly deployed: readonly NormalizedService[];
+}
+
+export async function loadForUp(
+  client: OperationClient,
+  request: PrepareRequest,
+  onProgress: OnProgress,
+): Promise<LoadedProject> {
+  const { name: stack, replace = [] } = request;
+  const build = request.build !== undefined;
+  const obstacles = new Obstacles();
+  const project = readProject({ ...request, obstacles }, onProgress);
+  const written = { ...project, stack, notes: new Notes(), obstacles, allowed: [] };
+  const model = build ? withChosenBuilds(written, existsSync) : project.model;
+  const deployed = await deployedServices(client, stack);
+  const local = localPaths(project.reading.directory, project.paths, client.signal);
+  const binds = await scanBinds(client, { ...written, model, local }, { deployed, replace });
+  const scope = { ...written, model: binds?.model ?? model };
+  const converted = loadStack({ ...request, build }, onProgress, scope);
+  reportWarnings(onProgress, scope.notes.lines());
+  for (const each of converted.builds)
+    obstacles.attempt(() => consentedBuilds([each], { ...request, plan: false }, onProgress));
+  return { ...converted, scope, binds, deployed };
+}

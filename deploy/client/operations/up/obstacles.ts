@@ -1,0 +1,55 @@
+// Adds the obstacles that only the cluster knows to those of a project's files.
+
+import { equalValues } from "../../../../proto/base/equal.ts";
+import { isTemplate } from "../../../../proto/model/task/template.ts";
+import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { locationOf } from "../../../docker/compose/location.ts";
+import { type StackScope, fullName } from "../../../docker/compose/stack/scope.ts";
+import { locateObstacle, withoutObstacles } from "../../../docker/compose/up/obstacles.ts";
+import type { OperationClient } from "../../operation.ts";
+import type { PreparedStack } from "../stack/prepare.ts";
+import { sendStack } from "../stack/send.ts";
+import type { LoadedProject } from "./load.ts";
+
+const DRY_RUNS_MAX = 12;
+
+/** A dry run finds only the first obstacle of each object, so it is repeated without those that it found. */
+export async function addPlanObstacles(
+  client: OperationClient,
+  { logins, prune, spec }: PreparedStack & { readonly prune: boolean },
+  scope: StackScope,
+): Promise<void> {
+  const options = { logins, prune, dryRun: true, listObstacles: true };
+  for (let stack = spec, run = 1; ; run += 1) {
+    const { obstacles } = await sendStack(client, stack, options, () => undefined);
+    const rest = withoutObstacles(stack, obstacles);
+    const isLast = obstacles.length === 0 || run === DRY_RUNS_MAX || equalValues(rest, stack);
+    // Those without a subject sum up the others.
+    for (const obstacle of obstacles.filter(({ subject }) => isLast || subject !== "")) {
+      const at = locateObstacle(obstacle, stack, scope);
+      // The managers take an undeclared object, which is an obstacle already, for an external one.
+      if (at !== undefined || obstacle.field !== "external") scope.obstacles.add(at, obstacle.message);
+    }
+    if (isLast) return;
+    stack = rest;
+  }
+}
+
+/** A node would create such a volume empty, and the application would start without its data. */
+export async function addMissingVolumes(client: OperationClient, { deployed, scope }: LoadedProject): Promise<void> {
+  const mounted = deployed.flatMap(({ spec }) => spec.task.container.mounts).map(({ source }) => source);
+  const needed = Object.entries(scope.model.volumes ?? {})
+    .filter(([, { external }]) => external === true)
+    .map(([key, volume]) => ({ name: fullName(scope, key, volume), at: locationOf(volume, "external") }))
+    .filter(({ name }) => !mounted.includes(name) && !isTemplate(name));
+  if (needed.length === 0) return;
+  const control = await client.control();
+  const { volumes } = await collectPages(
+    control.listClusterVolumes({ filters: [], sizes: false }, { signal: client.signal }),
+  );
+  for (const { at, name } of needed.filter((each) => !volumes.some((volume) => volume.name === each.name)))
+    scope.obstacles.add(
+      at,
+      `volume "${name}" is declared as external, but no available node has it: create it with "tsswarm volume create ${name}"`,
+    );
+}

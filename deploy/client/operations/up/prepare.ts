@@ -1,0 +1,80 @@
+// Turns a project into the stack that the managers get. Nothing is built or uploaded until it has no obstacles.
+
+import { PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
+import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { own } from "../../../docker/compose/location.ts";
+import { placeholderImage } from "../../../docker/compose/stack/container.ts";
+import { keepsImage } from "../../../docker/compose/up/builds.ts";
+import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
+import { areManagersUpgraded } from "../stack/older-managers.ts";
+import { type PrepareRequest, type PreparedStack, pinImages } from "../stack/prepare.ts";
+import { type LoadedProject, loadForUp } from "./load.ts";
+import { withStoredBinds } from "./mounts.ts";
+import { addMissingVolumes, addPlanObstacles } from "./obstacles.ts";
+import { replacementOf } from "./replace.ts";
+import type { FilesStored } from "./store-files.ts";
+import { withAnonymousVolumes } from "./volumes-from.ts";
+
+type Progress = OnProgress<ImageKept | FilesStored>;
+type Project = LoadedProject & { readonly built?: ReadonlyMap<string, Pinned> | undefined };
+
+/** Throws SwarmError with one line for each obstacle. */
+export async function prepareUp(
+  client: OperationClient,
+  request: PrepareRequest,
+  onProgress: Progress,
+): Promise<PreparedStack> {
+  const project = await loadForUp(client, request, onProgress);
+  const { binds, builds, scope } = project;
+  try {
+    await addMissingVolumes(client, project);
+    const draft = await complete(client, { ...request, project, plan: true, resolveImage: "never" }, () => undefined);
+    await addPlanObstacles(client, { ...draft, prune: request.prune === true }, scope);
+  } catch (error) {
+    scope.obstacles.addError(error);
+  }
+  scope.obstacles.check();
+  if (request.plan)
+    reportWarnings(
+      onProgress,
+      builds.map(
+        ({ image, service }) => `Would build ${image} for service ${service}; changes to that image are not shown`,
+      ),
+    );
+  const built = request.plan || builds.length === 0 ? undefined : await request.build?.(builds);
+  const prepared = await complete(client, { ...request, project: { ...project, built } }, onProgress);
+  return { ...prepared, replacements: binds?.replaced.map((volume) => replacementOf(prepared.spec, volume)) ?? [] };
+}
+
+/** Adds the stored files, the images' digests and their volumes. */
+async function complete(
+  client: OperationClient,
+  { project, ...request }: PrepareRequest & { readonly project: Project },
+  onProgress: Progress,
+): Promise<PreparedStack> {
+  const stack = await withStoredBinds(client, { ...project, stack: project.spec, plan: request.plan }, onProgress);
+  // A deployer's plan needs the credentials too, but older managers would store them.
+  const withRegistryAuth = request.withRegistryAuth === true && (await areManagersUpgraded(client));
+  const options = { ...request, stack, withRegistryAuth, deployed: project.deployed };
+  const prepared = await pinImages(
+    client,
+    { ...options, pinOf: (spec, before) => pinOf(project, { spec, before }) },
+    onProgress,
+  );
+  const services = withAnonymousVolumes(prepared.spec.services, { ...project, stack: stack.name }, onProgress);
+  return { ...prepared, spec: { ...stack, services } };
+}
+
+/** A service without a digest keeps its current one. */
+function pinOf(
+  { builds, built, scope: { model, stack } }: Project,
+  { before, spec }: { readonly spec: NormalizedServiceSpec; readonly before: NormalizedServiceSpec | undefined },
+): Pinned | undefined {
+  const { image } = spec.task.container;
+  const current = before?.task.container.image === image ? before.task.container : undefined;
+  if (image === placeholderImage(stack) || builds.some((build) => build.image === image))
+    return built?.get(image) ?? (current === undefined ? { ...UNPINNED, digest: PLANNED_DIGEST } : UNPINNED);
+  const isPulled = current !== undefined && current.localImage === undefined;
+  return isPulled && keepsImage(own(model.services, spec.name.slice(stack.length + 1)) ?? {}) ? UNPINNED : undefined;
+}
