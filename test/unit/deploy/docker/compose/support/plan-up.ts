@@ -1,0 +1,40 @@
+// Plans a project with `up` on a fake cluster, as a user who allows its privileges and creates its external objects.
+
+import assert from "node:assert/strict";
+import { Readable } from "node:stream";
+import { FileKind } from "../../../../../../proto/gen/files.ts";
+import { FileSpec } from "../../../../../../proto/gen/specs.ts";
+import { PRIVILEGES } from "../../../../../../proto/model/service/privileges.ts";
+import { type CommandOutcome, runCommand } from "../../../../../support/cli/run-command.ts";
+import { LOCAL } from "../../../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../../../support/clusters/stack-cluster.ts";
+
+const MISSING = /:\d+: (\w+) "(.*)" is declared as external/g;
+
+export async function planUp(
+  files: readonly string[],
+  env: Readonly<Record<string, string>>,
+  cluster: StackCluster = new StackCluster(),
+): Promise<CommandOutcome> {
+  cluster.fake.createNetwork("host", { driver: "host" });
+  cluster.fake.createNetwork("none", { driver: "null" });
+  const volumes: { readonly name: string }[] = [];
+  const flags = ["--plan", "-p", "app", "--allow", Object.keys(PRIVILEGES).join(",")];
+  const plan = (): Promise<CommandOutcome> =>
+    runCommand(["up", ...files.flatMap((file) => ["-f", file]), ...flags], {
+      env: { DOCKER_CONFIG: "/nonexistent", ...env },
+      local: { resolveImage: () => Promise.resolve({ digest: "", platforms: [], warning: "", volumes: { paths: [] } }) },
+      control: { ...cluster.client, listClusterVolumes: () => Readable.from([{ volumes }]) },
+    });
+  const first = await plan();
+  const missing = [...first.err.matchAll(MISSING)];
+  for (const [, noun, name = ""] of missing) {
+    const kind = noun === "secret" ? FileKind.SECRET : FileKind.CONFIG;
+    if (noun === "volume") volumes.push({ name });
+    else if (noun === "network") cluster.fake.createNetwork(name, {});
+    else await cluster.control.createFile({ kind, spec: FileSpec.create({ name }), data: Buffer.from("1") }, LOCAL);
+  }
+  const last = missing.length === 0 ? first : await plan();
+  assert.doesNotMatch(last.err, MISSING, "the first run reports all missing objects");
+  return last;
+}
