@@ -93,6 +93,7 @@ const PACKAGES = {
 /** Profiles that run no containers, so they need neither root nor kernel features. */
 const ROOTLESS = ["check", "build", "cross", "unit", "fuzz"];
 
+const IPTABLES = ["iptables", "libip4tc2", "libip6tc2", "libnfnetlink0", "libnetfilter-conntrack3"];
 const erlang = (name) => `erlang-${name}`;
 
 /** Packages by cache directory. They are only unpacked, because installing them would start servers. */
@@ -100,12 +101,9 @@ const UNPACKED = {
   "registry-tools": ["docker-registry", "skopeo", "libgpgme11", "libassuan0", "libdevmapper1.02.1"],
   "image-peers": ["docker.io", "containerd", "runc", "umoci"],
   "build-peers": ["podman", "buildah", "conmon", "runc", "libsubid4", "libglib2.0-0"],
+  iptables: IPTABLES,
   firewalls: [
-    "iptables",
-    "libip4tc2",
-    "libip6tc2",
-    "libnfnetlink0",
-    "libnetfilter-conntrack3",
+    ...IPTABLES,
     "ufw",
     "firewalld",
     ...["firewall", "nftables", "jsonschema", "pyrsistent", "attr"].map((name) => `python3-${name}`),
@@ -176,7 +174,7 @@ const TOOLS = {
   network: ["image-peers", "firewalls"],
   images: ["registry-tools", "build-peers", "dockerd", "runc"],
   docker: ["dockerd", "log-collectors", "runc", "ansible", "postgresql"],
-  compose: ["dockerd", "runc"],
+  compose: ["dockerd", "runc", "iptables"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
   volumes: ["postgresql", "registry-tools", "sshd"],
   security: ["postgresql", "dockerd"],

@@ -84,7 +84,7 @@ for (const [client, program] of Object.entries({ tsswarm: `${BIN_DIR}/tsswarm`, 
   });
 
 async function pullWithDockerd(name: string): Promise<void> {
-  const dockerd = await startDockerd({ netns, address: lab.address("m1") });
+  const dockerd = await startDockerd({ neighbor: { netns, address: lab.address("m1") } });
   await using _stop = { [Symbol.asyncDispose]: () => dockerd.stop() };
   const docker = (...args: string[]): Promise<string> => output(dockerd.docker(args));
   for (const platform of PLATFORMS) {

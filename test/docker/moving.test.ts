@@ -26,7 +26,9 @@ test("the guide moves a stack with its secret, config, data and port", { skip: !
   // With dockerd in their PATH, the daemons leave Docker's ports free.
   process.env["PATH"] = `${process.env["PATH"]}:${cachePath("dockerd/usr/sbin")}`;
   const lab = await openTestLab({ name: "move", workers: 1 });
-  const dockerd = await startDockerd({ netns: labNodePaths(lab.lab.name, "m1").netns, address: lab.address("m1") });
+  const dockerd = await startDockerd({
+    neighbor: { netns: labNodePaths(lab.lab.name, "m1").netns, address: lab.address("m1") },
+  });
   t.after(() => dockerd.stop());
   const env = {
     PATH: `${dirname(DOCKER_CLI)}:${BIN_DIR}:${process.env["PATH"]}`,

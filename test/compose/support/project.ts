@@ -24,12 +24,11 @@ export class Project {
   /** Where the CLI finds them. Nodes have no such directory. */
   readonly clientDir: string;
 
-  /** The directory is named after the stack. */
-  constructor(lab: TestLab, name: string, files: Files) {
+  constructor(lab: TestLab, name: string, files: Files, directory = name) {
     this.#lab = lab;
     this.#name = name;
-    this.dir = `${lab.scratch}/projects/${name}`;
-    this.clientDir = `${lab.scratch}/home/${name}`;
+    this.dir = `${lab.scratch}/projects/${directory}`;
+    this.clientDir = `${lab.scratch}/home/${directory}`;
     mkdirSync(`${lab.scratch}/home`, { recursive: true });
     this.write(files);
   }

@@ -9,12 +9,13 @@ import { basename, delimiter, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { openCgroups } from "../../../native/index.ts";
 import { type Ran, type RunOptions, runProgram } from "../../cluster/support/program.ts";
+import { libraryPath } from "../../stateful/support/debian-image.ts";
 import { cachePath } from "../../support/setup-cache.ts";
 
 export const DOCKER_CLI: string = cachePath("dockerd/usr/bin/docker");
 const PROGRAMS = ["dockerd/usr/bin", "dockerd/usr/sbin", "runc/usr/sbin"].map(cachePath);
 const DEMO_IMAGE = join(import.meta.dirname, "../../../dist/demo-image.tar");
-const ADDRESS = "192.168.200.1";
+export const ADDRESS = "192.168.200.1";
 /** Not the default, which a neighbor uses. */
 const PORT = 2378;
 const TIMEOUT_MS = 60_000;
@@ -28,6 +29,9 @@ const INIT = `
   mount -t tmpfs run /run
   dockerd --config-file "$1/daemon.json" >"$1/log" 2>&1 &
   read -r _`;
+const IPTABLES = `#!/bin/sh
+export LD_LIBRARY_PATH="${libraryPath(cachePath("iptables"))}"
+XTABLES_LIBDIR="$LD_LIBRARY_PATH/xtables" exec "${cachePath("iptables/usr/sbin/iptables-nft")}" "$@"`;
 
 export interface Dockerd {
   /** The path of its API socket. */
@@ -43,8 +47,14 @@ export interface Neighbor {
   readonly address: string;
 }
 
+interface DockerdOptions {
+  readonly neighbor?: Neighbor;
+  /** Gives it iptables, without which containers cannot resolve names. The setup profile `compose` unpacks it. */
+  readonly hasFirewall?: boolean;
+}
+
 /** Resolves once the swarm exists and has the image `tsswarm/demo:1`. */
-export async function startDockerd(neighbor?: Neighbor): Promise<Dockerd> {
+export async function startDockerd({ neighbor, hasFirewall = false }: DockerdOptions = {}): Promise<Dockerd> {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-dockerd-"));
   const socket = join(dir, "sock");
   const cgroup = `/${basename(dir)}`;
@@ -53,10 +63,11 @@ export async function startDockerd(neighbor?: Neighbor): Promise<Dockerd> {
     hosts: [`unix://${socket}`, "unix:///run/docker.sock"],
     "cgroup-parent": cgroup,
     "exec-opts": ["native.cgroupdriver=cgroupfs"],
-    iptables: false,
+    iptables: hasFirewall,
     ip6tables: false,
   };
   writeFileSync(join(dir, "daemon.json"), JSON.stringify(config));
+  if (hasFirewall) writeFileSync(join(dir, "iptables"), IPTABLES, { mode: 0o755 });
   const [program, net, script] =
     neighbor === undefined
       ? ["unshare", "--net", PRIVATE_NETWORK + INIT]
@@ -65,7 +76,7 @@ export async function startDockerd(neighbor?: Neighbor): Promise<Dockerd> {
     program,
     [net, "unshare", "--pid", "--mount-proc", "--kill-child", "sh", "-ec", script, "sh", dir],
     {
-      env: { ...process.env, PATH: [...PROGRAMS, process.env["PATH"]].join(delimiter) },
+      env: { ...process.env, PATH: [dir, ...PROGRAMS, process.env["PATH"]].join(delimiter) },
       stdio: ["pipe", "ignore", "inherit"],
     },
   );
