@@ -110,6 +110,7 @@ volumes: { site: , manuals: }`,
   checks: { worker: "holds /site/settings configured", web: "holds /assets/app.css compiled" },
 };
 
+/** Compose 5.5 ignores the `:ro` of `volumes_from`, which `up` honors, so it cannot be compared. */
 const inherited: Sample = {
   title: "volumes_from shares every kind of mount",
   name: "inherit",
@@ -121,7 +122,7 @@ services:
     ${on("w2")}
     volumes: ["named:/named", /anonymous, "./data:/data", "./conf:/conf:ro", "/etc/shells:/shells:ro"]
   cron: { ${IMAGE}, volumes_from: [app] }
-  backup: { ${IMAGE}, volumes_from: ["app:ro"] }
+  backup: { ${IMAGE}, volumes_from: [cron] }
 volumes: { named: }`,
     "conf/app.ini": "setting",
   },
