@@ -21,10 +21,21 @@ export interface Site {
   readonly newVisitor: () => Promise<Page>;
 }
 
-/** Imports the images, which are given by name, and deploys the stack. */
+/** The files of each image, by its name. */
+type Images = Readonly<Record<string, readonly TarMember[]>>;
+
+export async function importImages(lab: TestLab, images: Images): Promise<void> {
+  const archive = join(lab.scratch, "image.tar");
+  for (const [image, members] of Object.entries(images)) {
+    await writeFile(archive, writeTar(members));
+    await lab.run("import", archive, image);
+  }
+}
+
+/** Imports the images and deploys the stack. */
 export async function openSite(options: {
   readonly name: string;
-  readonly images: Readonly<Record<string, readonly TarMember[]>>;
+  readonly images: Images;
   readonly stack: string;
 }): Promise<Site> {
   const { images, name, stack } = options;
@@ -32,11 +43,8 @@ export async function openSite(options: {
   const forward = await openForward();
   await forward.to(lab, "w1", forward.port);
   await lab.run("swarm", "update", "--router-https-port", `${forward.port}`);
-  const [archive, stackFile] = [join(lab.scratch, "image.tar"), join(lab.scratch, "stack.yml")];
-  for (const [image, members] of Object.entries(images)) {
-    await writeFile(archive, writeTar(members));
-    await lab.run("import", archive, image);
-  }
+  await importImages(lab, images);
+  const stackFile = join(lab.scratch, "stack.yml");
   await writeFile(stackFile, stack);
   await lab.run("stack", "deploy", "--detach=false", "-c", stackFile, name);
 
