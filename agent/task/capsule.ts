@@ -65,7 +65,7 @@ export async function saveCapsule(deps: TaskDeps, { exit, monitor, status, task,
   }
 }
 
-export async function capsuleOf(source: CapsuleSource, signal: AbortSignal): Promise<Capsule> {
+async function capsuleOf(source: CapsuleSource, signal: AbortSignal): Promise<Capsule> {
   const { checks, exit, reason, status, task } = source;
   const error = exitError(status, task.spec.limits);
   return {

@@ -7,7 +7,7 @@ import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { completionsOf, isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { liveServiceNamed, liveServices } from "../../store/lookups.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";
 
@@ -16,9 +16,11 @@ type Spec = NormalizedServiceSpec;
 const FIELD = "task.network_of";
 
 export function sidecarsOf(view: ReadTx, target: Spec): readonly Spec[] {
-  return liveServices(view)
-    .map(({ spec }) => spec)
-    .filter((spec) => spec.task.networkOf?.service === target.name && isSameStack(spec, target));
+  return followersOf(view, target).filter(({ task }) => task.networkOf?.service === target.name);
+}
+
+function followersOf(view: ReadTx, target: Spec): readonly Spec[] {
+  return view.services.byFollowed(target.name).flatMap(({ spec }) => (isSameStack(spec, target) ? [spec] : []));
 }
 
 /** Throws InvalidArgument if the spec is not valid as a sidecar, or as the target of existing ones. */
@@ -59,15 +61,9 @@ export function checkUnlistedSidecars(
 /** This also covers services that share only volumes. */
 function checkReplicas(view: ReadTx, spec: Spec): void {
   const { follows } = spec.task.placement;
-  if (follows.length === 0 && isSingle(spec)) return;
-  const other = liveServices(view)
-    .map((service) => service.spec)
-    .filter(
-      (each) =>
-        follows.includes(each.name) || (each.task.placement.follows.includes(spec.name) && isSameStack(each, spec)),
-    )
-    .find((each) => !isSingle(spec) || !isSingle(each));
-  const name = other?.name ?? (isSingle(spec) ? undefined : follows[0]);
+  const name = isSingle(spec)
+    ? follows.find((other) => !isSingle(liveServiceNamed(view, other)?.spec ?? spec))
+    : (follows[0] ?? followersOf(view, spec)[0]?.name);
   if (name !== undefined)
     throw fieldError(
       "mode",

@@ -46,7 +46,12 @@ export function withKeptVolumes(
     const key = anonymousKey({ service: spec.name.slice(stack.length + 1), target: cleanPath(target) });
     const message = `service ${spec.name}: the anonymous volume at ${target} is kept, so the task stays on its node`;
     if (!had.includes(target)) onProgress({ kind: "warning", message });
-    return { ...mount, source: `${stack}_${key}`, volumeLabels: { ...volumeLabels, [STACK_LABEL]: stack } };
+    return {
+      ...mount,
+      ...(isShared && { volumeSingleCopy: true }),
+      source: `${stack}_${key}`,
+      volumeLabels: { ...volumeLabels, [STACK_LABEL]: stack },
+    };
   });
   return { ...service, spec: withMounts(spec, named) };
 }
