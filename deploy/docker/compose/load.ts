@@ -109,7 +109,9 @@ function begin(request: LoadRequest, sources: Sources, dialect: Dialect): Combin
   };
   const envFiles = request.envFiles.map((path) => ({ path, absolute: resolve(cwd, path) }));
   const env = withEnvFiles(envFiles, reading);
-  const profiles = request.profiles.length > 0 ? request.profiles : (env["COMPOSE_PROFILES"]?.split(",") ?? []);
+  // Without profiles, Compose enables the one with the empty name.
+  const listed = env["COMPOSE_PROFILES"]?.split(",") ?? (isUp ? [""] : []);
+  const profiles = request.profiles.length > 0 ? request.profiles : listed;
   return { sources, reading: { ...reading, env }, profiles: profiles.map((name) => name.trim()), above: [] };
 }
 

@@ -51,11 +51,11 @@ export class Obstacles extends Notes {
   }
 
   /** Throws SwarmError with one line for each obstacle, if there are any. */
-  check(): void {
+  check(...heading: readonly string[]): void {
     const lines = this.lines();
     if (lines.length === 0) return;
     const rest = lines.length > OBSTACLES_MAX ? ["and more"] : [];
-    const message = [...lines.slice(0, OBSTACLES_MAX), ...rest].join("\n");
+    const message = [...heading, ...lines.slice(0, OBSTACLES_MAX), ...rest].join("\n");
     throw this.#first === undefined ? invalid(message) : rewrap(this.#first, message);
   }
 }

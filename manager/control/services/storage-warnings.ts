@@ -49,9 +49,11 @@ function twoWriterWarnings(spec: NormalizedServiceSpec): string[] {
   const mounts = singleWriterMounts(spec);
   const orders = (["update", "rollback"] as const).filter((key) => spec[key].order === UpdateConfig_Order.START_FIRST);
   if (mounts.length === 0 || orders.length === 0) return [];
+  const fix =
+    UP_LABEL in spec.labels ? "order: stop-first" : orders.map((key) => `--${key}-order stop-first`).join(" ");
   return [
     `${orders.join(" and ")} order start-first lets two tasks write to ${listed(mounts.map(mountTitle))} at the same time, ` +
-      `which can corrupt the data: use ${orders.map((key) => `--${key}-order stop-first`).join(" ")} unless the application supports it`,
+      `which can corrupt the data: use ${fix} unless the application supports it`,
   ];
 }
 

@@ -2,7 +2,7 @@
 
 import { PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
-import { own } from "../../../docker/compose/location.ts";
+import { fullName } from "../../../docker/compose/stack/scope.ts";
 import { placeholderImage } from "../../../docker/compose/stack/container.ts";
 import { keepsImage } from "../../../docker/compose/up/builds.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
@@ -34,7 +34,7 @@ export async function prepareUp(
   } catch (error) {
     scope.obstacles.addError(error);
   }
-  scope.obstacles.check();
+  scope.obstacles.check(`cannot deploy ${scope.stack}, so nothing was changed:`);
   if (request.plan)
     reportWarnings(
       onProgress,
@@ -68,13 +68,15 @@ async function complete(
 
 /** A service without a digest keeps its current one. */
 function pinOf(
-  { builds, built, scope: { model, stack } }: Project,
+  { builds, built, scope }: Project,
   { before, spec }: { readonly spec: NormalizedServiceSpec; readonly before: NormalizedServiceSpec | undefined },
 ): Pinned | undefined {
   const { image } = spec.task.container;
   const current = before?.task.container.image === image ? before.task.container : undefined;
-  if (image === placeholderImage(stack) || builds.some((build) => build.image === image))
+  if (image === placeholderImage(scope.stack) || builds.some((build) => build.image === image))
     return built?.get(image) ?? (current === undefined ? { ...UNPINNED, digest: PLANNED_DIGEST } : UNPINNED);
   const isPulled = current !== undefined && current.localImage === undefined;
-  return isPulled && keepsImage(own(model.services, spec.name.slice(stack.length + 1)) ?? {}) ? UNPINNED : undefined;
+  const [, service = {}] =
+    Object.entries(scope.model.services ?? {}).find(([key]) => fullName(scope, key) === spec.name) ?? [];
+  return isPulled && keepsImage(service) ? UNPINNED : undefined;
 }

@@ -2,6 +2,7 @@
 // environments in each file and then merges. Compose follows `include` and `extends`, merges, and resolves them last.
 
 import { dirname, join } from "node:path";
+import { cleanPath } from "../../../../proto/base/path.ts";
 import { ORIGIN, errorAt, locationOf, mapNamed } from "../location.ts";
 import { type ReadContext, absolutePath } from "../read-context.ts";
 import { member } from "../schema/field.ts";
@@ -58,7 +59,8 @@ export function combineForCompose(files: readonly Source[], how: CombineContext)
       return [...parts, resolveExtends(model, { path: file.path, reading, sources })];
     }),
   );
-  const model = models.reduce((base, over) => mergeModels({ base, over }, "compose"));
+  const merged = models.reduce((base, over) => mergeModels({ base, over }, "compose"));
+  const model = reading.isUp ? { ...merged, services: mapNamed(merged.services, withUniqueMounts) } : merged;
   const isOn = ({ profiles: own = [] }: Service): boolean =>
     own.length === 0 || [...own, "*"].some((profile) => profiles.includes(profile));
   // The env files of disabled services need not exist. An including file may still enable those services.
@@ -68,6 +70,12 @@ export function combineForCompose(files: readonly Source[], how: CombineContext)
   );
   if (how.above.length > 0) return { ...on, services: { ...model.services, ...on.services } };
   return { ...on, [INACTIVE]: mapNamed(model.services, (each) => (isOn(each) ? undefined : each)) };
+}
+
+/** As in Compose, the last mount at a path wins, even within one file. */
+function withUniqueMounts(service: Service): Service {
+  const byTarget = new Map(service.volumes?.map((mount) => [cleanPath(mount.target ?? ""), mount]));
+  return { ...service, volumes: service.volumes && [...byTarget.values()] };
 }
 
 /** An included file is a separate project, with its own directory and its own .env. */

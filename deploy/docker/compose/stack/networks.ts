@@ -68,12 +68,14 @@ export function attachmentsOf(member: Member, scope: StackScope): readonly Netwo
   if (service.networkOf !== undefined) return [];
   const alone = networkOfMode(service, scope);
   if (alone !== undefined) return [createMessage(NetworkAttachmentConfig, { target: alone })];
+  // The two differ if the name was shortened, and discovery recognizes the second.
+  const keys = new Set([member.key, fullName(scope, member.key).slice(scope.stack.length + 1)]);
   const attachments = networksOf(service).map((key) => {
     const target = fullName(scope, key, own(scope.model.networks, key));
     const attachment = own(service.networks, key) ?? {};
     const unknown = ["interface_name", "link_local_ips", "mac_address", "priority", "gw_priority"];
     warnIgnored(scope, attachment, Object.fromEntries(unknown.map((each) => [each, NO_SETTING])));
-    const aliases = [...(attachment.aliases ?? []), ...(PREDEFINED_NETWORKS.includes(target) ? [] : [member.key])];
+    const aliases = [...(attachment.aliases ?? []), ...(PREDEFINED_NETWORKS.includes(target) ? [] : keys)];
     return createMessage(NetworkAttachmentConfig, {
       target,
       aliases: scope.reading.isUp ? [...new Set(aliases)] : aliases,

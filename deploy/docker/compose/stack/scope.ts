@@ -19,9 +19,18 @@ export interface StackScope extends Project {
 
 type Labels = Readonly<Record<string, string>>;
 
+const SERVICE_NAME_MAX = 63;
+
 /** The name with the stack prefix ("shop_db"), unless the resource sets its own name. */
-export function fullName({ stack }: StackScope, key: string, { name = "" }: Resource = {}): string {
-  return name === "" ? `${stack}_${key}` : name;
+export function fullName({ model, reading, stack }: StackScope, key: string, resource?: Resource): string {
+  const name = resource?.name || `${stack}_${key}`;
+  const isService = resource === undefined && own(model.services, key) !== undefined;
+  if (!reading.isUp || !isService || name.length <= SERVICE_NAME_MAX) return name;
+  // Compose has no such limit. The key remains the service's DNS name.
+  const hash = Buffer.from(key)
+    .reduce((sum, byte) => (sum * 131 + byte) % 2 ** 32, 0)
+    .toString(36);
+  return `${stack}_${key.slice(0, SERVICE_NAME_MAX - `${stack}_-${hash}`.length)}-${hash}`;
 }
 
 export function stackLabels({ stack }: StackScope, labels: Labels | undefined): Labels {

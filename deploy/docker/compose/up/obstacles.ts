@@ -63,7 +63,8 @@ function locateSetting(
     service.ports?.find(
       ({ published = 0, target }) => target === port?.targetPort && published === port?.publishedPort,
     ) ?? service.volumes?.find(({ target }) => target === mount?.target);
-  return item === undefined ? locationOf(service, KEYS.get(setting) ?? setting) : locationOf(item);
+  const key = setting === "limits" && service.mem_limit !== undefined ? "mem_limit" : (KEYS.get(setting) ?? setting);
+  return item === undefined ? locationOf(service, key) : locationOf(item);
 }
 
 /** The result is good only for another dry run. */

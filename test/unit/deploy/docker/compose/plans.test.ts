@@ -15,6 +15,7 @@ const DATA = Buffer.from("made up");
 const REFUSED: readonly (readonly [RegExp, readonly number[]])[] = [
   // Features that Docker supports and tsswarm does not.
   [/:\d+: volume \S+ invalid volume driver .* managed plugins are not supported/, [79, 83]],
+  [/no available node reports volume driver pxd/, [297]],
   // Ports that Docker would publish on all addresses.
   [/:\d+: port \d+ cannot be published only on 127.0.0.1/, [58, 192, 269]],
   // Files that Docker cannot run either: partial projects, build-only files, and variables with placeholder values.

@@ -137,7 +137,8 @@ test("a deployer can neither name a volume plugin nor take over the volume that 
   await assertDenied(bench.submit(stack(text("{ driver: rclone }"))), /volume driver rclone/);
   await bench.submit(stack(text("{}")));
   bench.finish();
-  // No node has the plugin, so the deploy fails.
+  // The node that lists the plugin never describes it, so the deploy times out.
+  bench.drivers.set("n1", ["rclone"]);
   await bench.deploy(stack(text("{ driver: rclone }")), { noRollback: true });
   assert.equal(bound(), undefined);
   await assertDenied(bench.submit(stack(text("{}"))), /requires the grant volume=shop_data/);

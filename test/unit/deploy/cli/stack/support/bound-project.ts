@@ -8,14 +8,18 @@ import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 import { type ImageVolumes, type Mount, Mount_Type } from "../../../../../../proto/gen/specs.ts";
 import { DIRECTORY_LABEL } from "../../../../../../proto/model/volume/directory.ts";
-import { type CommandOutcome, runCommand } from "../../../../../support/cli/run-command.ts";
+import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../../support/cli/run-command.ts";
 import { StackCluster } from "../../../../../support/clusters/stack-cluster.ts";
 
 /** By service, its `volumes` or all of its keys. */
 type Services = Readonly<Record<string, object>>;
 
 export class BoundProject {
-  readonly cluster: StackCluster = new StackCluster();
+  cluster: StackCluster = new StackCluster();
+  /** Replaces calls of the cluster. */
+  control: CommandSetup["control"] = {};
+  /** What every image name resolves to. */
+  digest = "";
   /** The entries of each uploaded archive, by digest. */
   readonly uploads: Map<string, readonly string[]> = new Map();
   dir: string;
@@ -82,7 +86,7 @@ export class BoundProject {
     return runCommand(words, {
       env: { DOCKER_CONFIG: "/nonexistent", HOME: "/home/ann", PWD: this.dir },
       local: {
-        resolveImage: () => Promise.resolve({ digest: "", platforms: [], warning: "", volumes }),
+        resolveImage: () => Promise.resolve({ digest: this.digest, platforms: [], warning: "", volumes }),
         async *storeFiles(messages) {
           const input = Buffer.concat(
             (await Array.fromAsync(messages)).flatMap(({ part }) => (part?.$case === "chunk" ? [part.value] : [])),
@@ -98,6 +102,7 @@ export class BoundProject {
       },
       control: {
         ...cluster.client,
+        ...this.control,
         async *replicateFiles({ digest }) {
           yield await Promise.resolve({ found: uploads.has(digest) });
         },

@@ -16,14 +16,18 @@ export async function planUp(
   env: Readonly<Record<string, string>>,
   cluster: StackCluster = new StackCluster(),
 ): Promise<CommandOutcome> {
-  cluster.fake.createNetwork("host", { driver: "host" });
-  cluster.fake.createNetwork("none", { driver: "null" });
+  // The fake gives every network a subnet, which must not take one that a file names.
+  const subnet = (range: string) => [{ subnet: range, gateway: "", ipRange: "" }];
+  cluster.fake.createNetwork("host", { driver: "host", ipam: subnet("192.0.2.0/24") });
+  cluster.fake.createNetwork("none", { driver: "null", ipam: subnet("198.51.100.0/24") });
   const volumes: { readonly name: string }[] = [];
   const flags = ["--plan", "-p", "app", "--allow", Object.keys(PRIVILEGES).join(",")];
   const plan = (): Promise<CommandOutcome> =>
     runCommand(["up", ...files.flatMap((file) => ["-f", file]), ...flags], {
       env: { DOCKER_CONFIG: "/nonexistent", ...env },
-      local: { resolveImage: () => Promise.resolve({ digest: "", platforms: [], warning: "", volumes: { paths: [] } }) },
+      local: {
+        resolveImage: () => Promise.resolve({ digest: "", platforms: [], warning: "", volumes: { paths: [] } }),
+      },
       control: { ...cluster.client, listClusterVolumes: () => Readable.from([{ volumes }]) },
     });
   const first = await plan();
