@@ -23,16 +23,17 @@ export function withSidecars(scope: StackScope): Model {
   const resolve = (written: Service, chain: readonly string[]): Service => {
     const name = chain.at(-1) ?? "";
     const find: Find = (setting, reference) => {
-      const reject = (problem: string): undefined =>
-        void obstacles.add(locationOf(written, setting), `service ${name}: ${setting} ${reference} ${problem}`);
+      const reject = (problem: string): void =>
+        obstacles.add(locationOf(written, setting), `service ${name}: ${setting} ${reference} ${problem}`);
       const key = keyOf(reference, services);
       const other = own(services, key);
-      if (other === undefined) return reject("is not in this project: declare it, or enable it with --profile");
-      if (chain.includes(key))
-        return reject(`forms the cycle ${[...chain.slice(chain.indexOf(key)), key].join(" -> ")}: remove one link`);
-      if (!isSingle(written) || !isSingle(other))
-        return reject(`needs single replicas: give ${isSingle(other) ? name : key} one replica and no autoscaling`);
-      return { key, service: resolve(other, [...chain, key]) };
+      if (other === undefined) reject("is not in this project: declare it, or enable it with --profile");
+      else if (chain.includes(key))
+        reject(`forms the cycle ${[...chain.slice(chain.indexOf(key)), key].join(" -> ")}: remove one link`);
+      else if (!isSingle(written) || !isSingle(other))
+        reject(`needs single replicas: give ${isSingle(other) ? name : key} one replica and no autoscaling`);
+      else return { key, service: resolve(other, [...chain, key]) };
+      return undefined;
     };
     const service = resolved.get(name) ?? withVolumesFrom(withNetworkOf(written, find, scope), find, scope);
     resolved.set(name, service);
