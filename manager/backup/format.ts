@@ -23,6 +23,8 @@ export interface BackupHeader {
   readonly createdAtMs: number;
   /** The digest of the list of images that are stored beside the state, in a repository. */
   readonly imageCatalog?: string | undefined;
+  /** Decrypts the project files among them. */
+  readonly filesKey?: string | undefined;
   readonly missingImages?: readonly MissingImage[] | undefined;
 }
 
@@ -44,10 +46,10 @@ export function* encodeBackup(
     digest.update(bytes);
     return bytes;
   };
-  const { clusterId, createdAtMs, imageCatalog, index } = header;
+  const { clusterId, createdAtMs, filesKey, imageCatalog, index } = header;
   const missingImages = header.missingImages?.slice(0, MISSING_IMAGES_MAX);
   const text = Buffer.from(
-    JSON.stringify({ version: VERSION, clusterId, index, createdAtMs, imageCatalog, missingImages }),
+    JSON.stringify({ version: VERSION, clusterId, index, createdAtMs, imageCatalog, filesKey, missingImages }),
   );
   yield hashed(Buffer.concat([MAGIC, lengthPrefix(text), text]));
   for (const piece of pieces) {
@@ -87,7 +89,7 @@ function parseHeader(text: Buffer): BackupHeader {
   } catch (error) {
     throw invalidBackup(`its header cannot be read: ${errorText(error)}`);
   }
-  const { clusterId, createdAtMs, imageCatalog, index, missingImages, version } = header;
+  const { clusterId, createdAtMs, filesKey, imageCatalog, index, missingImages, version } = header;
   if (version !== VERSION)
     throw invalidBackup(
       `it has format version ${String(version)}, but this tsswarm reads version ${VERSION}; use a newer tsswarm`,
@@ -99,6 +101,7 @@ function parseHeader(text: Buffer): BackupHeader {
     createdAtMs: createdAtMs as number,
     index: index as number,
     ...(typeof imageCatalog === "string" && { imageCatalog }),
+    ...(typeof filesKey === "string" && { filesKey }),
     ...(Array.isArray(missingImages) && { missingImages }),
   };
 }

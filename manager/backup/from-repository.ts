@@ -44,18 +44,19 @@ export async function fetchClusterState(
       throw rewrap(error, `cannot read ${name}: ${error.message}; if it is damaged, use ${previous}`);
     },
   );
-  const { clusterId, createdAtMs, imageCatalog, index, missingImages } = await authenticate(chunks, passphrase).catch(
-    (error: unknown) => {
-      if (!isSwarmError(error, "InvalidArgument")) throw error;
-      const why = "it may be forged, or older than a change of the passphrase";
-      throw preconditionError(`${name} was not made with this passphrase (${errorText(error)}): ${why}; ${LIST}`);
-    },
-  );
+  const { clusterId, createdAtMs, filesKey, imageCatalog, index, missingImages } = await authenticate(
+    chunks,
+    passphrase,
+  ).catch((error: unknown) => {
+    if (!isSwarmError(error, "InvalidArgument")) throw error;
+    const why = "it may be forged, or older than a change of the passphrase";
+    throw preconditionError(`${name} was not made with this passphrase (${errorText(error)}): ${why}; ${LIST}`);
+  });
   if (ref === "" && (clusterId !== listed.clusterId || listed.createdAtMs - createdAtMs > UPLOAD_DELAY_MS_MAX))
     throw preconditionError(
       `${name} is listed as the newest, but holds the state of cluster ${clusterId} from ${new Date(createdAtMs).toISOString()}: a node may have uploaded it again; ${LIST}`,
     );
-  return { id: listed.id, clusterId, createdAtMs, index, imageCatalog, missingImages, chunks };
+  return { id: listed.id, clusterId, createdAtMs, index, imageCatalog, filesKey, missingImages, chunks };
 }
 
 function choose(backups: readonly StoredBackup[], ref: string): StoredBackup {
@@ -84,11 +85,13 @@ export async function openBackupImages(
   const {
     id: backupId,
     imageCatalog: catalog,
+    filesKey,
     missingImages = [],
   } = await fetchClusterState(repositories, request, signal);
   if (catalog === undefined) return undefined;
   return {
     catalog,
+    filesKey,
     missingImages,
     read: (digest) => repositories.fetchBlob(request.repository, { backupId, digest }, signal),
   };

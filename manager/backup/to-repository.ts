@@ -1,5 +1,6 @@
 // Stores the cluster's encrypted state in a backup destination, with the images that only the cluster has.
 
+import { createHmac } from "node:crypto";
 import type { Clock } from "../../proto/base/clock.ts";
 import { preconditionError, unavailable } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -42,12 +43,15 @@ export async function backUpClusterState(
   if (passphrase === "" || repository === undefined)
     throw preconditionError(`destination ${name} has no passphrase: set it with 'tsswarm volume destination update'`);
   const self = store.view().nodes.get(deps.nodeId);
+  // It rarely changes, so the repository can deduplicate what it encrypts.
+  const filesKey = createHmac("sha256", cluster.rootCa.caKeyPem).update(`project files ${passphrase}`).digest("hex");
   const save = async ({ exported, missingImages, warnings }: IncludedImages): Promise<StateBackup> => {
     const header = {
       clusterId: cluster.id,
       index: store.version,
       createdAtMs: clock.now(),
       imageCatalog: exported?.catalog,
+      filesKey: exported && filesKey,
       missingImages,
     };
     const chunks = encryptBackup(encodeBackup(header, store.save()), passphrase, random);
@@ -70,6 +74,7 @@ export async function backUpClusterState(
     {
       use: save,
       previous,
+      filesKey,
       open: (ref) => openBackupImages(deps.repositories, { repository, passphrase, ref }, signal),
     },
     signal,

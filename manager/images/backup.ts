@@ -30,6 +30,8 @@ export interface ImagesRequest<T> {
   /** The destination's latest backup of the state. */
   readonly previous: PreviousBackup | undefined;
   readonly open: OpenBackup;
+  /** Encrypts project files. */
+  readonly filesKey: string;
 }
 
 /** Bounds the warnings, which are stored. */
@@ -41,7 +43,7 @@ const RETRIES_MAX = 2;
 /** The state that `use` saves before it first waits is the one that the warnings describe. */
 export async function withBackupImages<T>(
   deps: BackupImagesDeps,
-  { open, previous, use }: ImagesRequest<T>,
+  { filesKey, open, previous, use }: ImagesRequest<T>,
   signal: AbortSignal,
   retries: number = RETRIES_MAX,
 ): Promise<T> {
@@ -59,7 +61,14 @@ export async function withBackupImages<T>(
     spare.has(digest) &&
     deps.sources.locations.readyNodesWith(digest, "whole").length === 0 &&
     copies.some((each) => each.digest === digest && !unread.has(each.backupId));
-  const images = localImages(deps).map((image) => ({ ...image, isOptional: isOptional(image.digest) }));
+  const files = new Set(
+    imageNeeds(deps.store.view()).flatMap(({ container }) => (container.files ? [container.imageDigest] : [])),
+  );
+  const images = localImages(deps).map((image) => ({
+    ...image,
+    isOptional: isOptional(image.digest),
+    key: files.has(image.digest) ? filesKey : undefined,
+  }));
   const unpinned = unpinnedImages(deps);
   if (images.length + unpinned.length === 0) return use({ missingImages: [], warnings: [] });
   const include = (exported: ExportedImages): Promise<T> => {
@@ -68,7 +77,7 @@ export async function withBackupImages<T>(
       ({ digest }) => !stored.has(digest) || missingInUse(deps, exported, digest).length > 0,
     );
     if (retries > 0 && missing.some(({ digest }) => !before.has(digest)))
-      return withBackupImages(deps, { open, previous, use }, signal, retries - 1);
+      return withBackupImages(deps, { filesKey, open, previous, use }, signal, retries - 1);
     const missingImages = lastCopies(previous, [
       ...missing.filter(({ digest }) => !isOptional(digest)),
       ...unpinned.filter((name) => !spare.has(name)).map((name) => ({ name, digest: "" })),

@@ -13,11 +13,12 @@ import type { ImageStore } from "../../agent/image/store/image-store.ts";
 import { type ScannedFiles, scanFiles } from "../../deploy/client/operations/up/scan-files.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
-import { MountedImage } from "../../proto/gen/specs.ts";
+import { Mount, Mount_Type, MountedImage } from "../../proto/gen/specs.ts";
 import { mountedImageOf } from "../../proto/model/image/mounted-images.ts";
 import { FILES_BYTES_MAX } from "../../proto/model/image/project-files.ts";
 import { type Files, writeFiles } from "../compose/support/files.ts";
 import { openStore, scratch, signal, statuses } from "./support/image-archives.ts";
+import { ImageCluster, restore } from "./support/image-cluster.ts";
 
 /** Returns a directory in a new project. */
 function conf(files: Files = { key: "secret" }): string {
@@ -180,4 +181,16 @@ test("they are removed an hour after the last need, and never while no manager r
   assert.equal(await countAfter(59, "unneeded"), 1);
   assert.equal(await countAfter(1, "unneeded"), 0);
   assert.throws(() => execFileSync("grep", ["-rq", "secret", dir]), { status: 1 });
+});
+
+test("a backup holds them encrypted, and they load only with its key", async () => {
+  const cluster = await ImageCluster.open("m1", "m2");
+  const digest = await upload(cluster.on("m2"), await scanFiles(conf()));
+  const mount = Mount.create({ type: Mount_Type.IMAGE, image: { digest, files: { path: "./conf", stack: "shop" } } });
+  await cluster.deploy({ image: "web:1", mounts: [mount] });
+  const [backup, { store }] = [await cluster.backUp(), await openStore()];
+  assert.throws(() => execFileSync("grep", ["-rqE", 'secret|"key"', backup.dir]), { status: 1 });
+  assert.match((await restore(store, { ...backup, filesKey: "other" })).join(), /does not match/);
+  assert.deepEqual(await restore(store, backup), [""]);
+  assert.equal(fs.readFileSync(`${(await store.resolve(digest)).layers[0]}/files/key`, "utf8"), "secret");
 });

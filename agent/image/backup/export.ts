@@ -12,10 +12,12 @@ import { parseManifest } from "../manifest.ts";
 import { type ImageRoot, contentOf } from "../store/image-metadata.ts";
 import type { ImageStorage } from "../store/image-storage.ts";
 import { imagesByDigest } from "../store/naming.ts";
-import { bytesOf } from "../transfer/fetch-image.ts";
+import { bytesOf, checkSpace } from "../transfer/fetch-image.ts";
+import { cipherBlob } from "./cipher.ts";
 
 /** The catalog is a JSON list of these. Later releases must be able to read it. */
-export interface CatalogEntry extends BackupImage {
+export interface CatalogEntry extends Omit<BackupImage, "key"> {
+  readonly isEncrypted?: true;
   /** From the root document to the manifest of the platform that the node had unpacked. */
   readonly manifests: readonly Descriptor[];
   /** Every blob, of all platforms. Empty if the backup lacks the image, and only has its names. */
@@ -35,12 +37,12 @@ export async function exportImages<T>(
     const failures = new Map<string, string>();
     const missingArchitectures = new Map<string, readonly string[]>();
     const linked = new Set<string>();
-    for (const image of images) {
+    for (const { key, ...image } of images) {
       try {
         const entry = entryOf(storage, image);
-        await linkBlobs(storage, { entry, dir, linked }, signal);
+        await linkBlobs(storage, { entry, dir, key, linked }, signal);
         missingArchitectures.set(image.digest, await architecturesWithout(storage, entry, signal));
-        entries.push(entry);
+        entries.push(key === undefined ? entry : { ...entry, isEncrypted: true });
       } catch (error) {
         signal.throwIfAborted();
         if (!isSwarmError(error)) throw error;
@@ -74,7 +76,12 @@ function entryOf(storage: ImageStorage, image: BackupImage): CatalogEntry {
 
 async function linkBlobs(
   storage: ImageStorage,
-  { dir, entry, linked }: { readonly entry: CatalogEntry; readonly dir: string; readonly linked: Set<string> },
+  {
+    dir,
+    entry,
+    key,
+    linked,
+  }: Pick<BackupImage, "key"> & { readonly entry: CatalogEntry; readonly dir: string; readonly linked: Set<string> },
   signal: AbortSignal,
 ): Promise<void> {
   const { content } = storage;
@@ -84,7 +91,12 @@ async function linkBlobs(
     for (const digest of digests) {
       if ((await sha256Of(content.read(digest, { from: 0 }, signal))) !== digest)
         throw new SwarmError("Internal", "the leader's copy is damaged, and must be removed with 'tsswarm rmi'");
-      await link(content.path(digest), join(dir, digestHex(digest)));
+      const path = join(dir, digestHex(digest));
+      if (key === undefined) await link(content.path(digest), path);
+      else {
+        await checkSpace(dir, content.sizeBytes(digest));
+        await writeFile(path, cipherBlob({ digest, key }, content.read(digest, { from: 0 }, signal)), { mode: 0o600 });
+      }
       linked.add(digest);
     }
   } finally {

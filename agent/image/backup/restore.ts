@@ -11,6 +11,7 @@ import { localOrigin } from "../transfer/local-origin.ts";
 import { ProgressFeed } from "../transfer/progress-feed.ts";
 import type { Puller } from "../transfer/pull.ts";
 import { type CatalogEntry, completeRoots } from "./export.ts";
+import { cipherBlob } from "./cipher.ts";
 
 const CATALOG_BYTES_MAX = 64 * 2 ** 20;
 
@@ -28,7 +29,8 @@ export async function* restoreImages(
     if (source.only?.includes(digest) === false) continue;
     let error = "";
     try {
-      if (completeRoots(storage, digest).length === 0) await load(puller, { source, entry }, signal);
+      if (completeRoots(storage, digest).length === 0)
+        await load(puller, { source: entry.isEncrypted ? decrypted(source) : source, entry }, signal);
       await storage.change((images) => {
         const free = tags.filter(({ tag }) => source.only === undefined && findImage(images, tag) === undefined);
         const tagStacks = Object.fromEntries(free.map(({ stacks, tag }) => [tag, stacks]));
@@ -41,6 +43,10 @@ export async function* restoreImages(
     }
     yield { name, error };
   }
+}
+
+function decrypted(source: BackupSource): BackupSource {
+  return { ...source, read: (digest) => cipherBlob({ digest, key: source.filesKey ?? "" }, source.read(digest)) };
 }
 
 async function load(

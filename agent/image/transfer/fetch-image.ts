@@ -157,7 +157,7 @@ async function fetchLayer(
 }
 
 /** Fails before downloading if the declared sizes cannot fit, whether or not they are truthful. */
-async function checkSpace(dir: string, neededBytes: number): Promise<void> {
+export async function checkSpace(dir: string, neededBytes: number): Promise<void> {
   const { bavail, bsize } = await statfs(dir);
   if (neededBytes <= bavail * bsize) return;
   throw new SwarmError("ResourceExhausted", "the image is larger than the free disk space", {

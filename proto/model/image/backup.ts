@@ -11,6 +11,8 @@ export interface BackupImage {
   readonly name: string;
   readonly digest: string;
   readonly tags: readonly Pick<OwnedTag, "stacks" | "tag">[];
+  /** Encrypts the image's blobs. */
+  readonly key?: string | undefined;
 }
 
 export interface ExportedImages {
@@ -28,6 +30,7 @@ export interface ExportedImages {
 export interface BackupSource {
   /** From the authenticated state. */
   readonly catalog: string;
+  readonly filesKey?: string | undefined;
   readonly read: (digest: string) => AsyncIterable<Uint8Array>;
   readonly missingImages: readonly MissingImage[];
   /** Loads only the images with these digests, and no tags. */

@@ -140,13 +140,14 @@ export class ImageCluster {
       connect: ({ nodeId }, { open: { kind } }) =>
         this.#receive(nodeId, kind?.$case === "image" ? kind.value : assert.fail()),
     };
-    const dir = scratch();
+    const [dir, filesKey] = [scratch(), "key"];
     const use = ({ exported, missingImages, warnings }: IncludedImages): Promise<Backup> => {
       if (exported !== undefined) cpSync(exported.dir, dir, { recursive: true });
       return Promise.resolve({
         dir,
         warnings,
         missingImages,
+        filesKey,
         catalog: exported?.catalog ?? "",
         read: (digest) => createReadStream(`${dir}/${digestHex(digest)}`),
       });
@@ -156,7 +157,7 @@ export class ImageCluster {
     const open = (id: string): Promise<Backup | undefined> => Promise.resolve(this.#backups.get(id));
     return withBackupImages(
       deps,
-      { use, open, previous: previous && { ...previous, snapshotId: previous.dir } },
+      { use, open, filesKey, previous: previous && { ...previous, snapshotId: previous.dir } },
       signal,
     );
   }
