@@ -29,6 +29,7 @@ import {
   removeService,
 } from "./services/services.ts";
 import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
+import type { ReplicateFilesRequest } from "../../proto/gen/control.ts";
 import { type PlanDrainDeps, planDrain } from "./plan/drain.ts";
 import { type PlanDeps, planService } from "./plan/plan.ts";
 import { rebalance } from "./services/rebalance.ts";
@@ -58,8 +59,6 @@ import { rotateUserCa } from "./users/user-ca.ts";
 import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
 import { type WhyDeps, why } from "./why/why.ts";
 import { recoveryStatus, resumeRecovery } from "./recovery.ts";
-import { replicateFiles } from "../images/project-files.ts";
-import type { TransferDeps } from "../images/transfer.ts";
 
 export interface ControlDeps
   extends
@@ -74,7 +73,7 @@ export interface ControlDeps
     SendImageDeps,
     CredentialDeps {
   /** Absent if no node reports its images. */
-  readonly transfers?: TransferDeps;
+  readonly replicateFiles?: (request: ReplicateFilesRequest, signal: AbortSignal) => Promise<boolean>;
   /** This node's connection to the cluster's Redis. */
   readonly redis?: RecordSink | undefined;
   readonly streams: TaskStreams;
@@ -172,7 +171,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     stats: (request, context) => stats(deps, request, context),
     rebalance: (request, context) => rebalance(deps, request, context),
     async *replicateFiles(request, { signal }) {
-      yield { found: deps.transfers !== undefined && (await replicateFiles(deps.transfers, request, signal)) };
+      yield { found: (await deps.replicateFiles?.(request, signal)) ?? false };
     },
     sendImage: (request, context) => sendImage(deps, request, context),
     planNodeUpdate: asHandler((request) => planNodeUpdate(deps, request)),

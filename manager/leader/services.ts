@@ -39,6 +39,7 @@ import type { History } from "../history/types.ts";
 import { RepositoryActivity } from "../control/backups/maintenance/activity.ts";
 import { Autoscaler } from "./autoscaler.ts";
 import { BackupWorker } from "./backup-worker.ts";
+import { replicateFiles } from "../images/project-files.ts";
 import type { TransferDeps } from "../images/transfer.ts";
 import { ImageCopier } from "./image-copier.ts";
 import { ImageNamer } from "./image-namer.ts";
@@ -170,7 +171,7 @@ export class LeaderServices {
       explainScaling: (view, service) => advisor.explain(view, service, clock.now()),
       imageGates: this.imageSources,
       imageRights: this.imageSources,
-      transfers: this.#transfers,
+      replicateFiles: (request, signal) => replicateFiles(this.#transfers, request, signal),
       managerTags: () => this.imageSources.locations.managerTags(),
       verifyImage: options.verifyImage,
       whyImageIsLost,

@@ -48,7 +48,7 @@ export function managerServices({ leadership, log, peers, store }: Deps): Manage
     service: ControlService,
     local: (leading) => leading.control,
     admit: (context) => checkOperator(store.view(), context),
-    repeatable: CONTROL_READS,
+    repeatable: [...CONTROL_READS, "replicateFiles"],
     // These may list a repository.
     slow: /backup|restore|recover/i,
     checkPassed: (call, { addr, raftId }) => {

@@ -5,7 +5,13 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
+import { ApiClient } from "../support/servers/api-client.ts";
 import { Project } from "./support/project.ts";
+
+interface Inspected {
+  readonly Spec: { TaskTemplate: { ContainerSpec: { Mounts: object[] } } };
+  readonly Version: { Index: number };
+}
 
 const lab = await openTestLab({ name: "pfiles", managers: 3, workers: 1 });
 const project = new Project(lab, "shop", {
@@ -37,20 +43,10 @@ test("a deployer's files stay mounted through Docker's API and in a user namespa
     echo used >>/etc/state.json; cat /etc/state.json`;
   const expected = "one\nextra\n501:600\nread-only\nnew\nused\n";
   assert.equal(await project.exec("web", script), expected);
-  const { socket } = labNodePaths(lab.lab.name, "m1");
-  const [{ ID, Spec, Version }] = JSON.parse(await lab.run("service", "inspect", "shop_web"));
+  const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
+  const { Spec, Version } = await api.ok<Inspected>("GET /services/shop_web");
   Spec.TaskTemplate.ContainerSpec.Mounts.push({ Type: "tmpfs", Target: "/tmp" });
-  const url = `http://localhost/services/${ID}/update?version=${Version.Index}`;
-  const updated = await lab.on("m1", [
-    "curl",
-    "--fail-with-body",
-    "--unix-socket",
-    socket,
-    "--json",
-    JSON.stringify(Spec),
-    url,
-  ]);
-  assert.equal(updated.code, 0, updated.stdout);
+  await api.ok(`POST /services/shop_web/update?version=${Version.Index}`, Spec);
   await project.run("service", "update", "--userns", "private", "shop_web");
   assert.equal(await project.exec("web", script), expected);
 });
@@ -87,11 +83,12 @@ test("an edit survives the manager that received it, and a rollback restores the
 
 test("a backup of the state restores them, and a prune removes them once the stack is gone", async () => {
   const [disk, passphrase] = [`${lab.scratch}/disk`, `${lab.scratch}/passphrase`];
+  await lab.start("m1");
   mkdirSync(disk);
   writeFileSync(passphrase, "correct horse\n");
   await lab.run("volume", "destination", "add", "disk", disk, "--passphrase-file", passphrase);
   await lab.run("volume", "backup", "--cluster-state");
-  await lab.powerOff("m3");
+  await Promise.all([lab.powerOff("m1"), lab.powerOff("m3")]);
   await lab.replaceHosts(["m2", "w1"]);
   await lab.run("system", "restore", "--apply", "--from", disk, "--passphrase-file", passphrase);
   await lab.run("node", "rm", "--force", "m1", "m3", "w1");

@@ -10,7 +10,6 @@ import { PROJECT_FILES } from "../../../../proto/model/features.ts";
 import { FILES_ENTRY, PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
 import { imageUpload } from "../../../../proto/rpc/image-upload.ts";
 import { requireFeature } from "../../compatibility.ts";
-import { retry } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
 import type { ScannedFiles } from "./scan-files.ts";
 
@@ -72,9 +71,7 @@ async function upload(client: OperationClient, { scanned, stack }: StoreFilesReq
 /** Returns false if no running manager has the files. */
 async function replicate(client: OperationClient, request: ReplicateFilesRequest): Promise<boolean> {
   const control = await client.control();
-  const [result] = await retry(client, () =>
-    Array.fromAsync(control.replicateFiles(request, { signal: client.signal })),
-  );
+  const [result] = await Array.fromAsync(control.replicateFiles(request, { signal: client.signal }));
   return result?.found === true;
 }
 
