@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { dirname } from "node:path";
 import { before, test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
@@ -37,6 +38,11 @@ services:
 networks:
   default: { driver: bridge, ipam: { config: [{ subnet: 10.213.7.0/24 }] } }`,
 });
+
+interface ApiService {
+  readonly Spec: { readonly EndpointSpec: { readonly Ports: object[] } };
+  readonly Version: { readonly Index: number };
+}
 
 const DNS_SERVER = `
 const { decode, encode } = require("dns-packet");
@@ -105,7 +111,7 @@ test("a daemon restart and an update through Docker's API keep the addresses", a
   await lab.start("w1");
   await untilPasses(assertPorts);
   const api = async (path: string, ...flags: string[]): Promise<string> => {
-    const { socket } = labNodePaths(lab.lab.name, "m1");
+    const socket = `${dirname(labNodePaths(lab.lab.name, "m1").socket)}/docker.sock`;
     const ran = await lab.on("m1", [
       "curl",
       "-s",
@@ -118,7 +124,9 @@ test("a daemon restart and an update through Docker's API keep the addresses", a
     assert.equal(ran.code, 0, ran.stdout);
     return ran.stdout;
   };
-  const { Spec, Version } = JSON.parse(await api(""), (key, value: unknown) => (key === "HostIp" ? undefined : value));
+  const { Spec, Version } = JSON.parse(await api(""), (key, value: unknown) =>
+    key === "HostIp" ? undefined : value,
+  ) as ApiService;
   Spec.EndpointSpec.Ports.push({ TargetPort: 80, PublishedPort: 8090, PublishMode: "host" });
   await api(`/update?version=${Version.Index}`, "--json", JSON.stringify(Spec));
   await untilPasses(async () => assert.ok(await lab.http("m1", `http://${W1}:8090/`)));
