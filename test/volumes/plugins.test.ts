@@ -57,14 +57,24 @@ test("the guide's plugin stores a service's files in S3, through restarts of the
     AWS_SECRET_ACCESS_KEY: s3.secretAccessKey,
   };
   writeFileSync(`${lab.scratch}/app.yml`, APP_STACK);
-  const deployed = await lab.tsswarm("m1", ["stack", "deploy", "-d", "-c", `${lab.scratch}/app.yml`, "app"], { env });
-  assert.equal(deployed.code, 0, deployed.stderr);
-  await lab.until((view) =>
-    view.wanted("app_web").find(({ status }) => /missing plugin on 2 nodes/.test(status.error)),
+  const deployApp = (): ReturnType<typeof lab.tsswarm> =>
+    lab.tsswarm("m1", ["stack", "deploy", "-d", "-c", `${lab.scratch}/app.yml`, "app"], { env });
+  assert.match((await deployApp()).stderr, /no available node reports volume driver rclone/);
+  await lab.run(
+    "service",
+    "create",
+    "-d",
+    "--name=early",
+    "--mount=src=v,dst=/v,volume-driver=rclone",
+    "tsswarm/demo:1",
   );
-  assert.match((await lab.tsswarm("m1", ["why", "app_web"])).stdout, /needs volume plugin rclone/);
+  await lab.until((view) => view.wanted("early").find(({ status }) => /missing plugin on 2 nodes/.test(status.error)));
+  assert.match((await lab.tsswarm("m1", ["why", "early"])).stdout, /needs volume plugin rclone/);
+  await lab.remove("early");
 
   await deployPlugin();
+  const deployed = await deployApp();
+  assert.equal(deployed.code, 0, deployed.stderr);
   await inWeb("echo hello > /uploads/file");
   const stored = `${lab.scratch}/s3/${s3.bucket}/uploads/file`;
   await eventually(

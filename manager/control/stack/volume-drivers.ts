@@ -14,7 +14,7 @@ import { belongsTo } from "./members.ts";
 import type { StackObstacle } from "../../../proto/gen/stacks.ts";
 
 const RESPONSE_TIMEOUT_MS = 5_000;
-/** The host directories through which a container can add a plugin. */
+/** The directories through which a container can add a plugin. */
 const PLUGIN_DIR = /\/docker\/plugins(?:\/|$)|\/run(?:\/docker)?\/?$/;
 
 /** Call this after all steps are simulated. Throws FailedPrecondition. */
@@ -75,8 +75,8 @@ function startsTasks({ steps }: Draft, { spec: { mode, name } }: NormalizedServi
 }
 
 function mayStartPlugin(draft: Draft, service: NormalizedService): boolean {
-  const { mounts } = service.spec.task.container;
-  if (!mounts.some(({ source, type }) => type === Mount_Type.BIND && PLUGIN_DIR.test(source))) return false;
+  const binds = service.spec.task.container.mounts.filter(({ type }) => type === Mount_Type.BIND);
+  if (!binds.some(({ source, target }) => PLUGIN_DIR.test(source) || PLUGIN_DIR.test(target))) return false;
   const { desiredTasks, runningTasks } = serviceWithCounts(draft.real, service);
   return startsTasks(draft, service) || runningTasks < desiredTasks;
 }
