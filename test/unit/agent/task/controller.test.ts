@@ -19,7 +19,12 @@ import { makeTask, taskId } from "../../../support/fixtures/tasks.ts";
 
 const live = new AbortController().signal;
 const id = containerIdOf(taskId("t1"));
-const port = PortConfig.create({ targetPort: 80, publishedPort: 8080, publishMode: PortConfig_PublishMode.HOST });
+const port = PortConfig.create({
+  targetPort: 80,
+  hostIp: "127.0.0.1",
+  publishedPort: 8080,
+  publishMode: PortConfig_PublishMode.HOST,
+});
 const task: NormalizedTask = { ...makeTask("t1"), ports: [port] };
 
 interface Bench {
