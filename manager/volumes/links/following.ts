@@ -19,7 +19,8 @@ import { obstacleFor, waitsForVolumes } from "../obstacle.ts";
 import { plannedTask, slotsOf } from "../placement/slots.ts";
 import { type Requirement, requirementsOf, satisfies } from "../requirements.ts";
 import { nextTaskOf } from "../uses.ts";
-import { narrowed, whyCannotJoin } from "./preferences.ts";
+import { narrowed } from "./preferences.ts";
+import { whyCannotJoin } from "./room.ts";
 
 /** Their obstacles say what the other service is waiting for. */
 export function followingFilters(tx: ReadTx, task: NormalizedTask): readonly VolumeFilter[] {

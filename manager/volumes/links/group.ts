@@ -59,7 +59,7 @@ export function linkedSlots(
     for (const other of [...partners.flatMap((each) => slotsOf(tx, each)), ...sharers])
       if (!group.has(keyOf(other))) group.set(keyOf(other), other);
   }
-  return [...group.values()];
+  return [...group.values()].slice(0, GROUP_SLOTS_MAX);
 }
 
 /** The slots that would use the same copy of the volume as the service, including its own. */

@@ -1,6 +1,6 @@
 // Gives each local named volume one copy under `up`, as it has on one host, and notes where tasks get a copy per node.
 
-import type { Mount } from "../../../../proto/gen/specs.ts";
+import { type Mount, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { isFixedPort } from "../../../../proto/model/network/port.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
@@ -8,7 +8,6 @@ import { peakReplicas } from "../../../../proto/model/service/autoscale.ts";
 import { isGlobal } from "../../../../proto/model/service/mode.ts";
 import { isTemplate } from "../../../../proto/model/task/template.ts";
 import { storageKindOf } from "../../../../proto/model/volume/storage.ts";
-import { VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { locationOf } from "../location.ts";
 import type { StackScope } from "../stack/scope.ts";
 import type { Service } from "../types.ts";
