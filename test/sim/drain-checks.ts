@@ -46,6 +46,11 @@ function isStranded(view: ReadTx, task: NormalizedTask): boolean {
   if (others.length === 0 || others.some(({ nodeId }) => nodeId !== "")) return false;
   if (task.status.state !== TaskState.RUNNING && others.some(({ cause }) => cause === "update")) return false;
   if (isStoppedForVolume(view, task)) return false;
+  // A restore has found the task that replaced it after the backup.
+  const isOvertaken = view.tasks
+    .bySlot(task)
+    .some(({ generation, nodeId }) => generation > task.generation && nodeId !== "");
+  if (isOvertaken && view.nodes.get(task.nodeId)?.volumesUnreported === true) return false;
   const isDrained = view.nodes.get(task.nodeId)?.spec.availability === NodeSpec_Availability.DRAIN;
   return isDrained || others.some(({ cause }) => cause === "rebalance");
 }
