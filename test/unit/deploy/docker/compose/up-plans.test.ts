@@ -44,7 +44,10 @@ testEachCase(
     );
     const [reason, message] = REFUSED.find(([, , numbers]) => numbers.includes(number)) ?? [];
     assert.equal(code, message === undefined ? 0 : 1, err);
-    if (message === undefined) return assert.match(out, /\d+ to create, 0 to update/);
+    if (message === undefined) {
+      assert.match(out, /\d+ to create, 0 to update/);
+      return;
+    }
     assert.ok(REFERENCE.includes(`| ${reason} |`));
     for (const line of err
       .replace(/^.*nothing was changed:\n/s, "")
