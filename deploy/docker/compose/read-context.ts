@@ -15,6 +15,7 @@ export interface Files {
   bytes(path: string): Uint8Array;
   /** False if the path is missing, or is something like a pipe that could block a read. */
   isRegular?(path: string): boolean;
+  isExecutable?(path: string): boolean;
   /** Stdin was pasted into a page. It has no directory or shell, so whatever would depend on one is an error. */
   readonly isPasted?: boolean;
 }

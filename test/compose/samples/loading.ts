@@ -72,15 +72,27 @@ services:
     secrets: [password, { source: password, target: again }]
     configs: [{ source: site, target: /etc/site.conf }, banner]
 secrets: { password: { file: ./password.txt } }
-configs: { site: { file: ./site.conf }, banner: { file: ./site.conf } }`,
+configs: { site: { file: ./site.conf }, banner: { file: ./banner.sh } }`,
     ".env": "RELEASE=7",
     "app/Dockerfile": "FROM tsswarm/demo:1\nARG RELEASE\nENV RELEASE=$RELEASE\nCOPY page /page\nUSER nobody\n",
     "app/page": "hello",
-    // Compose mounts these files with their own mode. A stack's secrets and configs default to this one.
+    // Compose mounts these files with their own mode. A stack's secrets and configs default to these.
     "password.txt": { text: "correct horse\n", mode: 0o444 },
     "site.conf": { text: "listen 80\n", mode: 0o444 },
+    "banner.sh": { text: "#!/bin/sh\necho welcome\n", mode: 0o555 },
   },
-  checks: { app: "holds /page hello; holds /run/secrets/again 'correct horse'" },
+  checks: { app: "/banner; holds /page hello; holds /run/secrets/again 'correct horse'" },
 };
 
-export const LOADING_SAMPLES: readonly Sample[] = [discovery, flags, built];
+const mounted: Sample = {
+  title: "the project's own directory is mounted, with an anonymous volume that keeps the image's files",
+  name: "dev",
+  files: {
+    "compose.yml": `services: { app: { build: ., ${on("w1")}, volumes: [".:/app", /app/modules] } }`,
+    Dockerfile: "FROM tsswarm/demo:1\nCOPY library /app/modules/\nVOLUME /cache\n",
+    library: "code",
+  },
+  checks: { app: "holds /app/modules/library code" },
+};
+
+export const LOADING_SAMPLES: readonly Sample[] = [discovery, flags, built, mounted];

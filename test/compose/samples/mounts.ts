@@ -99,7 +99,7 @@ services:
     ${IMAGE}
     command: sh /setup.sh
     volumes: ["site:/site", "./assets:/assets", "./setup.sh:/setup.sh:ro"]
-  worker: { ${IMAGE}, volumes: ["site:/site", "manuals:/usr/share/doc"] }
+  worker: { ${IMAGE}, volumes: ["site:/site", "manuals:/usr/share/doc", "./setup.sh:/site/setup.sh:ro"] }
   web:
     ${IMAGE}
     volumes: ["./assets:/assets:ro"]

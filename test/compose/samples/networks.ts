@@ -22,7 +22,7 @@ networks:
   checks: {
     proxy: "reaches app app; unreachable db 10.213.8.250",
     app: "reaches proxy proxy; reaches db db sql 10.213.8.250",
-    db: "reaches app app; unreachable proxy",
+    db: "reaches app app app.bridges_back; unreachable proxy",
   },
 };
 

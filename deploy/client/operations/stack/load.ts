@@ -103,5 +103,11 @@ export function diskFiles(stdin?: Uint8Array): Files {
     return content;
   };
   const isRegular = (path: string): boolean => existsSync(path) && statSync(path).isFile();
-  return { bytes, isRegular, text: (path) => linesOf(asUtf8(bytes(path)), path === "-" ? "stdin" : path).join("\n") };
+  const isExecutable = (path: string): boolean => isRegular(path) && (statSync(path).mode & 0o100) !== 0;
+  return {
+    bytes,
+    isRegular,
+    isExecutable,
+    text: (path) => linesOf(asUtf8(bytes(path)), path === "-" ? "stdin" : path).join("\n"),
+  };
 }

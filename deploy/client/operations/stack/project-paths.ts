@@ -58,6 +58,7 @@ export class ProjectPaths {
       text: (path) => files.text(checked(path)),
       bytes: (path) => files.bytes(checked(path)),
       isRegular: (path) => this.#outside(path) === undefined && files.isRegular?.(path) !== false,
+      isExecutable: (path) => files.isExecutable?.(path) === true,
     };
   }
 

@@ -3,7 +3,7 @@
 
 import { FileReference } from "../../../../proto/gen/specs.ts";
 import { StackFile, type StackSpec } from "../../../../proto/gen/stacks.ts";
-import { FILE_BYTES_MAX } from "../../../../proto/model/secrets/files.ts";
+import { FILE_BYTES_MAX, FILE_MODE } from "../../../../proto/model/secrets/files.ts";
 import { checkStackSize } from "../../../../proto/model/service/stack-size.ts";
 import { withinLimit } from "../../../../proto/base/size-limits.ts";
 import { own, locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
@@ -73,9 +73,16 @@ export function contentOf(declared: FileObject, reading: ReadContext): Uint8Arra
 }
 
 export function fileReferences(kind: Kind, service: Service, scope: StackScope): readonly FileReference[] {
-  const references = (service[`${kind}s`] ?? []).map(({ source = "", target, uid = "0", gid = "0", mode = 0o444 }) => {
-    const name = fullName(scope, source, own<FileObject>(scope.model[`${kind}s`], source));
+  const references = (service[`${kind}s`] ?? []).map(({ source = "", target, uid = "0", gid = "0", mode }) => {
+    const declared = own<FileObject>(scope.model[`${kind}s`], source);
+    const name = fullName(scope, source, declared);
+    mode ??= defaultMode(declared?.file, scope.reading);
     return createMessage(FileReference, { name, target: isSet(target) ? target : source, uid, gid, mode });
   });
   return sortedBy(references, ({ name }) => name);
+}
+
+/** Compose mounts the file itself, so a script can be run. */
+function defaultMode(file: string | undefined, { files, isUp }: ReadContext): number {
+  return isUp && file !== undefined && files.isExecutable?.(file) === true ? FILE_MODE | 0o111 : FILE_MODE;
 }
