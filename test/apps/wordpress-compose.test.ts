@@ -54,6 +54,11 @@ const ORIGIN = `http://${lab.address("m1")}:8080`;
 const MEDIA = "/?rest_route=/wp/v2/media";
 const [first, second] = [randomBytes(2 ** 20).toString("hex"), "second"];
 
+interface Media {
+  readonly id: number;
+  readonly source_url: string;
+}
+
 async function request(path: string, flags: readonly string[] = [], input = ""): Promise<string> {
   const jar = `${lab.scratch}/cookies`;
   const curl = ["curl", "-sS", "--fail-with-body", "--noproxy", "*", "-b", jar, "-c", jar];
@@ -68,13 +73,13 @@ async function asAdmin(): Promise<readonly string[]> {
 
 async function upload(text: string): Promise<string> {
   const media = await request(MEDIA, [...(await asAdmin()), "-F", "file=@-;filename=notes.txt"], text);
-  return new URL(JSON.parse(media).source_url).pathname;
+  return new URL((JSON.parse(media) as Media).source_url).pathname;
 }
 
 /** Downloads the files that the database lists. */
 async function library(): Promise<readonly string[]> {
   const texts = [];
-  for (const { source_url } of JSON.parse(await request(`${MEDIA}&orderby=id&order=asc`)))
+  for (const { source_url } of JSON.parse(await request(`${MEDIA}&orderby=id&order=asc`)) as Media[])
     texts.push(await request(new URL(source_url).pathname));
   return texts;
 }
@@ -91,7 +96,7 @@ test("WordPress is installed, and stores an upload beside the files that the pro
 });
 
 test("an edit of the configuration updates only WordPress, and a rollback undoes it", async () => {
-  const home = async () => JSON.parse(await request("/?rest_route=/")).home;
+  const home = async () => (JSON.parse(await request("/?rest_route=/")) as { home: string }).home;
   const db = await blog.taskIds("db");
   blog.write({ "config/config-default.php": `${CONFIG}define('WP_HOME', '${ORIGIN}/news');\n` });
   await blog.run("up");
@@ -119,7 +124,7 @@ test("a restore brings back a deleted upload, and removes a later one", async ()
   writeFiles(scratch, { "disk/": {}, passphrase: "correct horse\n" });
   await lab.run("volume", "destination", "add", "disk", `${scratch}/disk`, `--passphrase-file=${scratch}/passphrase`);
   for (const volume of ["blog_dir.data.db", "blog_dir.data.uploads"]) await lab.run("volume", "backup", volume);
-  const [{ id }] = JSON.parse(await request(`${MEDIA}&orderby=id&order=asc`));
+  const [{ id }] = JSON.parse(await request(`${MEDIA}&orderby=id&order=asc`)) as [Media];
   const later = await upload("later");
   await request(`${MEDIA}/${id}&force=true`, [...(await asAdmin()), "-X", "DELETE"]);
   assert.deepEqual(await library(), [second, "later"]);

@@ -27,8 +27,10 @@ export async function underCompose(sample: Sample, dockerd: Dockerd, scratch: st
   linesOf(await runProgram(["env", "-C", join(dir, cwd), COMPOSE, ...flags, "up", "--detach"], { env }));
   const format = '--format={{.Label "com.docker.compose.service"}} {{.ID}}';
   const rows = linesOf(await dockerd.docker(["ps", `--filter=label=com.docker.compose.project=${name}`, format]));
-  const ids = Object.fromEntries(rows.map((row) => row.split(" ")));
-  return observe(sample, Object.keys(ids), (service, command) => dockerd.docker(["exec", ids[service], ...command]));
+  const ids = Object.fromEntries(rows.map((row) => row.split(" ") as [string, string]));
+  return observe(sample, Object.keys(ids), (service, command) =>
+    dockerd.docker(["exec", ids[service] ?? "", ...command]),
+  );
 }
 
 /** Also checks that a second `up` replaces no task, and that no node created the client's directory. */
