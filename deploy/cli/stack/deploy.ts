@@ -13,7 +13,10 @@ import { showDeployment } from "./progress.ts";
 export interface DeployFlags
   extends
     FileOptions,
-    Pick<StackDeployRequest, "detach" | "prune" | "replace" | "resolveImage" | "rollback" | "withRegistryAuth"> {
+    Pick<
+      StackDeployRequest,
+      "detach" | "prune" | "pull" | "replace" | "resolveImage" | "rollback" | "withRegistryAuth"
+    > {
   readonly build?: boolean;
   readonly plan?: boolean;
   readonly quiet?: boolean;

@@ -17,7 +17,6 @@ interface ProjectFlags extends DeployFlags {
 export function addUp(command: Command, context: Context): void {
   addUnsupportedFlags(command, {
     "--force-recreate": 'use "service update --force"',
-    "--pull <string>": "use --resolve-image",
     "--scale <list>": 'set scale in an override file, or use "service scale"',
   });
   addDeployOptions(addConsentAndImageOptions(addProjectOptions(command)))
@@ -25,6 +24,12 @@ export function addUp(command: Command, context: Context): void {
     .addOption(new Option("--wait", "Wait for the services, even with --detach").hideHelp())
     .addOption(new Option("--prune", "The same as --remove-orphans").hideHelp())
     .option("--no-build", "Do not build images")
+    .addOption(
+      new Option("--pull <string>", 'Use "always" to upgrade the images whose tags have moved').choices([
+        "always",
+        "missing",
+      ]),
+    )
     .option("--remove-orphans", "Remove services that are not in the Compose file or its enabled profiles")
     .option("--replace <list>", "Replace the cluster's copy of a writable directory with the local one", collect)
     .action(async (flags: ProjectFlags & { readonly wait?: boolean }) => {

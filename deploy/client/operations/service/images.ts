@@ -9,7 +9,10 @@ import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type CredentialEnv, findCredentials } from "../registry/credentials.ts";
 
 /** An empty digest means that each node resolves the name itself. */
-export type Pinned = Omit<ResolveImageResponse, "warning">;
+export type Pinned = Omit<ResolveImageResponse, "warning"> & {
+  /** It comes from a deployed service, so its VOLUME paths have yet to be looked up. */
+  readonly isReused?: boolean;
+};
 
 export const UNPINNED: Pinned = { digest: "", platforms: [] };
 

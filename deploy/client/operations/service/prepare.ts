@@ -1,6 +1,8 @@
 // Prepares specs for a create, update, plan or stack deploy: pins their images, including mounted ones, and finds the
 // images' VOLUME paths and registry credentials.
 
+import { Semaphore } from "../../../../proto/base/semaphore.ts";
+import { cached } from "../../../../proto/base/cached.ts";
 import type { ResolveImageRequest } from "../../../../proto/gen/local.ts";
 import type { ImageVolumes, RegistryLogin } from "../../../../proto/gen/specs.ts";
 import type { RegistryLogins } from "../../../../proto/gen/stacks.ts";
@@ -52,8 +54,7 @@ export async function prepareSpecs(
 ): Promise<PreparedSpecs> {
   const { credentialEnv, resolveImage } = request;
   const found = await lookUpAll(client, request, onProgress);
-  const volumes = new Map<string, ImageVolumes | undefined>();
-  const services = [];
+  const specs = [];
   for (const service of request.services) {
     const { before } = service;
     const { image, mounts } = service.spec.task.container;
@@ -69,14 +70,24 @@ export async function prepareSpecs(
     });
     // Removing a mount can expose a VOLUME of the image, so query the registry even though the image is unchanged.
     const mayExpose = service.pinned === "unchanged" && had.some((mount) => !mounts.includes(mount));
-    const registry = mayExpose && resolveImage !== "never" ? registryOfImage(image) : undefined;
+    const registry =
+      (mayExpose || pinned?.isReused === true) && resolveImage !== "never" ? registryOfImage(image) : undefined;
     const remote =
       registry === undefined
         ? undefined
         : { login: await findCredentials(client, { registry, credentialEnv }, onProgress) };
-    if (!volumes.has(image)) volumes.set(image, pinned?.volumes ?? (await imageVolumesOf(client, spec, remote)));
-    services.push({ spec, imageVolumes: volumes.get(image) });
+    specs.push({ spec, known: pinned?.volumes, remote });
   }
+  const volumes = new Map<string, Promise<ImageVolumes | undefined>>();
+  const lookups = new Semaphore(LOOKUPS_AT_ONCE);
+  const services = await Promise.all(
+    specs.map(async ({ known, remote, spec }) => {
+      const { image, imageDigest = "" } = spec.task.container;
+      const lookUp = (): Promise<ImageVolumes | undefined> =>
+        lookups.run(() => imageVolumesOf(client, spec, remote), client.signal);
+      return { spec, imageVolumes: known ?? (await cached(volumes, `${image}@${imageDigest}`, lookUp)) };
+    }),
+  );
   const failed = [...found].flatMap(([{ spec }, { failure }]) =>
     failure === undefined ? [] : spec.task.container.image,
   );

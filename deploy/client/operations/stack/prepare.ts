@@ -23,6 +23,8 @@ export interface StackOptions extends StackSource, ImageOptions {
   readonly prune?: boolean | undefined;
   /** With `up`, the writable directories whose copy in the cluster is replaced with the local one. */
   readonly replace?: readonly string[] | undefined;
+  /** With `up`, "always" follows tags that have moved in their registries. The default is each `pull_policy`. */
+  readonly pull?: "always" | "missing" | undefined;
   /** @internal Runs the builds and returns their images by name. Without it, nothing is built. */
   readonly build?: ((builds: readonly ServiceBuild[]) => Promise<ReadonlyMap<string, Pinned>>) | undefined;
 }

@@ -59,7 +59,7 @@ async function complete(
   const options = { ...request, stack, withRegistryAuth, deployed: project.deployed };
   const prepared = await pinImages(
     client,
-    { ...options, pinOf: (spec, before) => pinOf(project, { spec, before }) },
+    { ...options, pinOf: (spec, before) => pinOf(project, { spec, before }, request.pull) },
     onProgress,
   );
   const services = withAnonymousVolumes(prepared.spec.services, { ...project, stack: stack.name }, onProgress);
@@ -68,15 +68,23 @@ async function complete(
 
 /** A service without a digest keeps its current one. */
 function pinOf(
-  { builds, built, scope }: Project,
+  { builds, built, deployed, scope }: Project,
   { before, spec }: { readonly spec: NormalizedServiceSpec; readonly before: NormalizedServiceSpec | undefined },
+  pull: PrepareRequest["pull"],
 ): Pinned | undefined {
   const { image } = spec.task.container;
   const current = before?.task.container.image === image ? before.task.container : undefined;
   if (image === placeholderImage(scope.stack) || builds.some((build) => build.image === image))
     return built?.get(image) ?? (current === undefined ? { ...UNPINNED, digest: PLANNED_DIGEST } : UNPINNED);
-  const isPulled = current !== undefined && current.localImage === undefined;
   const [, service = {}] =
     Object.entries(scope.model.services ?? {}).find(([key]) => fullName(scope, key) === spec.name) ?? [];
-  return isPulled && keepsImage(service) ? UNPINNED : undefined;
+  if (pull === "always" || (pull === undefined && !keepsImage(service))) return undefined;
+  // As on one host, an edit does not upgrade the application, and a new service gets the version that the others run.
+  const { container, placement } =
+    [before, ...deployed.map((each) => each.spec)].find((each) => each?.task.container.image === image)?.task ??
+    spec.task;
+  const { imageDigest: digest = "", localImage } = container;
+  return digest === "" || localImage !== undefined
+    ? undefined
+    : { digest, platforms: placement.imagePlatforms, isReused: true };
 }

@@ -11,11 +11,10 @@ import { pathInProject } from "./layout.ts";
 type Exists = (absolutePath: string) => boolean;
 
 const PULLS = /^(?:always|refresh|daily|weekly|every_.*)$/;
-const KEEPS: readonly unknown[] = ["missing", "if_not_present", "never"];
 
 /** Whether a deployed service stays on its digest when the tag moves in the registry. */
 export function keepsImage({ pull_policy: policy }: Service): boolean {
-  return KEEPS.includes(policy);
+  return !PULLS.test(String(policy));
 }
 
 export function withChosenBuilds({ model, notes, obstacles, reading }: StackScope, exists: Exists): Model {
@@ -23,7 +22,7 @@ export function withChosenBuilds({ model, notes, obstacles, reading }: StackScop
   const services = mapNamed(model.services, (service): Service => {
     const { build, image = "", platform, pull_policy: policy } = service;
     if (build === undefined) return service;
-    if (image !== "" && PULLS.test(String(policy))) return { ...service, skipsBuild: true };
+    if (image !== "" && !keepsImage(service)) return { ...service, skipsBuild: true };
     const at = locationOf(service, "build");
     const path = missingInput(build, reading, exists);
     if (path !== undefined) {

@@ -33,16 +33,20 @@ test("--no-build uses the default name, and a plan keeps the built image", async
   assert.match(await project.up("--plan"), /= service shop_web/);
 });
 
-test("pull_policy: missing keeps a digest until the name changes", async (t) => {
-  const missing = { pull_policy: "missing" };
-  const project = new BoundProject(t, { a: missing, b: missing, c: {} });
+test("a moved tag upgrades a service only on request", async (t) => {
+  const always = { pull_policy: "always" };
+  const project = new BoundProject(t, { a: {}, b: {}, c: always });
+  const digests = () =>
+    ["a", "b", "c", "d"].map((key) => project.cluster.service(`shop_${key}`).spec.task.container.imageDigest);
   project.digest = OLD;
   await project.up();
   project.digest = NEW;
-  project.edit({ a: missing, b: { ...missing, image: "b:2" }, c: {} });
+  project.edit({ a: { environment: ["EDITED=1"] }, b: { image: "b:2" }, c: always, d: {} });
   await project.up();
-  const digests = ["a", "b", "c"].map((key) => project.cluster.service(`shop_${key}`).spec.task.container.imageDigest);
-  assert.deepEqual(digests, [OLD, NEW, NEW]);
+  assert.deepEqual(digests(), [OLD, NEW, NEW, OLD]);
+  assert.match(await project.up(), /is up to date/);
+  await project.up("--pull=always");
+  assert.deepEqual(digests(), [NEW, NEW, NEW, NEW]);
 });
 
 test("an application's own templates reach it unchanged", async (t) => {
