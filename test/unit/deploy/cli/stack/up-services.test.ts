@@ -41,7 +41,7 @@ test("a moved tag upgrades a service only on request", async (t) => {
   project.digest = OLD;
   await project.up();
   project.digest = NEW;
-  project.edit({ a: { environment: ["EDITED=1"] }, b: { image: "b:2" }, c: always, d: {} });
+  project.edit({ a: { environment: ["EDITED=1"] }, b: { image: "b:2" }, c: always, d: { image: "a:1" } });
   await project.up();
   assert.deepEqual(digests(), [OLD, NEW, NEW, OLD]);
   assert.match(await project.up(), /is up to date/);
