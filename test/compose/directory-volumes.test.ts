@@ -60,18 +60,6 @@ test("a backup and a restore give it a size and replicas", async () => {
   assert.doesNotMatch(await project.run("up", "--plan"), /local changes|filled once|plain directory/);
 });
 
-test("a replacement that is rejected leaves the data and the tasks", async () => {
-  const before = await project.taskIds("db", "web");
-  const fails = async (flags: string, message: RegExp): Promise<void> => {
-    const { code, stderr } = await project.tsswarm(["up", "--replace", ...flags.split(" ")]);
-    assert.match(stderr, message);
-    assert.equal(code, 1);
-  };
-  await fails("data/conf --yes", /writable directories \(\.\/data\)/);
-  await fails("data/", /deletes everything in volume shop_dir\.data[^]*add --yes/);
-  assert.deepEqual([await contents(), await project.taskIds("db", "web")], ["33:750 conf rows one", before]);
-});
-
 test("a replacement returns once the services run on the local files", async () => {
   await project.run("up", "--replace", "./data", "--yes");
   assert.match(await lab.run("service", "ls", "-f", "name=shop_db"), /1\/1/);

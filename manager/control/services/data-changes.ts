@@ -5,9 +5,10 @@ import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { cleanPath, isWithin } from "../../../proto/base/path.ts";
 import { because } from "../../../proto/base/reason.ts";
 import { Mount, Mount_Type, ServiceSpec } from "../../../proto/gen/specs.ts";
+import { PLANNED_DIGEST } from "../../../proto/model/image/project-files.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL, UP_LABEL } from "../../../proto/model/service/stack.ts";
-import { directoryOfVolume, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
+import { directoryOfVolume, inFirstSlot, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
 import { dataMountsOf, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import { liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -32,10 +33,7 @@ export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[])
       const checks = live.includes(before) ? [changedMounts, lostAnonymous, seedsInUse] : [changedMounts];
       return checks.flatMap((check) => check({ before, spec }));
     }
-    // The switch may also rename the service.
-    const renamed = others.filter(
-      (other) => isUp(other) !== isUp(spec) && other.task.container.image === spec.task.container.image,
-    );
+    const renamed = others.filter(({ task }) => task.container.image === spec.task.container.image);
     return isUp(spec)
       ? renamed.flatMap((other) => changedMounts({ before: other, spec }))
       : bypassedVolumes(view, spec);
@@ -96,7 +94,10 @@ export function changedMounts({ before, spec }: Change): readonly string[] {
     if (old === undefined || storageKindOf(old) === "none") return [];
     // Adding or removing a mount is a plain edit, unless another volume takes over the path.
     const isReplaced = now !== undefined && (storageKindOf(now) !== "none" || now.target === old.target);
-    if (!isSwitch && !(isReplaced && [old, now].some(({ source }) => isProjectVolume(source, spec)))) return [];
+    const isChosen = isReplaced && [old, now].some(({ source }) => isProjectVolume(source, spec));
+    // An image's volume can go without any edit. A plan does not know the volumes of an image that it has not built.
+    const isDropped = isAnonymous(old.source, spec) && spec.task.container.imageDigest !== PLANNED_DIGEST;
+    if (!isSwitch && !isChosen && !isDropped) return [];
     const [from, to] = [locationOf(old, target), locationOf(now, target)];
     return from === to
       ? []
@@ -108,7 +109,7 @@ export function changedMounts({ before, spec }: Change): readonly string[] {
 function lostAnonymous({ before, spec }: Change): readonly string[] {
   if (!isUp(spec) || (isUp(before) && before.task.container.image !== spec.task.container.image)) return [];
   return spec.task.container.mounts
-    .filter(({ source }) => isKeptAnonymous({ name: source, stack: spec.labels[STACK_LABEL] ?? "" }))
+    .filter(({ source }) => isAnonymous(source, spec))
     .filter(({ target }) => (mountAt(before, target)?.source ?? "") === "")
     .map(({ target }) => `service ${spec.name}: ${target} gets a new volume, and what its task has there now is lost`);
 }
@@ -139,9 +140,12 @@ function isUp({ labels }: Spec): boolean {
   return UP_LABEL in labels;
 }
 
-function isProjectVolume(name: string, { labels }: Spec): boolean {
-  const volume = { name, stack: labels[STACK_LABEL] ?? "" };
-  return isKeptAnonymous(volume) || directoryOfVolume(volume) !== undefined;
+function isAnonymous(name: string, { labels }: Spec): boolean {
+  return isKeptAnonymous({ name, stack: labels[STACK_LABEL] ?? "" });
+}
+
+function isProjectVolume(name: string, spec: Spec): boolean {
+  return isAnonymous(name, spec) || directoryOfVolume({ name, stack: spec.labels[STACK_LABEL] ?? "" }) !== undefined;
 }
 
 /** The innermost mount that covers the path. */
@@ -157,5 +161,5 @@ function locationOf(mount: Mount | undefined, path: string): string {
   const below = cleanPath(`${volumeSubpath}/${path.slice(cleanPath(target).length)}`);
   if (type === Mount_Type.BIND) return `host path ${cleanPath(source + below)}`;
   const { device } = mount.volumeOptions;
-  return `${below === "/" ? "" : `${below} in `}volume ${source}${device ? ` (${device})` : ""}`;
+  return `${below === "/" ? "" : `${below} in `}volume ${inFirstSlot(source)}${device ? ` (${device})` : ""}`;
 }

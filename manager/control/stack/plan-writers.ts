@@ -3,6 +3,7 @@
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
+import { UP_LABEL } from "../../../proto/model/service/stack.ts";
 import { type Write, currentWrites, dataTitle, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
 import { looksRenamed, secondWriterText } from "../services/second-writer.ts";
 import type { Draft } from "./draft.ts";
@@ -22,9 +23,10 @@ export function checkOtherWriters(draft: Draft, change: ServiceChange, theirs: r
     (overlap) => belongsTo(overlap.theirs.spec, draft.stack) && looksRenamed(overlap),
   );
   const declare = "list the volume under x-tsswarm.shared_volumes";
+  const prune = UP_LABEL in change.spec.labels ? "--remove-orphans" : "--prune";
   if (renamed !== undefined)
     throw preconditionError(
-      `${secondWriterText(renamed)}: it is not in the file, so deploy with --prune or run "tsswarm service rm ${renamed.theirs.spec.name}" first; to run both, deploy them together${isVolume(renamed.ours) ? ` or ${declare}` : ""}`,
+      `${secondWriterText(renamed)}: it is not in the file, so deploy with ${prune} or run "tsswarm service rm ${renamed.theirs.spec.name}" first; to run both, deploy them together${isVolume(renamed.ours) ? ` or ${declare}` : ""}`,
     );
   const other = overlapsOf(draft.real, { ours: writesOf(change.spec), theirs }).find(
     (overlap) => isVolume(overlap.ours) || belongsTo(overlap.theirs.spec, draft.stack) || looksRenamed(overlap),

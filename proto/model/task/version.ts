@@ -62,13 +62,14 @@ export function sameButPlacement(a: NormalizedTaskSpec, b: NormalizedTaskSpec): 
   return a === b || equalValues(comparable(a), comparable(b));
 }
 
-/** The driver options of attachments and `volume-shared` do not affect a task, so they are no reason to replace it. */
+/** Leaves out the settings that do not affect a running task, which are no reason to replace it. */
 function comparable(spec: NormalizedTaskSpec): object {
   const networks = spec.networks.map((attachment) => ({ ...attachment, driverOptions: undefined }));
   const mounts = spec.container.mounts.map((mount) => ({
     ...mount,
     volumeShared: undefined,
     volumeSeed: undefined,
+    volumeCreateSubpath: undefined,
   }));
   return { ...spec, container: { ...spec.container, mounts }, networks, placement: spec.placement.follows };
 }

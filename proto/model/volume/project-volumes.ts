@@ -33,6 +33,11 @@ export function anonymousKey({ service, target }: Readonly<Record<"service" | "t
   return `${ANONYMOUS}${encode(service + target)}.{{.Task.Slot}}`;
 }
 
+/** The name that a single replica's volume is listed under. */
+export function inFirstSlot(source: string): string {
+  return source.replace("{{.Task.Slot}}", "1");
+}
+
 export function isKeptAnonymous({ name, stack }: Readonly<Record<"name" | "stack", string>>): boolean {
   return name.startsWith(`${stack}_${ANONYMOUS}`);
 }

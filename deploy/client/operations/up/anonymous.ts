@@ -9,7 +9,7 @@ import { uncoveredPaths } from "../../../../proto/model/image/volumes.ts";
 import { type NormalizedService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { isJob } from "../../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
-import { anonymousKey, isKeptAnonymous } from "../../../../proto/model/volume/project-volumes.ts";
+import { anonymousKey, inFirstSlot, isKeptAnonymous } from "../../../../proto/model/volume/project-volumes.ts";
 import { isSingleReplica } from "../../../../proto/model/volume/storage.ts";
 import { sortedBy } from "../../../docker/compose/location.ts";
 import type { OnProgress } from "../../operation.ts";
@@ -25,7 +25,7 @@ export function withKeptVolumes(
   onProgress: OnProgress,
 ): StackService {
   const spec = normalizeServiceSpec(service.spec);
-  const { image, imageDigest, mounts } = spec.task.container;
+  const { image, imageDigest, localImage, mounts } = spec.task.container;
   const before = deployed.find((each) => each.spec.name === spec.name)?.spec.task.container;
   const had = (before?.mounts ?? [])
     .filter(({ source: name }) => isKeptAnonymous({ name, stack }))
@@ -37,6 +37,8 @@ export function withKeptVolumes(
     const message = `service ${spec.name}: the VOLUME paths of its image are unknown, so data there is lost with the task: list them under volumes`;
     onProgress({ kind: "warning", message });
   }
+  // In an application's own image, a volume often covers code. In a database's, this advice would be dangerous.
+  const isRebuilt = localImage !== undefined && imageDigest !== before?.imageDigest;
   // A failed lookup of the image must not unmount its volumes.
   const ofImage = uncoveredPaths(mounts, service.imageVolumes?.paths ?? had);
   const added = sortedBy(ofImage, String).map((target) => Mount.create({ type: Mount_Type.VOLUME, target }));
@@ -44,8 +46,11 @@ export function withKeptVolumes(
     const { source, target, type, volumeLabels } = mount;
     if (type !== Mount_Type.VOLUME || source !== "") return mount;
     const key = anonymousKey({ service: spec.name.slice(stack.length + 1), target: cleanPath(target) });
-    const message = `service ${spec.name}: the anonymous volume at ${target} is kept, so the task stays on its node`;
-    if (!had.includes(target)) onProgress({ kind: "warning", message });
+    const effect = had.includes(target)
+      ? 'which hides the new image\'s files there: unless it holds data, run "tsswarm down" and remove the volume'
+      : "also after down, so the task stays on its node: if it is only a cache, mount a tmpfs there";
+    const message = `service ${spec.name}: ${target} is kept in volume ${stack}_${inFirstSlot(key)}, ${effect}`;
+    if (!had.includes(target) || isRebuilt) onProgress({ kind: "warning", message });
     return {
       ...mount,
       ...(isShared && { volumeSingleCopy: true }),

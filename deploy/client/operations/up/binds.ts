@@ -1,6 +1,7 @@
 // Plans a project's relative binds against the cluster's volumes, and scans what has to be sent.
 
 import { errorText, isSwarmError } from "../../../../proto/base/errors.ts";
+import { isWithin } from "../../../../proto/base/path.ts";
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import { directoryKey, directoryOfVolume } from "../../../../proto/model/volume/project-volumes.ts";
 import { hasPlainStorage } from "../../../../proto/model/volume/sized.ts";
@@ -9,6 +10,7 @@ import { type StackScope, fullName } from "../../../docker/compose/stack/scope.t
 import { type BindPlan, type LocalSource, planBinds, relativeBinds } from "../../../docker/compose/up/binds.ts";
 import type { OperationClient } from "../../operation.ts";
 import { directoryVolumes } from "../../queries/directory-volumes.ts";
+import { noteLocalChanges } from "./local-changes.ts";
 import type { LocalPaths } from "./local-paths.ts";
 import { volumeToReplace } from "./replace.ts";
 import type { ScannedFiles } from "./scan-files.ts";
@@ -37,21 +39,23 @@ export async function scanBinds(
     ({ name, path }) => name === fullName(scope, directoryKey(path), own(model.volumes, directoryKey(path))),
   );
   // A node may be about to create the volume of a deployed service.
-  const mounted = deployed
-    .flatMap(({ spec }) => spec.task.container.mounts)
-    .flatMap(({ source: name }) => directoryOfVolume({ name, stack }) ?? []);
+  const mounts = deployed.flatMap(({ spec }) => spec.task.container.mounts);
+  const mounted = mounts.flatMap(({ source: name }) => directoryOfVolume({ name, stack }) ?? []);
   const plan = planBinds(
     { ...scope, model: withSidecars(scope) },
     { ...local, existing: [...new Set([...stored.map(({ path }) => path), ...mounted])] },
   );
   const requested = replace.map((path) => scope.obstacles.attempt(() => volumeToReplace(path, plan, local)));
   const replaced = stored.map(({ name }) => name).filter((name) => requested.includes(name));
+  const replacedPaths = replaced.flatMap((name) => plan.volumes.get(name)?.path ?? []);
   const needed = [...plan.files.values()];
   for (const [name, source] of plan.volumes) {
     const volume = stored.find((each) => each.name === name);
     if (replaced.includes(name)) needed.push(source);
-    else if (volume !== undefined) await noteDifference(source, volume.content, scope);
+    else if (volume !== undefined) await noteLocalChanges({ source, volume, mounts }, { ...scope, model: plan.model });
     else if (announceVolume(source, name, scope)) needed.push(source);
+    if (volume !== undefined && !replaced.includes(name) && replacedPaths.some((path) => isWithin(source.path, path)))
+      scope.notes.add(source.at, `${source.path} is a separate volume, so it needs its own --replace`);
     // A new volume gets the local files anyway.
     const isNew = needed.includes(source) && !mounted.includes(source.path);
     if (volume === undefined && requested.includes(name) && !isNew)
@@ -75,21 +79,6 @@ function announceVolume({ at, mountPoints, path }: LocalSource, name: string, { 
   const start = exists ? "is filled once from the local directory" : "starts empty";
   notes.add(at, `${path} is stored in volume ${name}, which ${isPlain ? start : "gets no local files"}`);
   return isPlain && (exists || mountPoints.length > 0);
-}
-
-async function noteDifference(source: LocalSource, content: string, { local, notes }: Scope): Promise<void> {
-  const { at, path } = source;
-  if (local.inspect(path).kind === "missing") return;
-  const inUse = `the cluster's copy of ${path} is in use`;
-  try {
-    const scanned = await local.peek(source);
-    if (scanned.content === content || scanned.entries === 1) return;
-    const command = `tsswarm up --replace ${/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`}`;
-    notes.add(at, `${inUse}, and lacks the local changes: to discard it for the local directory, run "${command}"`);
-  } catch (error) {
-    if (!isSwarmError(error, "InvalidArgument", "NotFound")) throw error;
-    notes.add(at, `${inUse}; the local directory is too large to compare, or unreadable`);
-  }
 }
 
 async function scanAll(sources: readonly LocalSource[], { local, obstacles }: Scope): Promise<ScannedBinds["scans"]> {

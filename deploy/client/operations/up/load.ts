@@ -3,8 +3,9 @@
 import { existsSync } from "node:fs";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { Notes, Obstacles } from "../../../docker/compose/notes.ts";
-import type { StackScope } from "../../../docker/compose/stack/scope.ts";
+import { type StackScope, fullName } from "../../../docker/compose/stack/scope.ts";
 import type { ConvertedStack } from "../../../docker/compose/stack/stack.ts";
+import { INACTIVE } from "../../../docker/compose/types.ts";
 import { withChosenBuilds } from "../../../docker/compose/up/builds.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { consentedBuilds } from "../stack/build-consent.ts";
@@ -33,6 +34,7 @@ export async function loadForUp(
   const written = { ...project, stack, notes: new Notes(), obstacles, allowed: [] };
   const model = build ? withChosenBuilds(written, existsSync) : project.model;
   const deployed = await deployedServices(client, stack);
+  if (request.prune !== true) noteOrphans(written, deployed);
   const local = localPaths(project.reading.directory, project.paths, client.signal);
   const binds = await scanBinds(client, { ...written, model, local }, { deployed, replace });
   const scope = { ...written, model: binds?.model ?? model };
@@ -41,4 +43,12 @@ export async function loadForUp(
   for (const each of converted.builds)
     obstacles.attempt(() => consentedBuilds([each], { ...request, plan: false }, onProgress));
   return { ...converted, scope, binds, deployed };
+}
+
+function noteOrphans(scope: StackScope, deployed: readonly NormalizedService[]): void {
+  const listed = Object.keys({ ...scope.model.services, ...scope.model[INACTIVE] }).map((key) => fullName(scope, key));
+  const orphans = deployed.map(({ spec }) => spec.name).filter((name) => !listed.includes(name));
+  const fix = "remove them with --remove-orphans or, if they are another project's, choose another name with -p";
+  if (orphans.length > 0)
+    scope.notes.add(undefined, `stack ${scope.stack} has services that the file lacks (${orphans.join(", ")}): ${fix}`);
 }

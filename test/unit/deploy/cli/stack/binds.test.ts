@@ -1,7 +1,7 @@
 // What binds and anonymous volumes become under `up`, and what `stack deploy` says about them.
 
 import assert from "node:assert/strict";
-import { symlinkSync, truncateSync } from "node:fs";
+import { chmodSync, mkdirSync, rmSync, symlinkSync, truncateSync } from "node:fs";
 import { test } from "node:test";
 import { BoundProject } from "./support/bound-project.ts";
 
@@ -73,6 +73,66 @@ test("a changed or huge local directory gets a note once its volume exists", asy
   assert.match(await project.up(), /cluster's copy of \.\/db is in use.*"tsswarm up --replace \.\/db".*up to date/s);
   truncateSync(`${project.dir}/db/a`, 2 ** 36);
   assert.match(await project.up(), /too large to compare.*up to date/s);
+});
+
+test("an empty directory that gets another mode has a note too", async (t) => {
+  const project = new BoundProject(t, { db: ["./db:/db"] });
+  mkdirSync(`${project.dir}/db`, 0o755);
+  await project.up();
+  assert.doesNotMatch(await project.up(), /--replace/);
+  chmodSync(`${project.dir}/db`, 0o777);
+  assert.match(await project.up(), /empty local directory's owner and mode.*--replace \.\/db/);
+});
+
+test("a new bind inside a volume has a note, and a checkout without its file replaces no task", async (t) => {
+  const db = ["./db:/db", "./db/a:/a:ro"];
+  const project = new BoundProject(t, { db }, { "db/a": "" });
+  await project.up();
+  project.write({ "db/init/b": "" });
+  project.edit({ db, web: ["./db/init:/init:ro"] });
+  assert.deepEqual((await project.up()).match(/\d: \S+ comes from/g), ["3: ./db/init comes from"]);
+  const taskIds = (): readonly string[] => project.cluster.fake.view.tasks.all().map(({ id }) => id);
+  const before = taskIds();
+  rmSync(`${project.dir}/db`, { recursive: true });
+  await project.up();
+  assert.deepEqual(taskIds(), before);
+});
+
+test("a replacement needs a whole volume, a confirmation and a local directory, and a plan does none", async (t) => {
+  const project = new BoundProject(t, { db: ["./db:/db"] }, { "db/a": "" });
+  await project.up();
+  const replaceVolume = t.mock.fn();
+  project.control = { replaceVolume };
+  const deployments = project.cluster.fake.view.deployments.all();
+  const ends = async (flags: string, expected: number, message: RegExp): Promise<void> => {
+    const { code, err } = await project.tryUp("--replace", ...flags.split(" "));
+    assert.match(err, message);
+    assert.equal(code, expected);
+  };
+  await ends("db/a --yes", 1, /writable directories \(\.\/db\)/);
+  await ends("db/", 1, /deletes everything in volume shop_dir\.db.*add --yes/s);
+  await ends("db --yes --plan", 0, /deletes everything in volume shop_dir\.db/);
+  rmSync(`${project.dir}/db`, { recursive: true });
+  await ends("db --yes", 1, /no such local directory/);
+  assert.deepEqual([replaceVolume.mock.callCount(), project.cluster.fake.view.deployments.all()], [0, deployments]);
+});
+
+test("replacing a directory says that a volume inside it is left alone", async (t) => {
+  const project = new BoundProject(t, { db: ["./data/db:/db"] }, { "data/db/a": "" });
+  await project.up();
+  project.edit({ db: ["./data/db:/db"], all: ["./data:/data"] });
+  await project.up();
+  assert.match(await project.up("--plan", "--replace", "data"), /\.\/data\/db is a separate volume/);
+  assert.doesNotMatch(await project.up("--plan", "--replace", "data/db"), /separate volume/);
+});
+
+test("a renamed service takes over its directory only with --remove-orphans, and orphans are noted", async (t) => {
+  const project = new BoundProject(t, { db: ["./db:/db"], tool: [] });
+  await project.up();
+  project.edit({ sql: ["./db:/db"], tool: { profiles: ["tools"] } });
+  assert.match((await project.tryUp()).err, /file lacks \(shop_db\).*nothing was changed.*with --remove-orphans/s);
+  assert.doesNotMatch(await project.up("--remove-orphans"), /file lacks/);
+  assert.deepEqual(project.mounts("sql"), ["shop_dir.db:/db"]);
 });
 
 test("a file that was missing at first replaces its volume after a confirmation", async (t) => {

@@ -60,6 +60,19 @@ test("up asks about a renamed service, a renamed directory and a task's anonymou
   await assertAsks(project, "tryUp", /from volume shop_dir.db to volume shop_dir.other/);
 });
 
+test("up asks before a rename, or a failed lookup after down, leaves an image's volume behind", async (t) => {
+  const project = new BoundProject(t, { db: [] });
+  project.imageVolumes = { paths: ["/db"] };
+  assert.match(await project.up(), /\/db is kept in volume shop_anon.db.db.1, also after down/);
+  await project.cluster.remove();
+  await project.up();
+  project.edit({ sql: { image: "db:1" } });
+  await assertAsks(project, "tryUp", /from volume shop_anon.db.db.1 to volume shop_anon.sql.db.1/);
+  await project.cluster.remove();
+  project.imageVolumes = undefined;
+  await assertAsks(project, "tryUp", /from volume shop_anon.sql.db.1 to the task's temporary storage/);
+});
+
 test("clients that cannot ask are rejected, even long after down", async (t) => {
   const project = new BoundProject(t, { db: ["./db:/db"] });
   const { cluster } = project;
