@@ -47,12 +47,20 @@ export function planBinds(scope: StackScope, state: Pick<LayoutRequest, "inspect
   const services = mapNamed(model.services, (service) => ({ ...service, volumes: plannedMounts(service, planner) }));
   const { files, volumes } = planner;
   const used = Object.fromEntries([...volumes.values()].map(({ path }) => [directoryKey(path), {}]));
+  const mounted = Object.values(services).flatMap((service) => service.volumes);
   for (const key of Object.keys(model.volumes ?? {})) {
     const path = directoryOfKey(key);
-    const root = path === undefined || key in used ? undefined : layout.volumeOf(path)?.root;
-    if (root !== undefined && root !== path)
+    if (path === undefined || mounted.some(({ source }) => source === key)) continue;
+    const at = locationOf(model.volumes ?? {}, key);
+    const root = layout.volumeOf(path)?.root;
+    if (root === undefined)
+      scope.notes.add(
+        at,
+        `volume ${key} has no effect: the directories' keys are ${Object.keys(used).join(", ") || "none"}`,
+      );
+    else if (root !== path)
       scope.obstacles.add(
-        locationOf(model.volumes ?? {}, key),
+        at,
         `volume ${key} would have no effect, because ${path} is part of ${root}: declare ${directoryKey(root)} instead`,
       );
   }

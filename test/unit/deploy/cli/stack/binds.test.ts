@@ -98,6 +98,14 @@ test("a new bind inside a volume has a note, and a checkout without its file rep
   assert.deepEqual(taskIds(), before);
 });
 
+test("settings under a key that no directory has get a note", async (t) => {
+  const project = new BoundProject(t, {});
+  project.edit({ db: ["./data/db:/db", "dir.own:/own"] }, "volumes: {dir.data: {}, dir.data.db: {}, dir.own: {}}");
+  assert.deepEqual((await project.up("--plan")).match(/\S+ has no effect.*/g), [
+    "dir.data has no effect: the directories' keys are dir.data.db",
+  ]);
+});
+
 test("a replacement needs a whole volume, a confirmation and a local directory, and a plan does none", async (t) => {
   const project = new BoundProject(t, { db: ["./db:/db"] }, { "db/a": "" });
   await project.up();
