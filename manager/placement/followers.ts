@@ -16,10 +16,13 @@ export interface Followed {
 /** Leaves out services that have no task to follow, such as a finished job. */
 export function followedBy(tx: ReadTx, { spec }: NormalizedTask): readonly Followed[] {
   return spec.placement.follows.flatMap((name) => {
-    const tasks = tx.tasks.byService(liveServiceNamed(tx, name)?.id ?? name).filter(isDesired);
+    const all = tx.tasks.byService(liveServiceNamed(tx, name)?.id ?? name);
+    const tasks = all.filter(isDesired);
+    // A move's placeholder is about to be replaced with a real task.
+    if (tasks.length === 0 && !all.some((task) => isPlaceholder(task) && wantsToRun(task.desiredState))) return [];
     const replaced = new Set(tasks.flatMap((task) => (task.status.state >= TaskState.STARTING ? task.replaces : [])));
     const placed = tasks.filter(({ id, nodeId }) => nodeId !== "" && !replaced.has(id));
-    return tasks.length === 0 ? [] : [{ name, placed, pending: tasks.filter(({ nodeId }) => nodeId === "") }];
+    return [{ name, placed, pending: tasks.filter(({ nodeId }) => nodeId === "") }];
   });
 }
 

@@ -244,13 +244,17 @@ function preferred(
   const ofJob = (isJob(service.spec) && !isFree ? copies.filter(({ shared }) => !shared) : []).toSorted(
     (a, b) => Number(b.hasData) - Number(a.hasData) || a.meta.createdAtMs - b.meta.createdAtMs,
   );
+  // Only data keeps a task on a node where it fails repeatedly.
+  const isSound = (load: NodeLoad): boolean => !load.isFaulty(service.id, task.meta.createdAtMs);
   const loads = [...book.all()].filter((load) => isAllowed(load) && acceptsAll(filters, load));
   const best = new Set(
     narrowed(loads, [
       ({ node }) => staleCopyOn(tx, uses, node.id) === undefined,
+      (load) => uses.length > 0 || isSound(load),
       ...towards(tx, others),
       onOneOf(isJob(service.spec) && !isFree ? nodeIdsOf(tx, own) : []),
       ...room,
+      (load) => isSound(load) || copies.some(({ hasData, nodeId }) => hasData && nodeId === load.node.id),
       ...ofJob.map(({ nodeId }) => onOneOf([nodeId])),
       onOneOf(copies.map(({ nodeId }) => nodeId)),
     ]),

@@ -4,6 +4,7 @@
 import { Service } from "../../../proto/gen/objects.ts";
 import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import { type NormalizedStep, STACK_LABEL, StepState, hasEnded } from "../../../proto/model/service/stack.ts";
+import { isTemplate } from "../../../proto/model/task/template.ts";
 import { isPerSlot } from "../../../proto/model/volume/storage.ts";
 import { ANY_TEMPLATE } from "../../store/kinds.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
@@ -72,7 +73,10 @@ function sharersOf(
   const home = storedHomeOf(tx, service, name);
   const isApart = (other: NormalizedService): boolean =>
     (home !== undefined && (storedHomeOf(tx, other, name) ?? home) !== home) || isForeignTo(tx, other, name);
-  return [...upcoming, ...tx.services.byVolume(name), ...tx.services.byVolume(ANY_TEMPLATE)].flatMap((other) =>
+  const planned = upcoming.filter(({ spec }) =>
+    spec.task.container.mounts.some(({ source }) => source === name || isTemplate(source)),
+  );
+  return [...planned, ...tx.services.byVolume(name), ...tx.services.byVolume(ANY_TEMPLATE)].flatMap((other) =>
     other.spec.task.container.mounts.flatMap((mount) => {
       const slot = slotOfVolume(other, mount, name);
       if (slot === undefined || !affectsPlacement(other.spec, mount) || isApart(other)) return [];

@@ -23,21 +23,24 @@ export function withRoom(
 ): readonly Preference[] {
   const claiming = others.filter(({ service }) => claimsRoom(service));
   const ids = new Set([task.serviceId, ...others.map(({ service }) => service.id)]);
-  const expected = upcoming
+  const unplaced = upcoming
     .filter(
       (service) =>
-        hasLinks(tx, service) &&
-        claimsRoom(service) &&
         !ids.has(service.id) &&
+        claimsRoom(service) &&
+        hasLinks(tx, service) &&
         tx.tasks.byService(service.id).every(({ nodeId }) => nodeId === ""),
     )
-    .slice(0, EXPECTED_MAX)
-    .flatMap((service) => {
-      const group = linkedSlots(tx, { service, slot: 1 }, upcoming);
-      const [nodeId] = group.flatMap((each) => nodeIdsOf(tx, each));
-      const own = group.filter((each) => each.service === service);
-      return nodeId === undefined ? [] : own.map((each) => plannedTask(each, nodeId));
-    });
+    .slice(0, EXPECTED_MAX);
+  const found = new Set<string>();
+  const expected = unplaced.flatMap((service) => {
+    if (found.has(service.id)) return [];
+    const group = linkedSlots(tx, { service, slot: 1 }, upcoming);
+    for (const each of group) found.add(each.service.id);
+    const [nodeId] = group.flatMap((each) => nodeIdsOf(tx, each));
+    const own = group.filter((each) => unplaced.includes(each.service));
+    return nodeId === undefined ? [] : own.map((each) => plannedTask(each, nodeId));
+  });
   if (claiming.length + expected.length === 0) return [];
   const services = claiming.filter((each) => !isJob(each.service.spec) && needsTask(tx, each));
   return [claiming, services].map((slots) => (load) => {

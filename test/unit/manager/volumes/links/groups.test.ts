@@ -12,7 +12,7 @@ import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { volumeErrorOf } from "../../../../../proto/model/volume/wait.ts";
 import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
 import { EpochCluster, replicated } from "../../../../support/clusters/epoch-cluster.ts";
-import { COMPLETE, FINISHING, MoveCluster } from "../../../../support/clusters/move-cluster.ts";
+import { COMPLETE, COPYING, FINISHING, MoveCluster } from "../../../../support/clusters/move-cluster.ts";
 import { JOB, NFS, VolumeCluster, local, singleCopy, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
@@ -178,4 +178,25 @@ test("a follower that fits nowhere does not stop its service, and one of a finis
   ]);
   cluster.start("late", [], { follows: ["job"] });
   assert.equal(cluster.first("vpn").nodeId, "a");
+});
+
+test("tasks without data leave a node that keeps rejecting them, despite a follower or an empty volume there", () => {
+  const cluster = started(new VolumeCluster(), PAIR);
+  cluster.fate = ({ nodeId, serviceId, status }) =>
+    nodeId === "a" && serviceId !== "app" && status.state === TaskState.PREPARING ? TaskState.REJECTED : undefined;
+  cluster.report(cluster.first("vpn"), TaskState.FAILED);
+  cluster.addCopy("data", "a", { hasData: false });
+  cluster.createService("job", specOf("job", [local("data")], JOB));
+  assert.match(nodes(cluster), /^(bb|cc)$/);
+  assert.ok(cluster.tasksOf("job").some(({ status }) => status.state === TaskState.COMPLETE));
+});
+
+test("a follower waits for a service that a forced drain stops during its move", () => {
+  const cluster = started(new MoveCluster(), [specOf("vpn", [local("data")]), specOf("app", [], { follows })]);
+  const id = cluster.move("data", "c");
+  cluster.reach(id, COPYING);
+  cluster.changeNode("a", (node) => ({ ...node, spec: { ...node.spec, availability: DRAIN, drainForce: true } }));
+  cluster.reach(id, COMPLETE);
+  assert.equal(nodes(cluster), "cc");
+  assert.ok(cluster.tasksOf("app").every(({ nodeId }) => nodeId !== "b"));
 });
