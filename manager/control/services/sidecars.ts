@@ -6,7 +6,7 @@ import { HOST_DRIVER } from "../../../proto/model/network/driver.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { completionsOf, isJob, replicasOf } from "../../../proto/model/service/mode.ts";
-import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { STACK_LABEL, StepState, hasEnded, isRemoval } from "../../../proto/model/service/stack.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";
@@ -63,12 +63,21 @@ function checkReplicas(view: ReadTx, spec: Spec): void {
   const { follows } = spec.task.placement;
   const name = isSingle(spec)
     ? follows.find((other) => !isSingle(liveServiceNamed(view, other)?.spec ?? spec))
-    : (follows[0] ?? followersOf(view, spec)[0]?.name);
+    : (follows[0] ?? followersOf(view, spec).find((follower) => !isLeaving(view, follower, spec.name))?.name);
   if (name !== undefined)
     throw fieldError(
       "mode",
       `services ${spec.name} and ${name} run together, so each can have only one replica and no autoscaling: first remove the network_mode or volumes_from that links them`,
     );
+}
+
+/** Whether a later step of a deployment, which may be only planned, removes the follower or its link. */
+function isLeaving(view: ReadTx, follower: Spec, target: string): boolean {
+  return view.deploymentSteps.byObject(liveServiceNamed(view, follower.name)?.id ?? follower.name).some((step) => {
+    const deployment = view.deployments.get(step.deploymentId);
+    if (step.state !== StepState.WAITING || (deployment !== undefined && hasEnded(deployment))) return false;
+    return isRemoval(step) || step.service?.task?.placement?.follows.includes(target) === false;
+  });
 }
 
 function checkPair(view: ReadTx, { sidecar, target }: Readonly<Record<"sidecar" | "target", Spec>>): void {

@@ -116,3 +116,14 @@ test("a deployer needs the grants of every running version of the target, which 
   bench.allow("network=bank_net", "port=80");
   await bench.create(sidecar);
 });
+
+test("one deploy can remove a sidecar or its link and scale the target", async () => {
+  for (const app of ["", 'app: { image: "good:1", depends_on: [vpn] }']) {
+    const bench = await Bench.open();
+    await bench.deploy(pair());
+    const { spec } = shop(`services: { vpn: { image: "vpn:1", scale: 2 }, ${app} }`, { isUp: true });
+    if (app === "") await assert.rejects(bench.send(spec), /only one replica/);
+    assert.equal((await bench.deploy(spec, { prune: true })).state, DeploymentState.COMPLETE);
+    assert.equal(bench.fake.running(bench.service("shop_vpn").id).length, 2);
+  }
+});
