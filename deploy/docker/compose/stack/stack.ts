@@ -15,6 +15,7 @@ import { checkReferences } from "../project/references.ts";
 import type { Service } from "../types.ts";
 import { discoveryOf } from "../up/names.ts";
 import { withClusterNetworks } from "../up/networks.ts";
+import { noteOneHost } from "../up/one-host.ts";
 import { withSingleCopies } from "../up/single-copy.ts";
 import { withBackups } from "./backups.ts";
 import { type ServiceBuild, asBuilt, buildsOf, checkNoBuilds } from "./builds.ts";
@@ -70,6 +71,7 @@ export function stackOf(
     dependsOn: waits?.get(key),
     preDeploy: service["x-pre-deploy"],
   }));
+  if (reading.isUp) noteOneHost(scope);
   const used = new Set(services.flatMap(({ spec }) => spec.task?.networks ?? []).map(({ target }) => target));
   const networks = networkSpecs(used, scope);
   const files = stackFiles(scope, services.length + networks.length);
