@@ -26,6 +26,7 @@ import { addedWrites, checkOtherWriters, withHandovers } from "./plan-writers.ts
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
 import { checkUnlistedSidecars } from "../services/sidecars.ts";
 import { checkSingleCopies } from "./plan-copies.ts";
+import { checkGroup } from "./plan-groups.ts";
 
 const kind = StepKind.SERVICE;
 
@@ -74,11 +75,13 @@ export async function planServices(
 
 /** Call this after all steps are simulated, because a warning can involve several services of the stack. */
 export async function addServiceWarnings(draft: Draft, services: readonly StackService[]): Promise<void> {
+  const checked = new Set<string>();
   const listed = services.map(({ spec }) => spec?.name ?? "");
   await draft.map(services, titleOf, (requested) => {
     const service = liveServiceNamed(draft.view, requested.spec?.name ?? "");
     if (service === undefined) return;
     checkSingleCopies(draft, service);
+    checkGroup(draft, service, checked);
     const before = draft.real.services.get(service.id)?.spec;
     const warnings = [
       ...warningsOf(draft.view, service.spec, requested.imageVolumes),

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Cluster } from "../../../../../proto/gen/objects.ts";
-import { PortConfig, PortConfig_PublishMode, VolumePolicy } from "../../../../../proto/gen/specs.ts";
+import { CronSchedule, PortConfig, PortConfig_PublishMode, VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import {
   Deployment_State,
   StackDependency_Condition as Condition,
@@ -15,7 +15,14 @@ import { isJob } from "../../../../../proto/model/service/mode.ts";
 import { storeReports } from "../../../../../manager/volumes/reports.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
-import { JOB, VolumeCluster, local, singleCopy, specOf } from "../../../../support/clusters/volume-cluster.ts";
+import {
+  JOB,
+  type SpecOptions,
+  VolumeCluster,
+  local,
+  singleCopy,
+  specOf,
+} from "../../../../support/clusters/volume-cluster.ts";
 
 const [SITE, LOGS] = [local("site"), local("logs")];
 const HOST_PORT = PortConfig.create({ targetPort: 80, publishedPort: 80, publishMode: PortConfig_PublishMode.HOST });
@@ -67,6 +74,50 @@ for (const [name, policy] of Object.entries({ wait: VolumePolicy.WAIT, empty: Vo
       [nodeId],
     );
   });
+
+  test(`every run of a scheduled job finds its data on a busy node, with policy ${name}`, () => {
+    const schedule = CronSchedule.create({ expression: "@yearly" });
+    const mode = { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1, schedule } } as const;
+    for (const mount of [SITE, singleCopy("site")]) {
+      const cluster = new VolumeCluster(policy);
+      cluster.createService("job", specOf("job", [mount], { mode }));
+      cluster.settle();
+      const runs = new Map<string, string>();
+      for (let run = 0; run < 4; run += 1) {
+        cluster.nowMs = Date.UTC(new Date(cluster.nowMs).getUTCFullYear() + 1, 0);
+        cluster.settle();
+        for (const { id, nodeId } of cluster.tasksOf("job")) runs.set(id, nodeId);
+        cluster.start(`busy${run}`, [], { constraints: [`node.id==${[...runs.values()][0]}`] });
+      }
+      assert.deepEqual([runs.size, new Set(runs.values()).size], [4, 1]);
+    }
+  });
+
+  test(`a service outside a stack finds what a job wrote, with policy ${name}`, () => {
+    const cluster = new VolumeCluster(policy);
+    cluster.createService("job", specOf("job", [SITE], JOB));
+    cluster.settle();
+    const nodeId = cluster.tasksOf("job")[0]?.nodeId;
+    cluster.start("busy", [], { constraints: [`node.id==${nodeId}`] });
+    assert.equal(cluster.start("web", [SITE]).nodeId, nodeId);
+  });
+
+  test(`linked services that an earlier release separated stay on their copies, with policy ${name}`, () => {
+    const cluster = new VolumeCluster(policy);
+    const ids = ["on-a", "on-b"];
+    for (const id of ids) cluster.createService(id, specOf(id, [SITE], { constraints: [`node.id==${id.at(-1)}`] }));
+    cluster.settle();
+    const before = ids.map((id) => cluster.first(id).id);
+    for (const id of ids) cluster.updateService(id, () => specOf(id, [SITE]));
+    cluster.settle();
+    assert.deepEqual(
+      ids.map((id) => cluster.first(id).id),
+      before,
+    );
+    for (const id of ids) cluster.forceUpdate(id);
+    cluster.settle();
+    for (const id of ids) assert.ok(cluster.first(id).nodeId === id.at(-1) && !before.includes(cluster.first(id).id));
+  });
 }
 
 const NEEDS = {
@@ -99,7 +150,7 @@ test("constraints may separate copies, but not a single copy", async () => {
   const apart = (mount: typeof SITE): StackSpec =>
     chain(...["n1", "n2"].map((id) => specOf(id, [mount], { constraints: [`node.id==${id}`] })));
   const cluster = open();
-  await assert.rejects(cluster.send(apart(singleCopy("site"))), /services n1, n2 are linked .* no node meets/);
+  await assert.rejects(cluster.send(apart(singleCopy("site"))), /tasks of n1, n2 on one node, but no node meets/);
   const stack = apart(SITE);
   await cluster.deploy({ ...stack, services: stack.services.map((each) => ({ ...each, dependsOn: [] })) });
   assert.deepEqual(nodesOf(cluster, "n1", "n2"), ["n1", "n2"]);
@@ -134,4 +185,30 @@ test("a service starts where its later follower can run, and an older client's u
   await cluster.control.updateService({ id, version: meta.version, spec: specOf("app", [SITE]) }, LOCAL);
   const { container, placement } = cluster.service("app").spec.task;
   assert.deepEqual([placement.follows, container.mounts[0]?.volumeSingleCopy], [["vpn"], true]);
+});
+
+test("a group that no node can hold is rejected, but its jobs need not run beside it", async () => {
+  const cluster = open();
+  const mounts = [singleCopy("site")];
+  const pair = (needs: SpecOptions): StackSpec => chain(specOf("a", mounts, needs), specOf("b", mounts, needs));
+  await assert.rejects(cluster.send(pair(NEEDS.reservation)), /a, b on one node, but no node is large enough/);
+  await assert.rejects(cluster.send(pair(NEEDS["host port"])), /two of them use host port 80/);
+  await assert.rejects(cluster.send(chain(specOf("a", mounts, { ...NEEDS.reservation, replicas: 2 }))), /large enough/);
+  await cluster.deploy(
+    chain(specOf("a", mounts, { ...NEEDS.reservation, ...JOB }), specOf("b", mounts, NEEDS.reservation)),
+  );
+  assert.equal(nodesOf(cluster, "a", "b").length, 1);
+});
+
+test("a deploy that links volumes on different nodes is rejected with the move that it needs", async () => {
+  const cluster = open();
+  const [x, y, z] = [singleCopy("site"), singleCopy("logs"), singleCopy("cache")];
+  const [a, b] = [specOf("a", [x], { constraints: ["node.id==n1"] }), specOf("b", [y])];
+  await cluster.deploy(chain(a, b));
+  for (const stack of [
+    chain(a, b, specOf("c", [y, x])),
+    chain(specOf("a", [x, z]), specOf("b", [y, z])),
+    chain(a, specOf("b", [y], { follows: ["a"] })),
+  ])
+    await assert.rejects(cluster.send(stack), /first run "tsswarm volume move logs host-n1"/);
 });
