@@ -189,6 +189,7 @@ export class TaskManager {
       clock: this.#options.clock,
       mayRetry: this.#mayRetry(),
       onMessage: (progress) => this.#reportProgress(progress),
+      onSlow: (error) => this.#advance(withTaskError(this.#task.status, error, because("unhealthy"))),
       onPorts: (closed) => this.#reportPorts(closed),
       signal: abort.signal,
     }).finally(() => {

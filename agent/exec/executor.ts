@@ -14,6 +14,9 @@ export type ReadTaskFiles = (taskId: string, signal: AbortSignal) => AsyncIterab
 /** Receives the routed ports that are closed, or undefined if none is. Reports can repeat. */
 export type ReportPorts = (closed: ClosedPorts | undefined) => void;
 
+/** Receives why a starting container is not healthy yet. */
+export type ReportSlowStart = (error: string) => void;
+
 export interface Executor {
   /** Describes this node's platform and resources. */
   describe(): Promise<NodeDescription>;
@@ -47,7 +50,7 @@ export interface Controller {
    * Starts the container. Resolves when it has exited, or is running, healthy and accepting connections on its routed
    * ports. Rejects with AlreadyExists if it is already running.
    */
-  start(signal: AbortSignal, report?: ReportPorts): Promise<void>;
+  start(signal: AbortSignal, report?: ReportPorts, onSlow?: ReportSlowStart): Promise<void>;
   /**
    * Resolves when the container has exited. Rejects with Unavailable if it was lost. If it becomes unhealthy, stops it
    * and then rejects.

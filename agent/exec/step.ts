@@ -10,7 +10,7 @@ import type { TaskStatus } from "../../proto/gen/objects.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { type ReportProgress, withTaskMessage, progressOfTask } from "../../proto/model/task/status.ts";
-import type { Controller, ReportPorts } from "./executor.ts";
+import type { Controller, ReportPorts, ReportSlowStart } from "./executor.ts";
 import { exitError } from "./exit-error.ts";
 
 /** Limits the error text in a status, which is sent to the managers and stored there. */
@@ -57,6 +57,7 @@ export interface StepOptions {
   /** Called with a new status message while the state stays the same. */
   readonly onMessage: ReportProgress;
   readonly onPorts?: ReportPorts;
+  readonly onSlow?: ReportSlowStart;
   readonly signal: AbortSignal;
 }
 
@@ -116,7 +117,11 @@ async function attempt(options: StepOptions, work: Promise<void>, target: Target
 /** The container is either running or has already exited. */
 async function started(options: StepOptions): Promise<Outcome> {
   const target = { state: TaskState.RUNNING, message: "started" };
-  const outcome = await attempt(options, options.controller.start(options.signal, options.onPorts), target);
+  const outcome = await attempt(
+    options,
+    options.controller.start(options.signal, options.onPorts, options.onSlow),
+    target,
+  );
   const over = outcome.kind === "status" && outcome.status.state === TaskState.RUNNING;
   return over && outcome.status.container?.exitCode !== undefined ? ended(options) : outcome;
 }

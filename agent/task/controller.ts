@@ -7,7 +7,6 @@ import { containerIdOf } from "../../proto/base/container-id.ts";
 import { abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
-import { because } from "../../proto/base/reason.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { ContainerSpec, PortConfig } from "../../proto/gen/specs.ts";
@@ -19,7 +18,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
-import { type ReportProgress, UNHEALTHY_CONTAINER } from "../../proto/model/task/status.ts";
+import type { ReportProgress } from "../../proto/model/task/status.ts";
 import { DRAIN_TIMEOUT_MS_MAX } from "../../proto/model/routes/drain.ts";
 import type { FoundContainer } from "../container/adopt.ts";
 import { containerUsage } from "../container/disk-usage.ts";
@@ -32,7 +31,7 @@ import type { ContainerImage } from "../container/deps.ts";
 import { CLEANUP_TIMEOUT_MS, ContainerUnit, withoutAlreadyExists } from "../container/unit.ts";
 import type { TaskContainer } from "../engine/task-container.ts";
 import { healthView } from "../engine/view.ts";
-import type { Controller, ReportPorts } from "../exec/executor.ts";
+import type { Controller, ReportPorts, ReportSlowStart } from "../exec/executor.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { untilUnmounted, usesBlockDevice } from "./block-volumes.ts";
 import { runningCapsule, saveCapsule } from "./capsule.ts";
@@ -41,6 +40,7 @@ import type { TaskFiles } from "./secrets/task-files.ts";
 import type { TaskDeps } from "./deps.ts";
 import { PortWatch } from "./port-watch.ts";
 import { withSeeds } from "./seeds.ts";
+import { type HealthWait, unhealthyError, untilJudged } from "./slow-start.ts";
 import { serveStream } from "./streams.ts";
 import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
 import type { Sidecars } from "./sidecars.ts";
@@ -183,8 +183,8 @@ export class ContainerController implements Controller {
     else await this.#create(image, { task: this.#task, report }, signal);
   }
 
-  start(signal: AbortSignal, report: ReportPorts = ignored): Promise<void> {
-    return this.#run((soon) => this.#start(report, soon), signal);
+  start(signal: AbortSignal, report: ReportPorts = ignored, onSlow: ReportSlowStart = ignored): Promise<void> {
+    return this.#run((soon) => this.#start(report, onSlow, soon), signal);
   }
 
   wait(signal: AbortSignal, report: ReportPorts = ignored): Promise<void> {
@@ -282,7 +282,7 @@ export class ContainerController implements Controller {
     this.#health = check === undefined ? undefined : { check, startedAtMs: 0 };
   }
 
-  async #start(report: ReportPorts, signal: AbortSignal): Promise<void> {
+  async #start(report: ReportPorts, onSlow: ReportSlowStart, signal: AbortSignal): Promise<void> {
     const isUnmade = this.#unit.existing.kind === "none" || this.#unit.existing.kind === "half";
     // #readyImage is lost if the daemon restarted after the task was prepared.
     const isDeferred = mayHaveTrial(this.#task) || usesBlockDevice(this.#deps, this.#task);
@@ -292,7 +292,7 @@ export class ContainerController implements Controller {
     }
     const { existing } = this.#unit;
     const checked = (this.#health ?? this.#ports) !== undefined && this.#task.status.state < TaskState.RUNNING;
-    if (checked && existing.kind === "running") return this.#untilReady(report, signal);
+    if (checked && existing.kind === "running") return this.#untilReady(report, onSlow, signal);
     if (checked && existing.kind === "ended" && existing.exit !== undefined) return this.#unit.settle();
     if (existing.kind === "running" || existing.kind === "ended") {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already started`);
@@ -301,7 +301,7 @@ export class ContainerController implements Controller {
     // If the target has exited, its PID may have led into the namespace of another process.
     this.#sidecars.checkTarget(this.#task.id);
     await this.#unit.start(signal);
-    await this.#untilReady(report, signal);
+    await this.#untilReady(report, onSlow, signal);
   }
 
   async #wait(report: ReportPorts, signal: AbortSignal): Promise<void> {
@@ -391,14 +391,14 @@ export class ContainerController implements Controller {
   }
 
   /** Waits for the health check and then for the routed ports, if the task has them. Ends early like #watch. */
-  async #untilReady(report: ReportPorts, signal: AbortSignal): Promise<void> {
-    if (this.#monitor !== undefined) await this.#watch("healthy", signal);
+  async #untilReady(report: ReportPorts, onSlow: ReportSlowStart, signal: AbortSignal): Promise<void> {
+    if (this.#monitor !== undefined) await this.#watch({ task: this.#task, clock: this.#deps.clock, onSlow }, signal);
     if (this.#ports !== undefined) await this.#watch((soon) => this.#ports?.untilOpen(report, soon), signal);
   }
 
   /** Waits until the container exits or `until` is met. If it becomes unhealthy, stops it and rejects. */
   async #watch(
-    until: "healthy" | ((signal: AbortSignal) => Promise<void> | undefined),
+    until: HealthWait | ((signal: AbortSignal) => Promise<void> | undefined),
     signal: AbortSignal,
   ): Promise<void> {
     const { existing } = this.#unit;
@@ -406,12 +406,13 @@ export class ContainerController implements Controller {
     const { container } = existing;
     const monitor = this.#monitor;
     const child = childSignal(signal);
-    const { HEALTHY, UNHEALTHY } = ContainerStatus_Health;
+    const { UNHEALTHY } = ContainerStatus_Health;
     const waits = [
       this.#unit.ended(child.signal),
       monitor?.run(container, child.signal),
-      monitor?.until(until === "healthy" ? [HEALTHY, UNHEALTHY] : [UNHEALTHY], child.signal),
-      until === "healthy" ? undefined : until(child.signal),
+      ...(typeof until === "function"
+        ? [monitor?.until([UNHEALTHY], child.signal), until(child.signal)]
+        : [monitor && untilJudged(monitor, until, child.signal)]),
     ].filter((wait) => wait !== undefined);
     try {
       await Promise.race(waits);
@@ -422,7 +423,7 @@ export class ContainerController implements Controller {
     }
     if (this.#unit.existing.kind !== "running" || monitor?.health !== UNHEALTHY) return;
     await this.#stopUntilEnded(container, signal);
-    throw new SwarmError("FailedPrecondition", UNHEALTHY_CONTAINER + monitor.reason, { reason: because("unhealthy") });
+    throw unhealthyError(monitor, typeof until === "function" ? undefined : until);
   }
 
   /** A process blocked on a file server can survive SIGKILL. Reporting its exit early would start a second writer. */

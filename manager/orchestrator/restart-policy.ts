@@ -6,7 +6,7 @@ import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { RAN_WELL_MIN_MS, firstDelayMs, ranMs } from "../../proto/model/task/early-exit.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
-import { failedToPull, isStoppedByNode } from "../../proto/model/task/status.ts";
+import { failedToPull, hasTaskReason, isStoppedByNode } from "../../proto/model/task/status.ts";
 
 /** Maximum restart timestamps stored on a task, and therefore counted in a window. */
 const RESTARTED_MAX = 100;
@@ -19,6 +19,9 @@ export function mayRestart(task: NormalizedTask, policy: RestartPolicy): boolean
   // The policy covers processes that exit. A task that never got its image is always retried, and one that was
   // stopped by its node is always replaced.
   if (failedToPull(task.status) || isStoppedByNode(task.status)) return true;
+  // Compose would have left it running.
+  if (task.spec.composeLifecycle === true && task.jobIteration === 0 && hasTaskReason(task.status, "unhealthy"))
+    return true;
   if (policy.condition === RestartPolicy_Condition.NONE) return false;
   if (policy.condition === RestartPolicy_Condition.ON_FAILURE && task.status.state === TaskState.COMPLETE) return false;
   if (policy.maxAttempts === 0) return true;

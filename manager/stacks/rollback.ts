@@ -26,7 +26,7 @@ import {
   resume,
   type StepChange,
 } from "./turn.ts";
-import { withoutTarget } from "./sidecar-steps.ts";
+import { mayBegin } from "./start-order.ts";
 
 export function advanceRollback(turn: Turn): void {
   for (const step of turn.steps()) undoAtOnce(turn, step);
@@ -78,8 +78,7 @@ function orFail(turn: Turn, step: NormalizedStep, action: () => void): void {
 function restoreInOrder(turn: Turn, services: readonly NormalizedStep[]): boolean {
   const back = new Set<number>();
   for (const step of services) {
-    const after = withoutTarget(turn, step, ({ state }) => state >= StepState.UNDOING);
-    if (!after.every((position) => back.has(position))) continue;
+    if (!mayBegin(turn, step, back, ({ state }) => state >= StepState.UNDOING)) continue;
     if (step.specBefore !== undefined && !isSettled(turn, step)) restore(turn, currentStep(turn, step));
     if (step.specBefore === undefined || isSettled(turn, step)) back.add(step.position);
   }

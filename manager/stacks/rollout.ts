@@ -22,30 +22,25 @@ import { awaitedGiver, unreleasedText } from "./data-handover.ts";
 import { hasStopped } from "./remove.ts";
 import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
 import { type Turn, attempt, currentStep, resume, updateDeployment, updateStep } from "./turn.ts";
-import { isJoinable, withoutTarget } from "./sidecar-steps.ts";
+import { hasStarted, mayBegin } from "./start-order.ts";
+import { checkUnchanged } from "./unchanged.ts";
 
 /** `running` means that all tasks are running, but not yet for the monitor period. */
 type Verdict = { readonly kind: "steady" | "running" } | ({ readonly kind: "waiting" | "failed" } & Failure);
 
-/** The newly created services whose steps have started. */
+/** The started steps of new services, and of those with Compose's lifecycle, whose dependents may start beside them. */
 type Created = Map<NormalizedStep, ServiceProgress>;
 
 export function advanceRollout(turn: Turn): void {
   const { deployment, now } = turn;
   const steps = turn.steps().filter(({ action }) => action !== Action.REMOVE);
-  const awaited = new Set(
-    steps.flatMap((step) => (step.action === Action.KEEP ? [] : withoutTarget(turn, step, () => true))),
-  );
+  const awaited = new Set(steps.flatMap((step) => (step.action === Action.KEEP ? [] : step.after)));
   const passed = new Set<number>();
   const created: Created = new Map();
   let isSteady = true;
   let late: Failure | undefined;
   for (const step of steps) {
-    if (
-      step.state === StepState.WAITING &&
-      !withoutTarget(turn, step, isJoinable).every((position) => passed.has(position))
-    )
-      continue;
+    if (step.state === StepState.WAITING && !mayBegin(turn, step, passed, hasStarted)) continue;
     // An unchanged service that is down blocks only its dependents.
     const isPassedOver = step.action === Action.KEEP && !awaited.has(step.position);
     const verdict: Verdict = isPassedOver ? { kind: "steady" } : advance(turn, currentStep(turn, step), created);
@@ -59,7 +54,8 @@ export function advanceRollout(turn: Turn): void {
   }
   const failure = failureAmong(created);
   if (failure !== undefined) fail(turn, failure);
-  else if (isSteady) updateDeployment(turn, withDeploymentState(deployment, DeploymentState.REMOVING, now));
+  else if (isSteady && steps.every((step) => checkUnchanged(turn, currentStep(turn, step))))
+    updateDeployment(turn, withDeploymentState(deployment, DeploymentState.REMOVING, now));
   else if (turn.isOverdue && late !== undefined)
     fail(turn, { ...late, reason: compose(`not done after ${printDuration(deployment.timeoutMs)}: `, late.reason) });
 }
@@ -111,7 +107,7 @@ function watch(turn: Turn, step: NormalizedStep, created: Created): Verdict {
   // The update pass mistakes a process that finished its work for one that exited too early.
   const isWorkDone = standing.completed > 0 && standing.ready === standing.fresh;
   const isResumed = isWorkDone && !isRollback(service.updateStatus) && resume(turn, service);
-  if (isNew) created.set(step, standing);
+  if (isNew || service.spec.task.composeLifecycle === true) created.set(step, standing);
   const failure =
     (isKept || isResumed ? undefined : updateFailure(step, service)) ?? (isNew ? undefined : standing.failure);
   if (failure !== undefined) return { kind: "failed", ...failure };

@@ -15,7 +15,7 @@ import { currentPlan } from "../../proto/model/service/update-plan.ts";
 import { volumeWarningOf } from "../../proto/model/volume/wait.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { isPeriodic } from "../../proto/model/task/early-exit.ts";
-import { errorOfTask } from "../../proto/model/task/status.ts";
+import { errorOfTask, isSlowToStart } from "../../proto/model/task/status.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { awaitedReplicas } from "../../proto/model/service/autoscale.ts";
 import { awaitsPorts, isRoutedAndHealthy } from "../../proto/model/routes/closed-ports.ts";
@@ -195,7 +195,10 @@ function failingSince(slot: Slot, service: NormalizedService): UnixMs {
 }
 
 function isFirstTry({ current }: Slot): boolean {
-  return current.restarts + current.quickFailures === 0 && (current.status.error === "" || awaitsPorts(current));
+  return (
+    current.restarts + current.quickFailures === 0 &&
+    (current.status.error === "" || awaitsPorts(current) || isSlowToStart(current.status))
+  );
 }
 
 function latest(slots: readonly Slot[], timeOf: (slot: Slot) => UnixMs): UnixMs {

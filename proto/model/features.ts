@@ -213,6 +213,14 @@ const SIDECARS: Feature = {
   onNodes: true,
 };
 
+const COMPOSE_LIFECYCLE: Feature = {
+  level: 4,
+  what: "starting services as in Compose",
+  fields: ["TaskSpec.composeLifecycle?", "ServiceSpec.task.composeLifecycle?", "DeploymentStep.afterStart"],
+  otherwise: "refuse",
+  onNodes: true,
+};
+
 const WORKING_SPEC: Feature = {
   level: 3,
   what: "the last version of a service that ran",
@@ -390,6 +398,7 @@ export const FEATURES: readonly Feature[] = [
   DRAIN_STANDBYS,
   FOLLOWERS,
   SIDECARS,
+  COMPOSE_LIFECYCLE,
   LOG_CONFIG,
   LOG_DEFAULT,
   TASK_LOG_DEFAULT,

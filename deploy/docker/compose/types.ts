@@ -69,6 +69,7 @@ export type Service = Mapping<
       ports: readonly Port[];
       secrets: readonly FileUse[];
       configs: readonly FileUse[];
+      tty: boolean;
       ulimits: Named<Ulimit>;
       volumes: readonly ServiceMount[];
       /** The next three name other services. up/sidecars.ts derives them from `network_mode` and `volumes_from`. */
@@ -103,6 +104,7 @@ export type Route =
 export type Attachment = Mapping<{ aliases: Texts; ipv4_address: string; driver_opts: Named<string> }>;
 export type Dependency = Mapping<{
   condition: "service_started" | "service_healthy" | "service_completed_successfully";
+  restart: boolean;
   required: boolean;
 }>;
 export type EnvFile = Mapping<{ path: string; required: boolean; format: "raw" }> & { readonly absolute: string };

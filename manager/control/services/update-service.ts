@@ -124,9 +124,13 @@ function withDroppedSettings(
 ): NormalizedServiceSpec | undefined {
   const requested = spec && withScheduleSettingsOf(before, withKeptNetworking(normalizeServiceSpec(spec), before));
   if (requested === undefined) return undefined;
-  const { networkOf = before.task.networkOf, placement } = requested.task;
+  const {
+    composeLifecycle = before.task.composeLifecycle,
+    networkOf = before.task.networkOf,
+    placement,
+  } = requested.task;
   const { follows } = placement.follows.length > 0 ? placement : before.task.placement;
-  const task = { ...requested.task, networkOf, placement: { ...placement, follows } };
+  const task = { ...requested.task, composeLifecycle, networkOf, placement: { ...placement, follows } };
   if (knowsUserns === true) return { ...requested, task };
   // Clients before 0.3.0 drop the mode, which would run the tasks as the host's root.
   const usernsMode = task.container.usernsMode || before.task.container.usernsMode;

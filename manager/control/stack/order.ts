@@ -12,6 +12,9 @@ export interface OrderedService {
   readonly imageVolumes: ImageVolumes | undefined;
   /** Names of the services that it waits for. */
   readonly after: readonly string[];
+  /** Those of them that need only have started, and those whose replacement restarts it. */
+  readonly afterStart: readonly string[];
+  readonly restartsWith: readonly string[];
 }
 
 export function runsOnce(spec: NormalizedServiceSpec): boolean {
@@ -72,5 +75,10 @@ function checked(
       throw fieldError("depends_on", `service ${spec.name} waits for the completion of ${service}, ${noJob}`);
     return [service];
   });
-  return { spec, preDeploy, imageVolumes, after };
+  const afterStart = dependsOn.flatMap(({ service, condition }) => {
+    const other = spec.task.composeLifecycle === true ? specs.get(service) : undefined;
+    return other !== undefined && !isJob(other) && condition === StackDependency_Condition.STARTED ? [service] : [];
+  });
+  const restartsWith = dependsOn.filter(({ restart }) => restart === true).map(({ service }) => service);
+  return { spec, preDeploy, imageVolumes, after, afterStart, restartsWith };
 }

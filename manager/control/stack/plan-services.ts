@@ -7,7 +7,7 @@ import type { StackService } from "../../../proto/gen/stacks.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
-import { completionsOf, isJob } from "../../../proto/model/service/mode.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
 import { Action, StepKind } from "../../../proto/model/service/stack.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
@@ -22,6 +22,7 @@ import { warningsOf } from "../services/prepare.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
 import { runsOnce, sortByDependencies } from "./order.ts";
+import { hasCompleted, withReruns } from "./plan-reruns.ts";
 import { addedWrites, checkOtherWriters, withHandovers } from "./plan-writers.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
 import { checkUnlistedSidecars } from "../services/sidecars.ts";
@@ -66,7 +67,8 @@ export async function planServices(
         wanted.some((claim) => claimed.has(claim)) || overlapsOf(draft.real, { ours, theirs }).length > 0,
     );
     const removals = conflicting.map(({ service }) => remove(service, Action.REMOVE_FIRST, after));
-    positions.set(change.spec.name, addChange(draft, change, [...after, ...removals]));
+    const afterStart = change.afterStart.flatMap((name) => positions.get(name) ?? []);
+    positions.set(change.spec.name, addChange(draft, change, { after: [...after, ...removals], afterStart }));
   });
   planOtherUsers(draft, staying);
   for (const service of pruned) remove(service, Action.REMOVE, []);
@@ -107,40 +109,18 @@ function titleOf({ spec }: Pick<StackService, "spec">): string {
 function addChange(
   draft: Draft,
   { action, before, differences, spec }: ServiceChange,
-  after: readonly number[],
+  waits: Readonly<Record<"after" | "afterStart", readonly number[]>>,
 ): number {
-  const info = { kind, action, name: spec.name, objectId: before?.id ?? "", after };
+  const info = { kind, action, name: spec.name, objectId: before?.id ?? "", ...waits };
   if (before === undefined || action !== Action.KEEP) return draft.add({ ...info, service: spec }, { differences });
   const { runningTasks, desiredTasks } = serviceWithCounts(draft.real, before);
-  if (runningTasks < desiredTasks && !isJob(spec))
+  if (runningTasks < desiredTasks && !isJob(spec) && spec.task.composeLifecycle !== true)
     draft.warnings.push(`service ${spec.name} is unchanged, and runs ${runningTasks} of ${desiredTasks} tasks`);
   if (runsOnce(spec) && !hasCompleted(draft, before))
     draft.warnings.push(
       `job ${spec.name} is unchanged, and has not completed: "service update --force ${spec.name}" runs it again`,
     );
   return draft.add(info);
-}
-
-function hasCompleted({ real }: Draft, job: NormalizedService): boolean {
-  return serviceWithCounts(real, job).completedTasks >= (completionsOf(job.spec) ?? 1);
-}
-
-/** Reruns an unchanged job that a changing service waits for, if it is a pre-deploy job or has not completed. */
-function withReruns(draft: Draft, changes: readonly ServiceChange[]): readonly ServiceChange[] {
-  const awaited = new Set<string>();
-  const isDue = ({ action, before, preDeploy, spec }: ServiceChange): boolean => {
-    if (before === undefined || !runsOnce(spec) || !awaited.has(spec.name)) return false;
-    return preDeploy || action !== Action.KEEP || !hasCompleted(draft, before);
-  };
-  const judged = changes.toReversed().map((requested) => {
-    const { task } = requested.spec;
-    const spec = { ...requested.spec, task: { ...task, forceUpdate: task.forceUpdate + 1 } };
-    const differences = [...requested.differences, "the job runs again"];
-    const change = isDue(requested) ? { ...requested, spec, action: Action.UPDATE, differences } : requested;
-    if (change.action !== Action.KEEP) for (const name of change.after) awaited.add(name);
-    return change;
-  });
-  return judged.reverse();
 }
 
 /** Resources that a service cannot share with one it replaces. A renamed database must not run twice on its data. */

@@ -82,6 +82,7 @@ export const TASK_RULES: Rules<TaskSpec> = {
   }),
   // A link resolves only what the task could resolve anyway.
   discovery: "any",
+  composeLifecycle: "any",
   forceUpdate: "any",
   networks: each(checkAttachment),
   networkOf: fields<SharedNetwork>({ service: checkJoined, awaitsHealth: "any" }),

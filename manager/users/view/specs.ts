@@ -29,7 +29,7 @@ export const resources: Mask<Specs.Resources> = maskOf<Specs.Resources>()(
   { generic: genericResources },
 );
 
-export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUpdate"], {
+export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUpdate", "composeLifecycle"], {
   container: containerSpec,
   discovery: maskOf<Specs.Discovery>()(["links"], {}),
   networkOf: maskOf<Specs.SharedNetwork>()(["service", "awaitsHealth"], {}),

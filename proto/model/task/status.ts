@@ -66,6 +66,11 @@ function reasonOf({ error, message, state, why }: TaskStatus): Reason | undefine
   return olderStatusReason("taskMessage", message) ?? olderStatusReason("taskError", error);
 }
 
+/** The task has failed its health check before it was ever healthy, and its node is giving it more time. */
+export function isSlowToStart(status: TaskStatus): boolean {
+  return status.state === TaskState.STARTING && hasTaskReason(status, "unhealthy");
+}
+
 export function isPulling(status: TaskStatus): boolean {
   return status.state === TaskState.PREPARING && hasTaskReason(status, "pulling", "pull-progress");
 }

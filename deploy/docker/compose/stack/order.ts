@@ -45,7 +45,7 @@ export function dependencies(scope: StackScope): ReadonlyMap<string, readonly St
     if (chain.length > CHAIN_MAX) throw errorAt(at, `depends_on chain is longer than ${CHAIN_MAX} services`);
     let earliest = chain.length - 1;
     const kept = Object.entries(dependenciesOf(service)).flatMap(([other, entry]) => {
-      warnIgnored(scope, entry, { restart: "a service restarts only when it has changed" });
+      if (!scope.reading.isUp) warnIgnored(scope, entry, { restart: "a service restarts only when it has changed" });
       if (own(services, other) === undefined) {
         if (entry.required !== false && !scope.reading.isUp)
           scope.notes.add(at, `depends_on ${other} is ignored: the stack has no such service`);
@@ -61,7 +61,10 @@ export function dependencies(scope: StackScope): ReadonlyMap<string, readonly St
         earliest = Math.min(earliest, back);
         return [];
       }
-      return [{ service: fullName(scope, other), condition: CONDITIONS[entry.condition ?? "service_started"] }];
+      const restart = scope.reading.isUp && entry.restart === true ? { restart: true } : {};
+      return [
+        { service: fullName(scope, other), condition: CONDITIONS[entry.condition ?? "service_started"], ...restart },
+      ];
     });
     if (earliest < chain.length - 1) leadsTo.set(key, chain[earliest] ?? "");
     found.set(key, kept);

@@ -22,7 +22,7 @@ import { type Located, locationOf, errorAt, withErrorContext } from "../location
 import { durationMs } from "../text/duration.ts";
 import type { Service } from "../types.ts";
 import { messageOf } from "./field-values.ts";
-import { choice } from "./scope.ts";
+import { choice, isSet } from "./scope.ts";
 
 const MODES = {
   replicated: { isGlobal: false, isJob: false },
@@ -83,7 +83,7 @@ function cpusOf(mapping: Located & { readonly cpus?: string | undefined }): numb
 
 /**
  * By default, a job that other services wait for is not restarted. Files for Compose have setup scripts as plain services,
- * so under `up` a process that succeeds is not restarted either.
+ * so under `up` a process that succeeds is not restarted either, unless a published port shows that it is a server.
  */
 export function restartOf(
   service: Service,
@@ -95,7 +95,8 @@ export function restartOf(
     return messageOf(RESTART, service, { condition: condition ?? Condition.ANY });
   }
   const [, restart = service.restart, attempts = "0"] = /^(on-failure):(\d{1,9})$/.exec(service.restart ?? "") ?? [];
-  const unset = isUp ? Condition.ON_FAILURE : Condition.ANY;
+  const isServer = service.ports?.some(({ published }) => isSet(published)) === true;
+  const unset = isUp && !isServer ? Condition.ON_FAILURE : Condition.ANY;
   const condition = choice({ ...service, restart }, "restart", RESTARTS) ?? (isAwaited ? Condition.NONE : unset);
   return messageOf(RESTART, service, { condition, maxAttempts: Number(attempts) });
 }

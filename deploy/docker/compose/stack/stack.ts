@@ -113,6 +113,7 @@ function serviceSpec(
     mode,
     task: messageOf(TASK, service, {
       container,
+      composeLifecycle: scope.reading.isUp || undefined,
       discovery: scope.reading.isUp ? discoveryOf(service, scope) : undefined,
       ...part(resourcesOf),
       restart: part((each) => restartOf(each, { isAwaited, isUp: scope.reading.isUp })),

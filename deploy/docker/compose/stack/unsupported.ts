@@ -90,7 +90,9 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
   if (!scope.reading.isUp) warnIgnored(scope, service, IGNORED_UNLESS_UP);
   if (scope.reading.isUp && service.provider !== undefined)
     scope.obstacles.add(locationOf(service, "provider"), "provider is not supported: replace it with an image");
-  warnIgnored(scope, scope.reading.isUp ? { ...service, ...SILENT_UNDER_UP } : service, {
+  // A terminal stays open, which is all that an idle shell needs.
+  const silent = { ...SILENT_UNDER_UP, ...(service.tty === true && { stdin_open: false }) };
+  warnIgnored(scope, scope.reading.isUp ? { ...service, ...silent } : service, {
     ...IGNORED,
     runtime: "tsswarm uses its own runtime",
   });

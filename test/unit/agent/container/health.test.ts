@@ -21,6 +21,7 @@ import { systemRandom } from "../../../../proto/base/random.ts";
 import { ContainerStatus_Health as Health, NodeDescription } from "../../../../proto/gen/objects.ts";
 import type { HealthConfig } from "../../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
+import { UPDATE_CAUSE } from "../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { spinUntil } from "../../../support/time/spin-until.ts";
 import { FakeTaskHost } from "../../../support/agent/fake-runtime.ts";
@@ -137,13 +138,13 @@ interface Bench {
 
 const CHECK = { Test: ["CMD", "ask"], Interval: 1_000 * NS, Timeout: 500 * NS, Retries: 3, StartPeriod: 10_000 * NS };
 
-async function withTask(body: (bench: Bench) => Promise<void>): Promise<void> {
+async function withTask(body: (bench: Bench) => Promise<void>, change: Partial<NormalizedTask> = {}): Promise<void> {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-health-"));
   const clock = new ManualClock();
   const ground = new FakeTaskHost(clock);
   ground.healthcheck = { ...CHECK, StartInterval: 1_000 * NS };
   const statuses: NormalizedTask[] = [];
-  let newest = makeTask("t1", { state: TaskState.ASSIGNED });
+  let newest = { ...makeTask("t1", { state: TaskState.ASSIGNED }), ...change };
   let abort = new AbortController();
   let running: Promise<unknown> = Promise.resolve();
   let manager: TaskManager | undefined;
@@ -253,6 +254,30 @@ test("failures in the start period do not count, and later ones stop the task wi
     assert.ok(!states(bench).includes(TaskState.RUNNING));
   });
 });
+
+for (const [title, change, slowMs, state] of [
+  ["a slow start outlasts its check", {}, 500_000, TaskState.RUNNING],
+  ["a hopeless start is stopped", {}, 630_000, TaskState.FAILED],
+  ["an update gets no more time", { cause: UPDATE_CAUSE }, 16_000, TaskState.FAILED],
+  ["a job has no limit", { jobIteration: 1 }, 630_000, TaskState.RUNNING],
+] as const)
+  test(`with Compose's lifecycle, ${title}`, async () => {
+    const spec = { ...makeTask("t1", {}).spec, composeLifecycle: true };
+    await withTask(
+      async (bench) => {
+        bench.ground.check = () => 7;
+        await begun(bench);
+        await bench.clock.advance(slowMs);
+        bench.ground.check = () => 0;
+        await bench.clock.advance(5_000);
+        await until(bench, ({ status }) => status.state === state);
+        assert.equal(bench.last().status.error === "", state === TaskState.RUNNING);
+        const isExplained = bench.statuses.some(({ status }) => /code 7.*start_period/.test(status.error));
+        assert.equal(isExplained, !("jobIteration" in change));
+      },
+      { ...change, spec },
+    );
+  });
 
 test("an unhealthy container that survives SIGKILL is reported as failed only after it exits", async () => {
   await withTask(async (bench) => {

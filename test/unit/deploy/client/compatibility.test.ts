@@ -131,6 +131,7 @@ const REQUESTS: Record<string, Call[]> = {
   "the mount option volume-shared": mount({ volumeShared: true }),
   "a volume with a single copy": mount({ volumeSingleCopy: true }),
   "sharing another service's network": service({ task: { networkOf: { service: "vpn" } } }),
+  "starting services as in Compose": service({ task: { composeLifecycle: true } }),
   "a service that follows another": service({ task: { placement: { follows: ["vpn"] } } }),
   "--canary-traffic": calls(["updateService", "planService"], { trafficCanary: {} }),
   autolock: [...cluster({ autolock: true }), ["updateCluster", { rotateUnlockKey: true }]],

@@ -1,0 +1,39 @@
+// The last check of a deployment: its unchanged services with Compose's lifecycle must run too.
+
+import { compose } from "../../proto/model/note.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
+import { isJob } from "../../proto/model/service/mode.ts";
+import { Action, type NormalizedStep, StepState, stepTitle } from "../../proto/model/service/stack.ts";
+import { wantsToRun } from "../../proto/model/task/state.ts";
+import { withFailure } from "../control/stack/deployments.ts";
+import { isTerminatedOrLost } from "../orchestrator/slots.ts";
+import { liveService, liveServiceNamed } from "../store/lookups.ts";
+import { countText, serviceProgressOf } from "./service-progress.ts";
+import { type Turn, updateDeployment, updateStep } from "./turn.ts";
+
+/** Returns whether the step is fine. A failure rolls nothing back, so that one lost node does not block all changes. */
+export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
+  const service = step.action === Action.KEEP ? liveService(turn.tx, step.objectId) : undefined;
+  if (service?.spec.task.composeLifecycle !== true || isJob(service.spec)) return true;
+  const progress = serviceProgressOf(turn.tx, service);
+  const count = countText(progress, service);
+  if (progress.ready >= progress.wanted) {
+    if (step.state === StepState.STARTED) updateStep(turn, step, { state: StepState.DONE, message: compose(count) });
+    return turn.isOverdue || (progress.steadyAtMs <= turn.now && !isTargetStopping(turn, service));
+  }
+  const trouble = progress.failure ?? progress.trouble;
+  const message = trouble === undefined ? compose(count) : compose(`${count}; `, trouble.reason);
+  updateStep(turn, step, { state: StepState.STARTED, message });
+  if (turn.isOverdue || progress.failure !== undefined) {
+    const reason = compose(`${stepTitle(step)} is unchanged, and has `, message);
+    updateDeployment(turn, { ...withFailure(turn.deployment, reason), failedTaskId: trouble?.taskId ?? "" });
+  }
+  return false;
+}
+
+/** A sidecar may still be in the network of its target's previous task. */
+function isTargetStopping({ tx }: Turn, { spec }: NormalizedService): boolean {
+  const target = spec.task.networkOf && liveServiceNamed(tx, spec.task.networkOf.service);
+  if (target === undefined) return false;
+  return tx.tasks.byService(target.id).some((task) => !wantsToRun(task.desiredState) && !isTerminatedOrLost(tx, task));
+}
