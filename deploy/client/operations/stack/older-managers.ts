@@ -28,16 +28,22 @@ export async function withStorableOptions(
 }
 
 export async function areManagersUpgraded(client: OperationClient): Promise<boolean> {
+  return (await managersBelow(client, STORES_OPTIONS_LEVEL)).length === 0;
+}
+
+/** Returns the host names of the managers whose release lacks the format level. */
+export async function managersBelow(client: OperationClient, level: number): Promise<readonly string[]> {
   const control = await client.control();
   const { nodes } = await retry(
     client,
     () => collectPages(control.listNodes({ filters: [] }, { signal: client.signal })),
     { isFirstCall: true },
   );
-  return nodes.every(
-    ({ description, role }) =>
-      role !== NodeRole.MANAGER || levelOfVersion(description?.engineVersion ?? "") >= STORES_OPTIONS_LEVEL,
-  );
+  return nodes
+    .filter(
+      ({ description, role }) => role === NodeRole.MANAGER && levelOfVersion(description?.engineVersion ?? "") < level,
+    )
+    .map(({ description, id }) => description?.hostname || id);
 }
 
 function withoutDriverOptions(spec: ServiceSpec | undefined): ServiceSpec | undefined {

@@ -1,13 +1,16 @@
 // Turns a project into the stack that the managers get. Nothing is built or uploaded until it has no obstacles.
 
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
+import { firstReleaseOfLevel } from "../../../../proto/model/levels.ts";
+import { DISCOVERY } from "../../../../proto/model/network/features.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { fullName } from "../../../docker/compose/stack/scope.ts";
 import { placeholderImage } from "../../../docker/compose/stack/container.ts";
 import { keepsImage } from "../../../docker/compose/up/builds.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
-import { areManagersUpgraded } from "../stack/older-managers.ts";
+import { managersBelow } from "../stack/older-managers.ts";
 import { type PrepareRequest, type PreparedStack, pinImages } from "../stack/prepare.ts";
 import { type LoadedProject, loadForUp } from "./load.ts";
 import { withStoredBinds } from "./mounts.ts";
@@ -25,6 +28,7 @@ export async function prepareUp(
   request: PrepareRequest,
   onProgress: Progress,
 ): Promise<PreparedStack> {
+  await checkManagers(client);
   const project = await loadForUp(client, request, onProgress);
   const { binds, builds, scope } = project;
   try {
@@ -47,6 +51,14 @@ export async function prepareUp(
   return { ...prepared, replacements: binds?.replaced.map((volume) => replacementOf(prepared.spec, volume)) ?? [] };
 }
 
+async function checkManagers(client: OperationClient): Promise<void> {
+  const older = await managersBelow(client, DISCOVERY.level);
+  if (older.length === 0) return;
+  throw preconditionError(
+    `up needs tsswarm ${firstReleaseOfLevel(DISCOVERY.level)} or later on every manager: upgrade ${older.join(", ")} first`,
+  );
+}
+
 /** Adds the stored files, the images' digests and their volumes. */
 async function complete(
   client: OperationClient,
@@ -54,9 +66,7 @@ async function complete(
   onProgress: Progress,
 ): Promise<PreparedStack> {
   const stack = await withStoredBinds(client, { ...project, stack: project.spec, plan: request.plan }, onProgress);
-  // A deployer's plan needs the credentials too, but older managers would store them.
-  const withRegistryAuth = request.withRegistryAuth === true && (await areManagersUpgraded(client));
-  const options = { ...request, stack, withRegistryAuth, deployed: project.deployed };
+  const options = { ...request, stack, deployed: project.deployed };
   const prepared = await pinImages(
     client,
     { ...options, pinOf: (spec, before) => pinOf(project, { spec, before }, request.pull) },
