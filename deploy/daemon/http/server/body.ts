@@ -9,8 +9,8 @@ import { HttpError } from "./errors.ts";
 /** Twice the kernel's usual limit on a process's arguments and environment. */
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Besides JSON, the types of a client that chose none, such as `curl --data`. */
-const JSON_TYPES = /^(application\/(json|x-www-form-urlencoded))?\s*(;|$)/i;
+/** Besides JSON, the types of a client that chose none, such as `curl --data` and `fetch`. */
+const JSON_TYPES = /^(application\/(json|x-www-form-urlencoded)|text\/plain;charset=UTF-8)?\s*(;|$)/i;
 
 export async function readFields(body: AsyncIterable<Uint8Array>, contentType = ""): Promise<Fields> {
   const text = await readText(body);

@@ -61,6 +61,7 @@ test("a body that is declared as another type is not read as JSON", async (t) =>
   const { api } = await served(t, ROUTES);
   for (const [type, status] of [
     ["text/plain", 400],
+    ["text/plain;charset=UTF-8", 200],
     ["application/jsonl", 400],
     ["Application/JSON; charset=utf-8", 200],
     ["application/x-www-form-urlencoded", 200],
