@@ -26,7 +26,7 @@ export function imageLookupState(store: Pick<Store, "view">): ImageLookupState {
     pinnedAs: (tag) =>
       [...view.services.all()]
         .filter(({ pendingDelete, spec }) => !pendingDelete && tagOfImage(spec.task.container.image) === tag)
-        .sort((a, b) => b.meta.version - a.meta.version)
+        .sort((a, b) => b.meta.updatedAtMs - a.meta.updatedAtMs || b.meta.version - a.meta.version)
         .map(pinnedImageOf)
         .filter(({ digest }) => digest !== ""),
     loginsFor: (registry, serviceId) =>

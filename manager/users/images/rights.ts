@@ -30,7 +30,7 @@ export function imageRightsOf(store: Pick<Store, "view">, user: NormalizedUser):
     pinnedAs: (tag) =>
       ownServices(store.view(), user)
         .filter(({ pendingDelete, spec }) => !pendingDelete && tagOfImage(spec.task.container.image) === tag)
-        .sort((a, b) => b.meta.version - a.meta.version)
+        .sort((a, b) => b.meta.updatedAtMs - a.meta.updatedAtMs || b.meta.version - a.meta.version)
         .map(pinnedImageOf)
         .filter(({ digest }) => digest !== ""),
     claim: (tag, current) => claimTag(store.view(), user, { tag, current }),
