@@ -18,6 +18,8 @@ export function chooserFor(choice: ChooserInput): Chooser {
   const { isPlanned = false, placement, reservedOn, task } = request;
   if (task.slot === 0) return new OwnNode(book.get(task.nodeId), filters);
   if (reservedOn !== undefined) return new OwnNode(book.get(reservedOn), filters);
+  const last = request.staysOn === undefined ? undefined : new OwnNode(book.get(request.staysOn), filters);
+  if (last?.next() !== undefined) return last;
   const isPlain = placement.preferences.length === 0 && placement.strategy === Placement_Strategy.SPREAD;
   return isPlain && !isPlanned ? new LevelSpread(choice) : new PreferenceTree(choice);
 }

@@ -56,6 +56,8 @@ export interface PlacementRequest {
   readonly returnsTo?: string | undefined;
   /** The node on which room is reserved for the task. */
   readonly reservedOn?: string | undefined;
+  /** The node to choose if it accepts the task. */
+  readonly staysOn?: string | undefined;
   readonly arrivals?: Arrivals | undefined;
   /** Whether a plan may have named its node. Ties are then decided by node ID, not by the order of earlier placements. */
   readonly isPlanned?: boolean;

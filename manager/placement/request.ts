@@ -1,22 +1,26 @@
 // Selects the placement settings by which a pending task is scheduled.
 
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
+import { isBoundPort } from "../../proto/model/network/port.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isMoveCause } from "../../proto/model/service/move-plan.ts";
 import { isUpdateHeld } from "../../proto/model/service/update-plan.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { hasMoveFailed, isMoveActive } from "../../proto/model/volume/move.ts";
 import { mountsAny } from "../../proto/model/volume/storage.ts";
 import { restoresFor } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { arrivalsBefore } from "./arrivals.ts";
 import { encryptedNetworkOf } from "./encryption.ts";
-import type { PlacementRequest } from "./filters.ts";
+import { type PlacementRequest, isAvailable } from "./filters.ts";
 import { followedBy } from "./followers.ts";
 import { isPausedByMove } from "./move-pause.ts";
 import { addresslessStandbyOf, predecessorOf } from "./standby.ts";
 
 /** An update that waited for a volume move replaces the move's pending task within this time after the failure. */
 const RETURN_WINDOW_MS = 60_000;
+/** After this many tasks that never ran, a port on one address may move to another node. */
+const STAY_ATTEMPTS_MAX = 5;
 
 /**
  * Uses the service's placement, which can change without a new task, unless an update or a volume move holds the task
@@ -34,10 +38,24 @@ export function placementRequestOf(tx: ReadTx, task: NormalizedTask): PlacementR
     returnsTo:
       reservedOn ?? targetOf(tx, task) ?? sourceOf(tx, task) ?? homeAfterRestore(tx, task) ?? followedNodeOf(tx, task),
     reservedOn,
+    ...(reservedOn === undefined && task.ports.some(isBoundPort) && onLastNode(tx, task)),
     arrivals: arrivalsBefore(tx, task),
     isPlanned: isPlanned(tx, task),
     encryptedNetwork: encryptedNetworkOf(tx, task),
   };
+}
+
+/** Keeps a port on the node where the slot last ran, because a proxy on that host may use it. */
+function onLastNode(tx: ReadTx, task: NormalizedTask): Pick<PlacementRequest, "reservedOn" | "staysOn"> {
+  const recent = tx.tasks.bySlot(task).filter(({ generation }) => generation >= task.generation - STAY_ATTEMPTS_MAX);
+  const [last] = recent.filter(({ runningAtMs }) => runningAtMs > 0).sort((a, b) => b.generation - a.generation);
+  const node = tx.nodes.get(last?.nodeId ?? "");
+  if (node === undefined || !isAvailable(node)) return {};
+  // A stopping task still holds the port, and this one waits for its exit anyway.
+  const isStopping = recent.some(
+    ({ desiredState, nodeId, status }) => nodeId === node.id && !wantsToRun(desiredState) && !isTerminal(status.state),
+  );
+  return isStopping && task.desiredState === TaskState.READY ? { reservedOn: node.id } : { staysOn: node.id };
 }
 
 /** Whether this is the first attempt of a drain or rebalance. A forced drain's replacements have no cause. */

@@ -1,6 +1,7 @@
 // Groups pending tasks with identical requirements, so that one scheduling result applies to all. A group is dirty
 // while it has unprocessed tasks, or after an event that may let it be placed.
 
+import { isBoundPort } from "../../proto/model/network/port.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { DRAIN_CAUSE } from "../../proto/model/service/move-plan.ts";
 import { isPerSlot, storageKindOf } from "../../proto/model/volume/storage.ts";
@@ -122,7 +123,7 @@ function turnOf(task: NormalizedTask, isAttracted: boolean): Turn {
 
 /**
  * Tasks with per-slot mounts are grouped by slot. A possible standby is alone, because it may use its predecessor's
- * resources. So is an evicted task's successor, which has its own turn.
+ * resources. So is an evicted task's successor, which has its own turn, and a task that prefers its slot's last node.
  */
 function keyOf({
   id,
@@ -137,6 +138,7 @@ function keyOf({
   nodeId,
 }: NormalizedTask): string {
   if (replaces === "" ? cause === DRAIN_CAUSE : desiredState === TaskState.READY) return id;
+  if (ports.some(isBoundPort)) return id;
   const published = ports.map((port) => `${port.publishedPort}/${port.protocol}`).join();
   return `${serviceId}/${specVersion}/${published}/${slot === 0 ? nodeId : spec.container.mounts.some(isPerSlot) ? slot : ""}`;
 }

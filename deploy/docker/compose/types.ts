@@ -158,6 +158,8 @@ export type Deploy = Mapping<{
   replicas: number;
   labels: Named<string>;
   resources: Mapping<{ limits: Amounts; reservations: Amounts }>;
+  update_config: Mapping<{ order: string }>;
+  rollback_config: Mapping<{ order: string }>;
   restart_policy: Mapping<{ condition: string; delay: string; max_attempts: number; window: string }>;
   placement: Mapping<{
     constraints: Texts;

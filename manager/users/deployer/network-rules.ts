@@ -55,7 +55,10 @@ function checkSubnet(subnet: string, { review }: Scope): void {
     const pool = parseCidr(base);
     return pool !== undefined && range !== undefined && covers(pool, range) && range.prefix >= size;
   });
-  if (!isInPool) review.adminOnly(`subnet ${subnet}, which does not fit the cluster's ${printPools(pools)},`);
+  if (!isInPool)
+    review.reject(
+      `subnet ${subnet}, which does not fit the cluster's ${printPools(pools)}, requires the admin role: choose one that fits, or have an admin deploy the stack the first time`,
+    );
 }
 
 const ATTACHMENT_RULES: Rules<NetworkAttachmentConfig> = {

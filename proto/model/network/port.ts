@@ -44,6 +44,11 @@ export function isFixedPort(port: PortConfig): boolean {
   return port.publishMode === PortConfig_PublishMode.HOST && port.publishedPort !== 0;
 }
 
+/** Whether it is a fixed port on one address, so that its clients expect it on one node. */
+export function isBoundPort(port: PortConfig): boolean {
+  return isFixedPort(port) && port.hostIp !== undefined;
+}
+
 /** "127.0.0.1:" or "[::1]:", and empty for a port on all addresses. */
 export function addressPrefix({ hostIp }: Pick<PortConfig, "hostIp">): string {
   if (hostIp === undefined) return "";

@@ -39,7 +39,22 @@ export function withPorts(service: Service, scope: StackScope): Service {
       locationOf(service, "ports"),
       "a port on a loopback address is open only on the node that runs the task: to choose that node, add a placement constraint",
     );
-  return { ...service, ports, deploy: { ...deploy, placement: { ...deploy?.placement, constraints } } };
+  const ordered = ports.some((port) => hasHostIp(port) && Number(port.published) > 0)
+    ? stopFirst(deploy, scope)
+    : deploy;
+  return { ...service, ports, deploy: { ...ordered, placement: { ...deploy?.placement, constraints } } };
+}
+
+/** With start-first, the port would move to another node, or the update would wait for it forever. */
+function stopFirst(deploy: Service["deploy"], scope: StackScope): Service["deploy"] {
+  const changed = { ...deploy };
+  for (const key of ["update_config", "rollback_config"] as const) {
+    const config = deploy?.[key];
+    if (config?.order !== "start-first") continue;
+    warnIgnored(scope, config, { order: "two tasks cannot share a port on one address, so the old one stops first" });
+    changed[key] = { ...config, order: "stop-first" };
+  }
+  return changed;
 }
 
 function onAddress(port: Port, { obstacles }: StackScope): Port {

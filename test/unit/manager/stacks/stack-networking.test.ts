@@ -13,7 +13,7 @@ import { TunnelSupport } from "../../../../proto/gen/tunnel.ts";
 import { type NormalizedTask, normalizeCluster } from "../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { Cluster } from "../../../../proto/gen/objects.ts";
+import { Cluster, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { shop } from "../../deploy/docker/compose/support/project.ts";
 import { Bench, assertDenied } from "../users/deployer/support/bench.ts";
@@ -171,6 +171,52 @@ test("a port's address selects the node, which can have the same port on another
     (await cluster.deploy(file({ ...services, c: services.b }), { timeoutMs: 5_000 })).reason,
     /port already in use/,
   );
+});
+
+test("a loopback port stays on its busy node through updates and crashes, until that is down", async () => {
+  const cluster = new StackCluster();
+  const order = { order: "start-first" };
+  const web = { ports: ["127.0.0.1:80:80"], deploy: { update_config: order, rollback_config: order } };
+  await deploy(cluster, file({ web }));
+  const { nodeId, serviceId } = taskOf(cluster, "web");
+  const nextNode = (): string => {
+    cluster.fake.settle();
+    cluster.until(() => cluster.fake.running(serviceId).length === 1);
+    return taskOf(cluster, "web").nodeId;
+  };
+  await deploy(cluster, file({ web, load: { deploy: { placement: { constraints: [`node.id==${nodeId}`] } } } }));
+  await deploy(cluster, file({ web: { ...web, image: "web:2" } }));
+  assert.equal(nextNode(), nodeId, "update");
+  await cluster.deploy(file({ web: { ...web, image: "crash" } }));
+  assert.equal(nextNode(), nodeId, "rollback");
+  cluster.fake.report(taskOf(cluster, "web"), TaskState.FAILED);
+  assert.equal(nextNode(), nodeId, "crash");
+  cluster.fake.setState(nodeId, NodeStatus_State.DOWN);
+  cluster.until(() => cluster.fake.running(serviceId).some((task) => task.nodeId !== nodeId));
+});
+
+test("replicas with a loopback port each keep their node", async () => {
+  const cluster = new StackCluster();
+  const nodesAt = async (image: string): Promise<readonly string[]> => {
+    const settings = { replicas: 2, update_config: { parallelism: 0 } };
+    await deploy(cluster, file({ web: { image, ports: ["127.0.0.1:80:80"], deploy: settings } }));
+    return cluster.fake
+      .running(cluster.service("shop_web").id)
+      .map(({ nodeId, slot }) => `${slot} ${nodeId}`)
+      .sort();
+  };
+  assert.deepEqual(await nodesAt("web:1"), await nodesAt("web:2"));
+});
+
+test("a deployer can update a stack with its own subnet once an admin has deployed it", async () => {
+  const bench = await Bench.open();
+  const networks = subnet({ subnet: "172.22.1.0/24" });
+  const stack = (image: string): StackSpec =>
+    file({ dns: { image, networks: { default: { ipv4_address: "172.22.1.254" } } } }, { networks });
+  await assertDenied(bench.submit(stack("web:1")), /172.22.1.0\/24.*have an admin deploy the stack the first time/);
+  await deploy(bench, stack("web:1"));
+  await bench.submit(stack("web:2"));
+  assert.equal(bench.finish().state, DeploymentState.COMPLETE);
 });
 
 test("a port on one address avoids older nodes", async () => {
