@@ -6,6 +6,7 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../proto/gen/volumes.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { restoreHoldOf } from "../../proto/model/restore.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPausing } from "../../proto/model/volume/move.ts";
@@ -46,11 +47,11 @@ function isStranded(view: ReadTx, task: NormalizedTask): boolean {
   if (others.length === 0 || others.some(({ nodeId }) => nodeId !== "")) return false;
   if (task.status.state !== TaskState.RUNNING && others.some(({ cause }) => cause === "update")) return false;
   if (isStoppedForVolume(view, task)) return false;
-  // A restore has found the task that replaced it after the backup.
+  // It runs only according to a backup: its node has yet to report, and another has reported its successor.
   const isOvertaken = view.tasks
     .bySlot(task)
     .some(({ generation, nodeId }) => generation > task.generation && nodeId !== "");
-  if (isOvertaken && view.nodes.get(task.nodeId)?.volumesUnreported === true) return false;
+  if (isOvertaken && restoreHoldOf(view)?.unreportedNodeIds.includes(task.nodeId) === true) return false;
   const isDrained = view.nodes.get(task.nodeId)?.spec.availability === NodeSpec_Availability.DRAIN;
   return isDrained || others.some(({ cause }) => cause === "rebalance");
 }
