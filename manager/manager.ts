@@ -9,6 +9,7 @@ import type { MetricFamily } from "../proto/model/monitoring/metrics.ts";
 import type { NormalizedServiceSpec } from "../proto/model/objects.ts";
 import type { Caller } from "../proto/rpc/caller.ts";
 import type { RpcServer } from "../proto/rpc/server.ts";
+import { filesToAttach, loadFiles, missingFiles } from "./backup/project-files.ts";
 import { ACCESS } from "./rpc/access.ts";
 import { Alerts } from "./alerts/alerts.ts";
 import { checkBackupAllowed } from "./control/unlock-key.ts";
@@ -22,7 +23,7 @@ import type {
   ManagerState,
   RestoreGroupRequest,
 } from "./types.ts";
-import { encodeBackup } from "./backup/format.ts";
+import { encodeWithAttachments } from "./backup/format.ts";
 import { encryptBackup } from "./backup/encryption.ts";
 import { type BootstrapRequest, type BootstrapResult, bootstrap } from "./membership/bootstrap.ts";
 import { certifySelf } from "./ca/certify-self.ts";
@@ -160,7 +161,9 @@ export class Manager implements GroupManager {
     signal: AbortSignal,
   ): Promise<{ readonly manager: Manager; readonly made: BootstrapResult }> {
     const { advertiseAddr, clock, random } = options;
-    const { draft, made } = await restoreGroup({ clock, random, advertiseAddr }, request);
+    const { draft, made } = await restoreGroup({ clock, random, advertiseAddr }, request, (archive) =>
+      loadFiles(options, archive, signal),
+    );
     return { manager: await Manager.#createFrom(options, { draft, made }, signal), made };
   }
 
@@ -325,12 +328,29 @@ export class Manager implements GroupManager {
     else logger.warn("failed to transfer leadership before stopping", { error: errorText(result.reason) });
   }
 
-  async *backup(signal: AbortSignal, passphrase = ""): AsyncGenerator<Uint8Array, void, undefined> {
+  async *backup(
+    signal: AbortSignal,
+    passphrase = "",
+    warn?: (warning: string) => void,
+  ): AsyncGenerator<Uint8Array, void, undefined> {
     await this.#catchUp(signal);
     checkBackupAllowed(this.#store.view(), passphrase);
     const header = { clusterId: this.clusterId, index: this.#store.version, createdAtMs: this.#options.clock.now() };
-    if (passphrase === "") yield* encodeBackup(header, this.#store.save("without secrets"));
-    else yield* encryptBackup(encodeBackup(header, this.#store.save()), passphrase, this.#options.random);
+    const { imageExporter: images, random } = this.#options;
+    const files = filesToAttach(this.#store.view(), images, signal);
+    const missing = this.missingFiles();
+    if (missing !== "")
+      warn?.(
+        `project files that this manager lacks are NOT in this backup (${missing}): back up on another manager, or again after "tsswarm up"`,
+      );
+    if (passphrase === "" && files.length > 0)
+      warn?.("this backup includes project files, which may hold secrets: use --passphrase-file to encrypt it");
+    if (passphrase === "") yield* encodeWithAttachments(header, this.#store.save("without secrets"), files);
+    else yield* encryptBackup(encodeWithAttachments(header, this.#store.save(), files), passphrase, random);
+  }
+
+  missingFiles(): string {
+    return missingFiles(this.#store.view(), this.#options.imageExporter?.digests());
   }
 
   certifySelf(request: {

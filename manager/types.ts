@@ -182,7 +182,9 @@ export interface GroupManager extends EventSource {
    * Streams the state, including the CA key and join tokens. Secret contents are included only if a passphrase encrypts
    * the backup. Throws Unavailable without a quorum, and FailedPrecondition without a passphrase if autolock is on.
    */
-  backup(signal: AbortSignal, passphrase?: string): AsyncIterable<Uint8Array>;
+  backup(signal: AbortSignal, passphrase?: string, warn?: (warning: string) => void): AsyncIterable<Uint8Array>;
+  /** Names the project files that services use and this node lacks. Returns "" if there are none. */
+  missingFiles(): string;
   /**
    * Signs a certificate for this node with the CA key that every manager holds, for when all certificates have expired
    * and no manager can be called. Throws PermissionDenied if the local state does not list this node as a manager.

@@ -14,7 +14,7 @@ import { isExternal } from "./backends.ts";
 import { type VolumeCatalog, creationError } from "./catalog.ts";
 import { exists } from "./content.ts";
 import { type VolumeRecord, createVolumeDir, readVolume, writeRecord } from "./record.ts";
-import { checkSpace } from "./space.ts";
+import { checkSpace } from "../../proto/base/disk-space.ts";
 import type { StoredVolume, VolumeStaging, VolumeTemplate } from "./types.ts";
 
 export const STAGED = ".staged";

@@ -23,7 +23,7 @@ const CHUNK_BYTES_MAX = 1_048_576;
 const COST = { N: 65_536, r: 8, p: 2, maxmem: 134_217_728 };
 
 export async function* encryptBackup(
-  chunks: Iterable<Uint8Array>,
+  chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   passphrase: string,
   random: Random,
 ): AsyncGenerator<Uint8Array> {
@@ -31,7 +31,7 @@ export async function* encryptBackup(
   const key = await deriveKey(passphrase, salt);
   yield Buffer.concat([MAGIC, Buffer.of(VERSION), salt]);
   let sequence = 0;
-  for (const bytes of chunks) {
+  for await (const bytes of chunks) {
     const sealed = encrypt(key, { bytes, header: MAGIC, sequence: sequence++ });
     yield Buffer.concat([lengthPrefix(sealed), sealed]);
   }

@@ -8,7 +8,8 @@ import type { MissingImage } from "../../proto/gen/backups.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../proto/model/encrypted-backup.ts";
 
 const MAGIC = Buffer.from("tsswarm backup\n");
-const VERSION = 1;
+/** Version 2 adds attachments. A backup without any has version 1, which every release reads. */
+const VERSION = 2;
 const CHUNK_BYTES_MAX = 262_144;
 const HEADER_BYTES_MAX = 65_536;
 /** As many as fit in the header. */
@@ -26,7 +27,11 @@ export interface BackupHeader {
   /** Decrypts the project files among them. */
   readonly filesKey?: string | undefined;
   readonly missingImages?: readonly MissingImage[] | undefined;
+  /** How many attachments follow the state. */
+  readonly attachments?: number | undefined;
 }
+
+export type Attachment = AsyncIterable<Uint8Array>;
 
 export interface Backup extends BackupHeader {
   /** In the format that Store.restore reads. */
@@ -48,8 +53,9 @@ export function* encodeBackup(
   };
   const { clusterId, createdAtMs, filesKey, imageCatalog, index } = header;
   const missingImages = header.missingImages?.slice(0, MISSING_IMAGES_MAX);
+  const format = header.attachments ? { version: VERSION, attachments: header.attachments } : { version: 1 };
   const text = Buffer.from(
-    JSON.stringify({ version: VERSION, clusterId, index, createdAtMs, imageCatalog, filesKey, missingImages }),
+    JSON.stringify({ ...format, clusterId, index, createdAtMs, imageCatalog, filesKey, missingImages }),
   );
   yield hashed(Buffer.concat([MAGIC, lengthPrefix(text), text]));
   for (const piece of pieces) {
@@ -59,8 +65,25 @@ export function* encodeBackup(
   yield digest.digest();
 }
 
+/** Appends each attachment as chunks and a zero length. Attachments must have their own checksums. */
+export async function* encodeWithAttachments(
+  header: BackupHeader,
+  pieces: Iterable<Uint8Array>,
+  attachments: readonly Attachment[],
+): AsyncGenerator<Uint8Array, void, undefined> {
+  yield* encodeBackup({ ...header, attachments: attachments.length }, pieces);
+  for (const attachment of attachments) {
+    for await (const piece of attachment)
+      for (const chunk of inChunks(piece, CHUNK_BYTES_MAX)) yield Buffer.concat([lengthPrefix(chunk), chunk]);
+    yield Buffer.alloc(4);
+  }
+}
+
 /** Throws InvalidArgument if the input is not a backup, is truncated or modified, or comes from a newer version. */
-export async function decodeBackup(bytes: AsyncIterable<Uint8Array>): Promise<Backup> {
+export async function decodeBackup(
+  bytes: AsyncIterable<Uint8Array>,
+  onAttachment?: (attachment: Attachment) => Promise<void>,
+): Promise<Backup> {
   const input = new BackupReader(bytes);
   const magic = await input.take(MAGIC.byteLength);
   if (magic.toString() === ENCRYPTED_BACKUP_HEADER)
@@ -69,17 +92,29 @@ export async function decodeBackup(bytes: AsyncIterable<Uint8Array>): Promise<Ba
   const header = parseHeader(await input.take(await input.length(HEADER_BYTES_MAX)));
   const chunks: Buffer[] = [];
   let total = 0;
-  for (;;) {
-    const length = await input.length(CHUNK_BYTES_MAX);
-    if (length === 0) break;
-    total += length;
+  for await (const chunk of chunksOf(input)) {
+    total += chunk.length;
     if (total > STATE_BYTES_MAX) throw invalidBackup(`it is larger than ${STATE_BYTES_MAX} bytes`);
-    chunks.push(await input.take(length));
+    chunks.push(chunk);
   }
   const expected = input.digest();
   if (!(await input.take(DIGEST_BYTES)).equals(expected)) throw invalidBackup("it is corrupt: checksum mismatch");
+  for (let left = header.attachments ?? 0; left > 0; left--) await readAttachment(input, onAttachment);
   if (!(await input.isOver())) throw invalidBackup("it has trailing data");
   return { ...header, state: Buffer.concat(chunks) };
+}
+
+async function* chunksOf(input: BackupReader): AsyncGenerator<Buffer, void, undefined> {
+  for (let length; (length = await input.length(CHUNK_BYTES_MAX)) > 0;) yield await input.take(length);
+}
+
+/** Skips what `use` leaves unread, and throws an error of the input even if `use` has caught it. */
+async function readAttachment(input: BackupReader, use?: (attachment: Attachment) => Promise<void>): Promise<void> {
+  const chunks = chunksOf(input);
+  let last: Promise<IteratorResult<Buffer>> | undefined;
+  const next = (): Promise<IteratorResult<Buffer>> => (last = Promise.resolve(last).then(() => chunks.next()));
+  await use?.({ [Symbol.asyncIterator]: () => ({ next }) });
+  while ((await next()).done !== true);
 }
 
 function parseHeader(text: Buffer): BackupHeader {
@@ -89,8 +124,8 @@ function parseHeader(text: Buffer): BackupHeader {
   } catch (error) {
     throw invalidBackup(`its header cannot be read: ${errorText(error)}`);
   }
-  const { clusterId, createdAtMs, filesKey, imageCatalog, index, missingImages, version } = header;
-  if (version !== VERSION)
+  const { attachments, clusterId, createdAtMs, filesKey, imageCatalog, index, missingImages, version } = header;
+  if (version !== 1 && version !== VERSION)
     throw invalidBackup(
       `it has format version ${String(version)}, but this tsswarm reads version ${VERSION}; use a newer tsswarm`,
     );
@@ -102,6 +137,7 @@ function parseHeader(text: Buffer): BackupHeader {
     index: index as number,
     ...(typeof imageCatalog === "string" && { imageCatalog }),
     ...(typeof filesKey === "string" && { filesKey }),
+    ...(typeof attachments === "number" && { attachments }),
     ...(Array.isArray(missingImages) && { missingImages }),
   };
 }

@@ -17,7 +17,7 @@ import { withFailure } from "../control/stack/deployments.ts";
 import type { RestoreGroupRequest } from "../types.ts";
 import { IDLE } from "../volumes/backups/runs.ts";
 import { cancelTest } from "../volumes/restore-tests/runs.ts";
-import { type Backup, decodeBackup } from "./format.ts";
+import { type Attachment, type Backup, decodeBackup } from "./format.ts";
 import { decryptBackup } from "./encryption.ts";
 import type { BootstrapResult } from "../membership/bootstrap.ts";
 import { Authority } from "../ca/authority.ts";
@@ -34,9 +34,10 @@ import { beginRecovery, haltRecovery } from "./recovery/begin.ts";
 export async function restoreGroup(
   deps: { readonly clock: Clock; readonly random: Random; readonly advertiseAddr: string },
   request: RestoreGroupRequest,
+  onAttachment?: (attachment: Attachment) => Promise<void>,
 ): Promise<{ readonly draft: Store; readonly made: BootstrapResult }> {
   const { advertiseAddr, clock, random } = deps;
-  const backup = await decodeBackup(decryptBackup(request.backup, request.passphrase ?? ""));
+  const backup = await decodeBackup(decryptBackup(request.backup, request.passphrase ?? ""), onAttachment);
   const draft = savedStore(clock, backup);
   const [cluster] = draft.view().clusters.all();
   if (cluster?.id !== backup.clusterId)

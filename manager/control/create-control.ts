@@ -1,7 +1,9 @@
 // Assembles the handlers into the cluster API. Reads use the last committed state, and writes resolve once durable.
 
+import { NodeRole } from "../../proto/gen/specs.ts";
 import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
+import type { BeforeDemotion } from "./nodes/members.ts";
 import { setRouteMaintenance } from "./routes/maintenance.ts";
 import { unlockKeyStatus } from "./unlock-key.ts";
 import { type ListRoutesDeps, listRoutes } from "../routing/list.ts";
@@ -19,7 +21,7 @@ import { logs } from "./streams/logs.ts";
 import { createNetwork, getNetwork, listNetworks, pruneNetworks, removeNetwork } from "./networks/networks.ts";
 import { tunnelStatus } from "./networks/tunnel.ts";
 import { createJoinToken, listJoinTokens, revokeJoinToken } from "./nodes/join-tokens.ts";
-import { type NodeDeps, getNode, listNodes, planNodeUpdate, removeNode, updateNode } from "./nodes/nodes.ts";
+import { type NodeDeps, findNode, getNode, listNodes, planNodeUpdate, removeNode, updateNode } from "./nodes/nodes.ts";
 import {
   type ServiceDeps,
   createService,
@@ -72,6 +74,7 @@ export interface ControlDeps
     BackupDeps,
     SendImageDeps,
     CredentialDeps {
+  readonly beforeDemotion?: BeforeDemotion;
   /** Absent if no node reports its images. */
   readonly replicateFiles?: (request: ReplicateFilesRequest, signal: AbortSignal) => Promise<boolean>;
   /** This node's connection to the cluster's Redis. */
@@ -120,7 +123,11 @@ export function createControl(deps: ControlDeps): ClusterControl {
 
     listNodes: paged((request) => listNodes(deps, request, doctor.warnings())),
     getNode: asHandler(({ ref }) => getNode(deps, ref)),
-    updateNode: (request) => updateNode(deps, request),
+    updateNode: async (request, { signal }) => {
+      if (request.spec?.role === NodeRole.WORKER)
+        await deps.beforeDemotion?.(findNode(deps.store.view(), request.id).id, signal);
+      return updateNode(deps, request);
+    },
     removeNode: (request) => removeNode(deps, request),
 
     createJoinToken: (request, context) => createJoinToken(deps, request, context),

@@ -24,6 +24,7 @@ import { CertificateIssuer } from "../certificates/issuer.ts";
 import { outside } from "../certificates/outside.ts";
 import type { ClusterControl } from "../control/cluster-control.ts";
 import { type ControlDeps, createControl } from "../control/create-control.ts";
+import type { BeforeDemotion } from "../control/nodes/members.ts";
 import type { RollbackDeps } from "../control/services/image.ts";
 import { hasMovingTasks } from "../orchestrator/host-shutdown.ts";
 import { Dispatcher } from "../dispatcher/dispatcher.ts";
@@ -39,7 +40,7 @@ import type { History } from "../history/types.ts";
 import { RepositoryActivity } from "../control/backups/maintenance/activity.ts";
 import { Autoscaler } from "./autoscaler.ts";
 import { BackupWorker } from "./backup-worker.ts";
-import { replicateFiles } from "../images/project-files.ts";
+import { replicateFiles, awaitFileCopies } from "../images/project-files.ts";
 import type { TransferDeps } from "../images/transfer.ts";
 import { ImageCopier } from "./image-copier.ts";
 import { ImageNamer } from "./image-namer.ts";
@@ -149,6 +150,7 @@ export class LeaderServices {
       routers: this.dispatcher.routerReports,
       wakePasses: () => this.#leader.wake(),
     });
+    const beforeDemotion: BeforeDemotion = (nodeId, signal) => awaitFileCopies(this.#transfers, nodeId, signal);
     const deps: ControlDeps & AdmissionDeps = {
       store: signing,
       clock,
@@ -172,6 +174,7 @@ export class LeaderServices {
       imageGates: this.imageSources,
       imageRights: this.imageSources,
       replicateFiles: (request, signal) => replicateFiles(this.#transfers, request, signal),
+      beforeDemotion,
       managerTags: () => this.imageSources.locations.managerTags(),
       verifyImage: options.verifyImage,
       whyImageIsLost,
@@ -181,7 +184,10 @@ export class LeaderServices {
     };
     this.control = linearizableControl(withAuthors(authorizeControl(createControl(deps), deps)), { log, store });
     const members = { store: signing, log, clock, probe, joining: this.#joining, logger: logger.child("members") };
-    this.membership = linearizableWrites(withAuthors(membershipHandlers(members)), { log, store });
+    this.membership = linearizableWrites(withAuthors(membershipHandlers({ ...members, beforeDemotion })), {
+      log,
+      store,
+    });
   }
 
   get term(): number {

@@ -1,9 +1,16 @@
 // The RaftMembership service, served by the leader. A node with a manager certificate joins as a learner, and a manager
 // that leaves becomes a worker. The role manager promotes learners and carries out demotions.
 
-import { abortable } from "../../proto/base/abort.ts";
+import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, invalid, preconditionError, unavailable } from "../../proto/base/errors.ts";
+import {
+  SwarmError,
+  errorText,
+  invalid,
+  preconditionError,
+  unavailable,
+  isSwarmError,
+} from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { RaftJoinRequest, RaftJoinResponse, RaftMembershipService } from "../../proto/gen/raft.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
@@ -16,7 +23,7 @@ import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { confirmUnlockKey } from "../control/unlock-key.ts";
 import { abandonUse } from "../ca/admission.ts";
-import { demotionProblem } from "../control/nodes/members.ts";
+import { demotionProblem, type BeforeDemotion } from "../control/nodes/members.ts";
 import type { GroupLog } from "./group-log.ts";
 import { managerMembers } from "./member-info.ts";
 import { tooOldMessage } from "../replication/level-guard.ts";
@@ -31,6 +38,7 @@ export interface MembershipOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly probe: Probe;
+  readonly beforeDemotion?: BeforeDemotion;
   /** Nodes with a join in progress. The role manager skips them. */
   readonly joining: Set<string>;
 }
@@ -39,6 +47,7 @@ const ADDR = /^(?:\[[0-9a-fA-F:.]{2,45}\]|[0-9A-Za-z.-]{1,253}):[0-9]{1,5}$/;
 const MEMBERS_MAX = 15;
 /** Timeout for a leaving manager's removal from the Raft group. */
 const LEAVE_MS = 20_000;
+const HAND_OVER_MS = 5_000;
 const LEAVE_POLL_MS = 100;
 
 export function membershipHandlers(options: MembershipOptions): Handlers<RaftMembershipService> {
@@ -113,6 +122,14 @@ async function join(
 async function leave(options: MembershipOptions, { caller, signal }: CallContext): Promise<Record<string, never>> {
   const { clock, log, logger, store } = options;
   const nodeId = managerOf(caller);
+  // The node leaves in any case, and must not stay a member.
+  const deadline = { clock, ms: HAND_OVER_MS, what: "copying project files", parent: signal };
+  await withDeadline(deadline, async (until) => options.beforeDemotion?.(nodeId, until)).catch((error: unknown) => {
+    if (signal.aborted || !isSwarmError(error)) throw error;
+    logger.warn('a leaving manager has the only copy of project files; "tsswarm up" sends them again', {
+      node: nodeId,
+    });
+  });
   await store.update((tx) => {
     const node = nodeOf({ view: () => tx }, nodeId);
     if (node.spec.role === NodeRole.WORKER) return;

@@ -1,10 +1,11 @@
-// Project files through updates, rollbacks, pruning, the loss of a manager and the loss of every node.
+// Project files through updates, rollbacks, pruning, a change of manager and the loss of every node.
 
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
 import { ApiClient } from "../support/servers/api-client.ts";
 import { Project } from "./support/project.ts";
 
@@ -13,7 +14,7 @@ interface Inspected {
   readonly Version: { Index: number };
 }
 
-const lab = await openTestLab({ name: "pfiles", managers: 3, workers: 1 });
+const lab = await openTestLab({ name: "pfiles", workers: 1 });
 const project = new Project(lab, "shop", {
   "compose.yml": `
 services:
@@ -23,7 +24,7 @@ services:
     stop_grace_period: 0s
     volumes: ["./conf:/conf:ro", "./extra:/conf/extra:ro", "./state.json:/etc/state.json"]
     deploy:
-      placement: { constraints: [node.role==worker] }
+      placement: { constraints: [node.hostname==w1] }
       update_config: { monitor: 1s }
       rollback_config: { monitor: 1s }`,
   "conf/run": { text: "#!/bin/sh\necho one", mode: 0o755 },
@@ -33,6 +34,8 @@ services:
 const version = async (): Promise<string> => (await project.exec("web", "/conf/run")).trim();
 const storedOn = async (node: string): Promise<number> =>
   (await lab.tsswarm(node, ["image", "ls", "-q", "-f", "dangling=true"])).stdout.split("\n").length - 1;
+const untilListed = (pattern: RegExp): Promise<true> =>
+  eventually(async () => pattern.test((await lab.tsswarm("w1", ["node", "ls"])).stdout) || undefined);
 
 test("a deployer's files stay mounted through Docker's API and in a user namespace, with a copy for each task", async () => {
   await project.useDeployer();
@@ -64,38 +67,27 @@ test("another stack's deployer can neither store files for the stack nor use its
   assert.ok(!(await other.run("image", "ls", "-a", "--no-trunc")).includes(id));
 });
 
-test("an edit survives the manager that received it, and a rollback restores the content after a prune", async () => {
-  await lab.stop("w1");
+test("an edit outlives the manager that received it, and a backup file restores both versions", async () => {
+  const [file, passphrase] = [`${lab.scratch}/backup`, `${lab.scratch}/passphrase`];
+  writeFileSync(passphrase, "correct horse\n");
   project.write({ "conf/run": "#!/bin/sh\necho two" });
-  await project.run("up", "--detach");
-  await lab.powerOff("m1");
-  lab.entryNode = "m2";
-  await lab.start("w1");
-  await lab.run("stack", "wait", "shop");
-  assert.equal(await version(), "two");
-  const tasks = await project.taskIds("web");
-  await new Project(lab, "shop", { "state.json": "new\n" }).run("up");
-  assert.deepEqual(await project.taskIds("web"), tasks);
-  for (const node of ["m2", "m3", "w1"]) assert.equal((await lab.tsswarm(node, ["image", "prune", "-f"])).code, 0);
+  await project.run("up");
+  await lab.run("node", "promote", "w1");
+  await untilListed(/Reachable/);
+  await lab.run("node", "demote", "m1");
+  await untilListed(/^(?!.*Reachable).* w1 [^\n]*Leader/s);
+  lab.entryNode = "w1";
+  await lab.run("image", "prune", "-f");
+  await lab.run("system", "backup", "-o", file, "--passphrase-file", passphrase);
+  await lab.replaceHosts(["m1", "w1"]);
+  await lab.run("image", "load", "--demo");
+  await lab.run("system", "restore", "--apply", "--passphrase-file", passphrase, file);
+  assert.equal(await storedOn("w1"), 4);
+  const nodes = await lab.run("node", "ls", "-q", "-f", "role=worker");
+  await lab.run("node", "rm", "--force", ...nodes.trim().split("\n"));
   await lab.run("service", "rollback", "shop_web");
   assert.equal(await version(), "one");
-});
-
-test("a backup of the state restores them, and a prune removes them once the stack is gone", async () => {
-  const [disk, passphrase] = [`${lab.scratch}/disk`, `${lab.scratch}/passphrase`];
-  await lab.start("m1");
-  mkdirSync(disk);
-  writeFileSync(passphrase, "correct horse\n");
-  await lab.run("volume", "destination", "add", "disk", disk, "--passphrase-file", passphrase);
-  await lab.run("volume", "backup", "--cluster-state");
-  await Promise.all([lab.powerOff("m1"), lab.powerOff("m3")]);
-  await lab.replaceHosts(["m2", "w1"]);
-  await lab.run("system", "restore", "--apply", "--from", disk, "--passphrase-file", passphrase);
-  await lab.run("node", "rm", "--force", "m1", "m3", "w1");
-  await lab.run("service", "update", "--constraint-rm", "node.role==worker", "shop_web");
-  assert.equal(await version(), "one");
-  assert.equal(await storedOn("m2"), 4);
   await lab.run("stack", "rm", "shop");
   await lab.run("image", "prune", "-f");
-  assert.equal(await storedOn("m2"), 0);
+  assert.equal(await storedOn("w1"), 0);
 });

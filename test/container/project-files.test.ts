@@ -11,13 +11,15 @@ import type { Origin } from "../../agent/image/content.ts";
 import { ImageProvider, type RequestedImage } from "../../agent/image/provide.ts";
 import type { ImageStore } from "../../agent/image/store/image-store.ts";
 import { type ScannedFiles, scanFiles } from "../../deploy/client/operations/up/scan-files.ts";
+import { decodeBackup, encodeWithAttachments } from "../../manager/backup/format.ts";
+import { filesToAttach, loadFiles, missingFiles } from "../../manager/backup/project-files.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { Mount, Mount_Type, MountedImage } from "../../proto/gen/specs.ts";
 import { mountedImageOf } from "../../proto/model/image/mounted-images.ts";
 import { FILES_BYTES_MAX } from "../../proto/model/image/project-files.ts";
 import { type Files, writeFiles } from "../compose/support/files.ts";
-import { openStore, scratch, signal, statuses } from "./support/image-archives.ts";
+import { openStore, pieces, scratch, signal, statuses } from "./support/image-archives.ts";
 import { ImageCluster, restore } from "./support/image-cluster.ts";
 
 /** Returns a directory in a new project. */
@@ -183,14 +185,70 @@ test("they are removed an hour after the last need, and never while no manager r
   assert.throws(() => execFileSync("grep", ["-rq", "secret", dir]), { status: 1 });
 });
 
-test("a backup holds them encrypted, and they load only with its key", async () => {
+/** Deploys a small and a large directory, which only m2 has. */
+async function deployed(): Promise<{ cluster: ImageCluster; assertOn: (store: ImageStore) => Promise<void> }> {
   const cluster = await ImageCluster.open("m1", "m2");
-  const digest = await upload(cluster.on("m2"), await scanFiles(conf()));
-  const mount = Mount.create({ type: Mount_Type.IMAGE, image: { digest, files: { path: "./conf", stack: "shop" } } });
-  await cluster.deploy({ image: "web:1", mounts: [mount] });
+  const contents = new Map<string, string>();
+  for (const [path, key] of Object.entries({ "./small": "secret", "./large": "secret".repeat(100_000) })) {
+    const digest = await upload(cluster.on("m2"), await scanFiles(conf({ key })));
+    const mount = Mount.create({ type: Mount_Type.IMAGE, image: { digest, files: { path, stack: "shop" } } });
+    await cluster.deploy({ image: "web:1", mounts: [mount] });
+    contents.set(digest, key);
+  }
+  const assertOn = async (store: ImageStore): Promise<void> => {
+    for (const [digest, key] of contents)
+      assert.equal(fs.readFileSync(`${(await store.resolve(digest)).layers[0]}/files/key`, "utf8"), key);
+  };
+  return { cluster, assertOn };
+}
+
+test("a repository shows neither their data nor their layers' digests, and has a file only for a large one", async () => {
+  const { assertOn, cluster } = await deployed();
   const [backup, { store }] = [await cluster.backUp(), await openStore()];
-  assert.throws(() => execFileSync("grep", ["-rqE", 'secret|"key"', backup.dir]), { status: 1 });
+  const layers = (await cluster.on("m2").list()).flatMap((image) => image.layers.map((digest) => digest.slice(7)));
+  const names = fs.readdirSync(backup.dir);
+  assert.equal(names.length, 2);
+  for (const name of names)
+    for (const hidden of ["secret", ...layers])
+      assert.ok(!(name + fs.readFileSync(`${backup.dir}/${name}`, "latin1")).includes(hidden), hidden);
   assert.match((await restore(store, { ...backup, filesKey: "other" })).join(), /does not match/);
-  assert.deepEqual(await restore(store, backup), [""]);
-  assert.equal(fs.readFileSync(`${(await store.resolve(digest)).layers[0]}/files/key`, "utf8"), "secret");
+  assert.deepEqual(await restore(store, backup), ["", ""]);
+  await assertOn(store);
+});
+
+test("a backup file restores them on any architecture, and a damaged one costs only itself", async () => {
+  const { assertOn, cluster } = await deployed();
+  const view = cluster.store.view();
+  const files = filesToAttach(view, cluster.on("m2"), signal);
+  const header = { clusterId: "c", index: 1, createdAtMs: 1 };
+  const file = Buffer.concat(await Array.fromAsync(encodeWithAttachments(header, [], files)));
+  const restored = async (bytes: Buffer): Promise<ImageStore> => {
+    const { store } = await openStore(undefined, { architecture: "arm64" });
+    await decodeBackup(pieces(bytes), (each) =>
+      loadFiles({ imageExporter: store, logger: silentLogger }, each, signal),
+    );
+    return store;
+  };
+  await assertOn(await restored(file));
+  for (const end of [-4, -300_000]) await assert.rejects(restored(file.subarray(0, end)), /it is truncated/);
+  file.write("X", file.indexOf("secret"));
+  assert.equal(missingFiles(view, (await restored(file)).digests()), "./small of stack shop");
+});
+
+test("neither uploads nor copies from other nodes leave the disk nearly full", async (t) => {
+  const disk = scratch();
+  execFileSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", disk]);
+  t.after(() => execFileSync("umount", ["-l", disk]));
+  const [{ store }, { store: other }] = [await openStore(`${disk}/images`), await openStore()];
+  const full = { code: "ResourceExhausted", message: /not enough disk space for project files/ };
+  const many = await scanFiles(conf(Object.fromEntries(Array.from({ length: 1_500 }, (_, at) => [`f${at}`, "x"]))));
+  await assert.rejects(upload(store, many), full);
+  await assert.rejects(statuses(store.load(other.save([await upload(other, many)], signal), signal)), full);
+  const scanned = await scanFiles(conf({ key: "k".repeat(300_000) }));
+  await assert.rejects(async () => {
+    for (let stack = 0; stack < 20; stack++) await upload(store, scanned, `s${stack}`);
+  }, full);
+  const { bavail, blocks } = fs.statfsSync(disk);
+  assert.ok(bavail > blocks / 10 && (await store.list()).length > 3);
+  await store.close();
 });

@@ -1,9 +1,10 @@
 // Lays out images for a backup: a hard link to each blob, and a catalog that lists them. Unchanged blobs are identical
 // files in every backup, so the repository stores them once.
 
-import { link, mkdir, writeFile } from "node:fs/promises";
+import { link, mkdir, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { removeTree } from "../../../native/index.ts";
+import { checkSpace } from "../../../proto/base/disk-space.ts";
 import { SwarmError, errorText, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import type { BackupImage, ExportedImages } from "../../../proto/model/image/backup.ts";
 import type { Descriptor } from "../content.ts";
@@ -12,17 +13,33 @@ import { parseManifest } from "../manifest.ts";
 import { type ImageRoot, contentOf } from "../store/image-metadata.ts";
 import type { ImageStorage } from "../store/image-storage.ts";
 import { imagesByDigest } from "../store/naming.ts";
-import { bytesOf, checkSpace } from "../transfer/fetch-image.ts";
-import { cipherBlob } from "./cipher.ts";
+import { bytesOf } from "../transfer/fetch-image.ts";
+import { cipherBlob, cipherOf, hiddenDigest } from "./cipher.ts";
 
 /** The catalog is a JSON list of these. Later releases must be able to read it. */
 export interface CatalogEntry extends Omit<BackupImage, "key"> {
-  readonly isEncrypted?: true;
+  /** For project files: an EncryptedEntry in base64, which replaces this one. */
+  readonly encrypted?: { readonly digest: string; readonly data: string };
   /** From the root document to the manifest of the platform that the node had unpacked. */
   readonly manifests: readonly Descriptor[];
   /** Every blob, of all platforms. Empty if the backup lacks the image, and only has its names. */
   readonly content: readonly Descriptor[];
 }
+
+export interface EncryptedEntry {
+  readonly entry: CatalogEntry;
+  /** Small blobs in base64, by digest. A project has many, and a restore runs restic for each file. */
+  readonly inline: Readonly<Record<string, string>>;
+}
+
+interface Layout {
+  readonly dir: string;
+  readonly files: Set<string>;
+  inlineBytesLeft: number;
+}
+
+const INLINE_BLOB_BYTES_MAX = 2 ** 17;
+const INLINE_BYTES_MAX = 2 ** 23;
 
 export async function exportImages<T>(
   storage: ImageStorage,
@@ -36,13 +53,13 @@ export async function exportImages<T>(
     const entries: CatalogEntry[] = [];
     const failures = new Map<string, string>();
     const missingArchitectures = new Map<string, readonly string[]>();
-    const linked = new Set<string>();
+    const layout: Layout = { dir, files: new Set(), inlineBytesLeft: INLINE_BYTES_MAX };
     for (const { key, ...image } of images) {
       try {
         const entry = entryOf(storage, image);
-        await linkBlobs(storage, { entry, dir, key, linked }, signal);
+        const stored = await addBlobs(storage, { entry, key, layout }, signal);
         missingArchitectures.set(image.digest, await architecturesWithout(storage, entry, signal));
-        entries.push(key === undefined ? entry : { ...entry, isEncrypted: true });
+        entries.push(stored);
       } catch (error) {
         signal.throwIfAborted();
         if (!isSwarmError(error)) throw error;
@@ -52,7 +69,7 @@ export async function exportImages<T>(
     }
     const bytes = Buffer.from(JSON.stringify(entries));
     const catalog = sha256(bytes);
-    if (!linked.has(catalog)) await writeFile(join(dir, digestHex(catalog)), bytes, { mode: 0o600 });
+    if (!layout.files.has(catalog)) await writeFile(join(dir, digestHex(catalog)), bytes, { mode: 0o600 });
     return await use({ dir, catalog, failures, missingArchitectures });
   } finally {
     await removeTree(dir);
@@ -74,34 +91,42 @@ function entryOf(storage: ImageStorage, image: BackupImage): CatalogEntry {
   return { ...image, manifests: roots[0].manifests, content: [...content.values()] };
 }
 
-async function linkBlobs(
-  storage: ImageStorage,
-  {
-    dir,
-    entry,
-    key,
-    linked,
-  }: Pick<BackupImage, "key"> & { readonly entry: CatalogEntry; readonly dir: string; readonly linked: Set<string> },
+/** Returns the entry as the catalog stores it. */
+async function addBlobs(
+  { content }: ImageStorage,
+  { entry, key, layout }: Pick<BackupImage, "key"> & { readonly entry: CatalogEntry; readonly layout: Layout },
   signal: AbortSignal,
-): Promise<void> {
-  const { content } = storage;
-  const digests = entry.content.map(({ digest }) => digest).filter((digest) => !linked.has(digest));
-  const unpin = content.pin(digests);
+): Promise<CatalogEntry> {
+  const { dir, files } = layout;
+  const inline: Record<string, string> = {};
+  const unpin = content.pin(entry.content.map(({ digest }) => digest));
   try {
-    for (const digest of digests) {
+    for (const { digest, sizeBytes } of entry.content) {
+      const name = key === undefined ? digest : hiddenDigest({ digest, key });
+      if (files.has(name)) continue;
       if ((await sha256Of(content.read(digest, { from: 0 }, signal))) !== digest)
         throw new SwarmError("Internal", "the leader's copy is damaged, and must be removed with 'tsswarm rmi'");
-      const path = join(dir, digestHex(digest));
+      if (key !== undefined && sizeBytes <= Math.min(INLINE_BLOB_BYTES_MAX, layout.inlineBytesLeft)) {
+        layout.inlineBytesLeft -= sizeBytes;
+        inline[digest] = Buffer.from(await bytesOf(content, digest, signal)).toString("base64");
+        continue;
+      }
+      const path = join(dir, digestHex(name));
       if (key === undefined) await link(content.path(digest), path);
       else {
-        await checkSpace(dir, content.sizeBytes(digest));
+        checkSpace(await statfs(dir), { needBytes: sizeBytes, what: "an encrypted copy" });
         await writeFile(path, cipherBlob({ digest, key }, content.read(digest, { from: 0 }, signal)), { mode: 0o600 });
       }
-      linked.add(digest);
+      files.add(name);
     }
   } finally {
     unpin();
   }
+  if (key === undefined) return entry;
+  const plain = Buffer.from(JSON.stringify({ entry, inline } satisfies EncryptedEntry));
+  const digest = sha256(plain);
+  const data = cipherOf({ digest, key }).update(plain).toString("base64");
+  return { ...entry, manifests: [], content: [], encrypted: { digest, data } };
 }
 
 async function architecturesWithout(

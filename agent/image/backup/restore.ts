@@ -10,8 +10,8 @@ import { findImage, requireImage, withTags } from "../store/naming.ts";
 import { localOrigin } from "../transfer/local-origin.ts";
 import { ProgressFeed } from "../transfer/progress-feed.ts";
 import type { Puller } from "../transfer/pull.ts";
-import { type CatalogEntry, completeRoots } from "./export.ts";
-import { cipherBlob } from "./cipher.ts";
+import { type CatalogEntry, type EncryptedEntry, completeRoots } from "./export.ts";
+import { cipherBlob, cipherOf, hiddenDigest } from "./cipher.ts";
 
 const CATALOG_BYTES_MAX = 64 * 2 ** 20;
 
@@ -29,8 +29,7 @@ export async function* restoreImages(
     if (source.only?.includes(digest) === false) continue;
     let error = "";
     try {
-      if (completeRoots(storage, digest).length === 0)
-        await load(puller, { source: entry.isEncrypted ? decrypted(source) : source, entry }, signal);
+      if (completeRoots(storage, digest).length === 0) await load(puller, decrypted(source, entry), signal);
       await storage.change((images) => {
         const free = tags.filter(({ tag }) => source.only === undefined && findImage(images, tag) === undefined);
         const tagStacks = Object.fromEntries(free.map(({ stacks, tag }) => [tag, stacks]));
@@ -45,8 +44,21 @@ export async function* restoreImages(
   }
 }
 
-function decrypted(source: BackupSource): BackupSource {
-  return { ...source, read: (digest) => cipherBlob({ digest, key: source.filesKey ?? "" }, source.read(digest)) };
+function decrypted(
+  source: BackupSource,
+  stored: CatalogEntry,
+): { readonly source: BackupSource; readonly entry: CatalogEntry } {
+  const { encrypted } = stored;
+  if (encrypted === undefined) return { source, entry: stored };
+  const key = source.filesKey ?? "";
+  const plain = cipherOf({ ...encrypted, key }).update(encrypted.data, "base64");
+  if (sha256(plain) !== encrypted.digest) throw invalidImage("the backup's key does not match it");
+  const { entry, inline } = JSON.parse(plain.toString()) as EncryptedEntry;
+  async function* read(digest: string): AsyncGenerator<Uint8Array> {
+    if (inline[digest] === undefined) yield* cipherBlob({ digest, key }, source.read(hiddenDigest({ digest, key })));
+    else yield Buffer.from(inline[digest], "base64");
+  }
+  return { source: { ...source, read }, entry };
 }
 
 async function load(

@@ -12,6 +12,7 @@ import {
   STACK_LENGTH_MAX,
   filesStackOf,
 } from "../../../proto/model/image/project-files.ts";
+import { checkFilesSpace } from "./files-space.ts";
 import type { StoredImage } from "./image-index.ts";
 import { digestOf } from "./image-metadata.ts";
 import type { ImageStorage } from "./image-storage.ts";
@@ -36,6 +37,8 @@ export class ProjectFileStore {
   readonly #startedAtMs: number;
   /** By image ID. Labels cannot identify an upload, because any build can set them. */
   readonly #uploads = new Map<string, FilesUpload>();
+  /** The bytes received of each upload that is not stored yet. */
+  readonly #incoming = new Map<FilesUpload, number>();
 
   constructor(options: ProjectFileStoreOptions) {
     this.#options = options;
@@ -57,7 +60,11 @@ export class ProjectFileStore {
         );
       const config = { Labels: { [FILES_STACK_LABEL]: stack } };
       const options = { reference: "", message: "project files", config, entriesMax: FILES_ENTRIES_MAX + 1 };
-      for await (const { imageId } of intake.importTar(options, this.#layer(upload, tar), signal)) id = imageId;
+      try {
+        for await (const { imageId } of intake.importTar(options, this.#layer(upload, tar), signal)) id = imageId;
+      } finally {
+        this.#incoming.delete(upload);
+      }
       this.#uploads.set(id, upload);
     }
     storage.used(id);
@@ -90,16 +97,18 @@ export class ProjectFileStore {
    * Starts with an entry of a random name. Nodes reuse any layer whose digest an image lists, so the digest must not
    * follow from a guess of the content. It also keeps the tar from being read as a compressed one.
    */
-  async *#layer({ archiveHash }: FilesUpload, tar: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  async *#layer(upload: FilesUpload, tar: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     yield memberHeader({ path: Buffer.from(this.#options.storage.random.bytes(16)).toString("hex"), size: 0 });
     const hash = createHash("sha256");
     let bytes = 0;
     for await (const chunk of tar) {
       if ((bytes += chunk.length) > ARCHIVE_BYTES_MAX)
         throw invalid(`project files are limited to ${printBytes(FILES_BYTES_MAX)}`);
+      await checkFilesSpace(this.#options.storage.dir, this.#incoming.set(upload, bytes).values());
       hash.update(chunk);
       yield chunk;
     }
-    if (hash.digest("hex") !== archiveHash) throw invalid("the files changed while they were being sent: try again");
+    if (hash.digest("hex") !== upload.archiveHash)
+      throw invalid("the files changed while they were being sent: try again");
   }
 }

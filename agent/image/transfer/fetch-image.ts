@@ -8,10 +8,12 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { Group } from "../../../proto/base/task-group.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import { filesStackOf } from "../../../proto/model/image/project-files.ts";
 import type { ChosenImage } from "../choose-image.ts";
 import type { ContentStore } from "../store/content-store.ts";
 import type { Descriptor, Origin } from "../content.ts";
 import { invalidImage, chainIds, DOCUMENT_BYTES_MAX, type ImageDocument, parseImageDocument } from "../image-config.ts";
+import { checkFilesSpace } from "../store/files-space.ts";
 import type { LayerStore } from "../store/layer-store.ts";
 import { localOrigin } from "./local-origin.ts";
 import type { ProgressFeed } from "./progress-feed.ts";
@@ -84,6 +86,9 @@ export async function fetchImage(
   const neededBytes = [...missing.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   await taking.makeRoom(ROOM_FACTOR * neededBytes, signal);
   await checkSpace(options.dir, neededBytes);
+  // A task may be tied to a node whose disk is nearly full, so its fetch is exempt.
+  if (taking.isAll && filesStackOf(document) !== undefined && !isUnpacked(0))
+    await checkFilesSpace(options.dir, [neededBytes]);
   for (const [index, { digest }] of chosen.layers.entries()) {
     feed.report({ layer: digest, status: isUnpacked(index) ? "Already exists" : "Pulling fs layer" });
   }
@@ -157,7 +162,7 @@ async function fetchLayer(
 }
 
 /** Fails before downloading if the declared sizes cannot fit, whether or not they are truthful. */
-export async function checkSpace(dir: string, neededBytes: number): Promise<void> {
+async function checkSpace(dir: string, neededBytes: number): Promise<void> {
   const { bavail, bsize } = await statfs(dir);
   if (neededBytes <= bavail * bsize) return;
   throw new SwarmError("ResourceExhausted", "the image is larger than the free disk space", {

@@ -7,7 +7,7 @@ import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { preconditionError, unlessCode } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { PendingGrowth } from "../record.ts";
-import { checkSpace } from "../space.ts";
+import { checkSpace } from "../../../proto/base/disk-space.ts";
 import { run } from "./commands.ts";
 
 /** In the volume's directory. */

@@ -37,7 +37,8 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
   for await (const piece of (await context.local()).backup({ passphrase }, { signal: context.signal })) {
     isSure ||= Buffer.from(piece.chunk).toString().startsWith(ENCRYPTED_BACKUP_HEADER);
     if (!isSure) throw preconditionError("this daemon cannot encrypt a backup: upgrade and restart it first");
-    yield piece;
+    if (piece.warning === undefined) yield piece;
+    else warn(context, `WARNING: ${piece.warning}.`);
   }
   if (passphrase === "" && (await (await context.local()).info({}, { signal: context.signal })).redis !== undefined)
     warn(context, "WARNING: the swarm's Redis setting is NOT in this backup: use --passphrase-file to include it.");

@@ -97,8 +97,10 @@ async function restore(context: Context, file: string | undefined, options: Opti
   const isHeld = !header.apply && hasStatus;
   if (!header.apply && !isHeld)
     warn(context, `WARNING: this daemon runs ${version}, which removes the tasks that differ from the backup at once.`);
+  const missing = [...missingImages];
   for await (const restored of local.restoreCluster(backup, { signal: context.signal })) {
-    const { addr, nodeId, unlockKey = "" } = restored;
+    const { addr, missingFiles = "", nodeId, unlockKey = "" } = restored;
+    if (missingFiles !== "") missing.push(`project files (${missingFiles}): "tsswarm up" sends them again`);
     print(context, `Swarm restored: current node (${nodeId}) is now its manager, at ${addr}.`);
     if (unlockKey !== "") print(context, unlockKeyText(unlockKey));
   }
@@ -106,8 +108,7 @@ async function restore(context: Context, file: string | undefined, options: Opti
   if (hasStatus) warnOfUnconfirmedUsers(context, await retry(context, () => restoreStatus(context)));
   if (hasStatus) await retry(context, () => warnOfLostEncryption(context, { isHeld }));
   if (isHeld) await printHold(context);
-  if (missingImages.length > 0)
-    throw preconditionError(`the state is restored, but without ${missingImages.join(", ")}`);
+  if (missing.length > 0) throw preconditionError(`the state is restored, but without ${missing.join(", ")}`);
 }
 
 async function printHold(context: Context): Promise<void> {

@@ -91,13 +91,17 @@ export function localHandlers(
     async *backup({ passphrase }, { signal }) {
       if (passphrase === "" && strict.has("backup-encryption"))
         throw strictError("backup-encryption", "this daemon writes only encrypted backups: use --passphrase-file");
-      for await (const chunk of node.manager().backup(signal, passphrase)) yield { chunk };
+      const warnings: string[] = [];
+      for await (const chunk of node.manager().backup(signal, passphrase, (text) => warnings.push(text)))
+        yield { chunk };
+      for (const warning of warnings) yield { chunk: new Uint8Array(), warning };
     },
     recoverCluster: async (request, { signal }) =>
       (await import("../membership/recover.ts")).recoverCluster({ node, repositories }, request, signal),
     async *restoreCluster(requests, { signal }) {
       const { header, backup } = await openRestore(requests);
-      yield await node.restore({ header, backup }, signal);
+      const restored = await node.restore({ header, backup }, signal);
+      yield { ...restored, missingFiles: node.manager().missingFiles() };
     },
   };
 }

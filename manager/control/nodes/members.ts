@@ -46,3 +46,6 @@ export function demotionProblem(
   const names = staying.filter((each) => silent.some(({ nodeId }) => nodeId === each.id)).map(nodeName);
   return `can't remove member from the raft: this would result in a loss of quorum (of the ${left.length} remaining managers, ${names.sort().join(", ")} cannot be reached); start or demote ${plural(names.length, "that one", "those")} first`;
 }
+
+/** Resolves once the other managers have what this node stores outside the Raft log. Throws FailedPrecondition. */
+export type BeforeDemotion = (nodeId: string, signal: AbortSignal) => Promise<void>;

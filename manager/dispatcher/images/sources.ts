@@ -2,6 +2,7 @@
 // images that are being sent to it. Agents' reports are held in memory and repeated to each new leader.
 
 import { isIPv6 } from "node:net";
+import { NodeRole } from "../../../proto/gen/specs.ts";
 import { seedOf } from "../../../proto/model/volume/jobs.ts";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
@@ -14,7 +15,7 @@ import type {
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
-import { type ServiceImage, imagesOf } from "../../../proto/model/image/mounted-images.ts";
+import { type ServiceImage, imagesOf, seedImageOf } from "../../../proto/model/image/mounted-images.ts";
 import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import { isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Caller } from "../../../proto/rpc/caller.ts";
@@ -67,10 +68,10 @@ export class ImageSources {
         Promise.try(() => ({ found: this.locations.tagOnManagers(tag, this.#node(caller)) })),
       needed: ({ images }, { caller }) =>
         Promise.try(() => {
-          this.#node(caller);
+          const node = this.#node(caller);
           if (images.length > IMAGES_PER_NODE_MAX)
             throw invalid(`a node can query at most ${IMAGES_PER_NODE_MAX} images at a time`);
-          return { needs: neededAmong(store.view(), images) };
+          return { needs: neededAmong(store.view(), images).filter(({ digest }) => !this.#isSpareCopy(node, digest)) };
         }),
     };
   }
@@ -149,14 +150,24 @@ export class ImageSources {
     };
   }
 
+  /** Whether these are project files that a worker has no task for, and that a majority of the managers has. */
+  #isSpareCopy(node: NormalizedNode, digest: string): boolean {
+    const isManager = ({ role }: NormalizedNode): boolean => role === NodeRole.MANAGER;
+    if (isManager(node) || this.locations.filesStackOf(digest) === undefined || this.#mayHave(node.id, digest))
+      return false;
+    const holders = this.locations.readyNodesWith(digest, "whole").filter(isManager);
+    return 2 * holders.length > this.#store.view().nodes.all().filter(isManager).length;
+  }
+
   #mayHave(nodeId: string, digest: string): boolean {
     const { nodes, tasks, volumeJobs } = this.#store.view();
     if (nodes.get(nodeId) === undefined) return false;
     if (this.#sent.has(`${nodeId} ${digest}`)) return true;
-    if (volumeJobs.byNode(nodeId).some((job) => seedOf(job)?.digest === digest)) return true;
     const stack = this.locations.filesStackOf(digest);
     const isIt = (image: ServiceImage): boolean =>
       imageDigestOf(image) === digest && (stack === undefined || stack === image.files?.stack);
+    const seeds = volumeJobs.byNode(nodeId).flatMap((job) => seedOf(job) ?? []);
+    if (seeds.map(seedImageOf).some(isIt)) return true;
     return tasks
       .byNode(nodeId)
       .some(

@@ -23,6 +23,7 @@ const IMAGE_RULES: Rules<MountedImage> = {
   files: fields<ProjectFiles>({
     path: "any",
     content: "any",
+    sizeBytes: "any",
     replacedAtMs: "any",
     privateCopy: "any",
     stack: (stack, { review }) => {

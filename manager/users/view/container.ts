@@ -25,7 +25,7 @@ const files = each(maskOf<FileReference>()(["id", "name", "version", "target", "
 const mountedImage = maskOf<MountedImage>()(["subpath"], {
   digest: (digest, image) => (image.files === undefined ? digest : HIDDEN),
   local: localImage,
-  files: maskOf<ProjectFiles>()(["path", "privateCopy", "replacedAtMs", "stack"], { content: hiddenText }),
+  files: maskOf<ProjectFiles>()(["path", "privateCopy", "replacedAtMs", "sizeBytes", "stack"], { content: hiddenText }),
 });
 
 const mount = maskOf<Mount>()(

@@ -37,7 +37,14 @@ export interface BackupSource {
   readonly only?: readonly string[];
 }
 
-export interface ImageExporter {
+export interface ImageArchives {
+  /** Of the images that are stored in full. */
+  digests(): readonly string[];
+  save(refs: readonly string[], signal: AbortSignal): AsyncIterable<Uint8Array>;
+  load(archive: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncIterable<unknown>;
+}
+
+export interface ImageExporter extends ImageArchives {
   restore(source: BackupSource, signal: AbortSignal): AsyncIterable<LoadedBackupImage>;
   /** The directory exists until `use` settles. */
   export<T>(

@@ -53,12 +53,23 @@ export function loadStack(
 
 /** @internal `paths` checks the other paths that the project names. */
 export function readProject(
-  source: StackSource & Pick<ReadContext, "obstacles"> & { readonly name?: string; readonly interpolates?: boolean },
+  source: StackSource &
+    Pick<ReadContext, "obstacles"> & {
+      readonly name?: string;
+      readonly interpolates?: boolean;
+      readonly isConfined?: boolean;
+    },
   onProgress: OnProgress,
 ): Project & { readonly paths: ProjectPaths } {
   const { allow = [], envFiles = [], files = [], interpolates = true, name, obstacles, profiles = [], text } = source;
   if ((source.files === undefined) === (text === undefined)) throw invalid('a stack needs either "files" or "text"');
-  const paths = new ProjectPaths({ composeFiles: files, envFiles, allow, object: objectionOf(source, onProgress) });
+  const paths = new ProjectPaths({
+    composeFiles: files,
+    envFiles,
+    allow,
+    isConfined: source.isConfined === true,
+    object: objectionOf(source, onProgress),
+  });
   const origin =
     text === undefined
       ? { paths: files, cwd: resolve(), files: paths.guard(source.disk ?? diskFiles(source.stdin)) }

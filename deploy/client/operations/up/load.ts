@@ -30,7 +30,7 @@ export async function loadForUp(
   const { name: stack, replace = [] } = request;
   const build = request.build !== undefined;
   const obstacles = new Obstacles();
-  const project = readProject({ ...request, obstacles }, onProgress);
+  const project = readProject({ ...request, obstacles, isConfined: true }, onProgress);
   const written = { ...project, stack, notes: new Notes(), obstacles, allowed: [] };
   const model = build ? withChosenBuilds(written, existsSync) : project.model;
   const deployed = await deployedServices(client, stack);

@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LocalVolumes } from "../../../../agent/index.ts";
 import { VolumeInventory } from "../../../../agent/volume/inventory.ts";
-import { checkSpace } from "../../../../agent/volume/space.ts";
+import { checkSpace } from "../../../../proto/base/disk-space.ts";
 import { systemClock as clock } from "../../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../../proto/base/random.ts";

@@ -52,6 +52,6 @@ test("truncation or a flipped bit never yields a different valid backup", async 
 test("distinguishes data that is not a backup from a backup of a later version", async () => {
   const tar = Buffer.alloc(1_000, "some other file ");
   await assert.rejects(decodeBackup(inPieces(tar, 100)), /it is not a tsswarm backup/);
-  const later = Buffer.from(encoded([]).toString("latin1").replace('"version":1', '"version":2'), "latin1");
-  await assert.rejects(decodeBackup(inPieces(later, 100)), /version 2.*reads version 1/);
+  const later = Buffer.from(encoded([]).toString("latin1").replace('"version":1', '"version":3'), "latin1");
+  await assert.rejects(decodeBackup(inPieces(later, 100)), /version 3.*reads version 2/);
 });

@@ -15,8 +15,9 @@ import { systemRandom } from "../../../../proto/base/random.ts";
 import { type InventoryImage, InventoryTag, TellImagesRequest } from "../../../../proto/gen/blobs.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
-import { Mount, Mount_Type, NodeRole } from "../../../../proto/gen/specs.ts";
+import { Mount, Mount_Type, NodeRole, NodeSpec } from "../../../../proto/gen/specs.ts";
 import { Deployment } from "../../../../proto/gen/stacks.ts";
+import { VolumeCopy } from "../../../../proto/gen/volumes.ts";
 import { DeploymentState, withMeta } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
@@ -30,7 +31,7 @@ import {
   webSpec,
 } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
-import { replicateFiles } from "../../../../manager/images/project-files.ts";
+import { replicateFiles, awaitFileCopies } from "../../../../manager/images/project-files.ts";
 import { sendImage } from "../../../../manager/control/images/send-image.ts";
 import { checkRollbackImage } from "../../../../manager/control/services/image.ts";
 
@@ -370,4 +371,59 @@ test("a rollback to project files that no node has is rejected", async (t) => {
   assert.throws(check, /that version of \.\/conf: no running node has it/);
   await leader.report("m1", FILES);
   check();
+});
+
+const HELD_FILES = [{ id: "files", digests: [FILES.digest], tags: [] }];
+
+test("a worker retains project files only for its tasks, or while too few managers have them", async (t) => {
+  const leader = new Leader(t);
+  const needs = async (nodeId: string): Promise<number> =>
+    (await leader.sources.handlers.needed({ images: HELD_FILES }, as(nodeId))).needs.length;
+  await leader.join("m1", "m2", "m3", "w1", "w2");
+  await addService(leader.store, "s1", { spec: withFiles() });
+  await addTask(leader.store, "t1", {
+    nodeId: "w1",
+    serviceId: "s1",
+    spec: withFiles().task,
+    desiredState: TaskState.RUNNING,
+  });
+  await leader.report("m1", FILES);
+  assert.equal(await needs("w2"), 1);
+  await leader.report("m2", FILES);
+  assert.deepEqual(await Promise.all(["m1", "w1", "w2"].map(needs)), [1, 1, 0]);
+});
+
+test("a demotion waits until another manager has the project files", async (t) => {
+  const leader = new Leader(t);
+  await leader.join("m1", "m2");
+  await leader.store.update((tx) => {
+    for (const node of tx.nodes.all()) tx.nodes.update({ ...node, spec: NodeSpec.create({ role: NodeRole.MANAGER }) });
+  });
+  await leader.report("m1", FILES);
+  await addService(leader.store, "s1", { spec: withFiles() });
+  const demote = (id: string): Promise<void> => awaitFileCopies(leader.deps, id, signal);
+  leader.failing = ["m2"];
+  await demote("m2");
+  await Promise.all([assert.rejects(demote("m1"), /has \.\/conf of stack shop yet/), leader.sentWithin(20)]);
+  await Promise.all([demote("m1"), leader.report("m2", FILES), leader.sentWithin(1)]);
+});
+
+test("a large seed is needed only until it has filled its volume's one copy", async () => {
+  const needs = async (sizeBytes: number, copy: Partial<VolumeCopy>, volumeSingleCopy = true): Promise<number> => {
+    const store = memoryStore(new ManualClock());
+    const volumeSeed = { digest: FILES.digest, files: { sizeBytes } };
+    const mount = Mount.create({ type: Mount_Type.VOLUME, source: "data", volumeSeed, volumeSingleCopy });
+    await addService(store, "s1", { spec: webSpec({ mounts: [mount] }) });
+    const home = { id: "w1.data", name: "data", nodeId: "w1", homeOf: ["web"], hasData: true, directory: {} };
+    await store.update((tx) => tx.volumes.create(withMeta(VolumeCopy.create({ ...home, ...copy }))));
+    return neededAmong(store.view(), HELD_FILES).length;
+  };
+  assert.equal(await needs(1e9, {}), 0);
+  const retained = [
+    needs(1e6, {}),
+    needs(1e9, { hasData: false }),
+    needs(1e9, { missing: true }),
+    needs(1e9, {}, false),
+  ];
+  assert.deepEqual(await Promise.all(retained), [1, 1, 1, 1]);
 });

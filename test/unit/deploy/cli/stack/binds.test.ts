@@ -229,3 +229,17 @@ test("stack deploy and its plan note a missing directory and a read-only relativ
   }
   assert.deepEqual(project.mounts("web"), [`${project.dir}/settings:/settings:ro`]);
 });
+
+test("files beyond the project's repository are sent only with --allow", async (t) => {
+  const project = new BoundProject(t, {}, { ".git/HEAD": "", "config/a": "", "../.ssh/key": "A=1", "../.aws/key": "" });
+  project.dir += "/docker";
+  project.edit({ a: ["../../.ssh:/x:ro"], b: ["./link:/x"], c: { env_file: "../../.ssh/key" } });
+  symlinkSync("../../.aws", `${project.dir}/link`);
+  const { code, err } = await project.tryUp();
+  for (const line of [/:2: .*fs.read/, /:3: .*fs.read/, /:4: .*fs.read/]) assert.match(err, line);
+  assert.deepEqual([code, project.uploads.size], [1, 0]);
+  await project.up("--plan", "--allow", `fs.read=${project.dir}/../..`);
+  project.edit({ a: { volumes: ["../config:/x:ro"], env_file: "/dev/null" } });
+  await project.up();
+  assert.deepEqual(project.sent("a"), ["a"]);
+});

@@ -18,6 +18,8 @@ const REJECTED_BY_COMPOSE = [
 ];
 
 const REFUSED: readonly (readonly [reason: string, RegExp, readonly number[]])[] = [
+  // The suite has its files without their Git checkout.
+  ["Missing consent", /add --allow fs\.read=/, [238]],
   ["Missing input", /cannot build, because \S+ does not exist/, [52, 56, 261, 262, 263, 264, 728, 779]],
   ["Missing input", /(secret|config) \w+: open .* no such file/, [709, 752, 814]],
   ["Missing input", /cannot send .* not a directory/, [183, 184]],

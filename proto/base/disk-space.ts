@@ -1,10 +1,10 @@
 // Checks that a disk has room for a copy of a volume.
 
 import type { StatsFs } from "node:fs";
-import { NEARLY_FULL_PERCENT } from "../../proto/base/disk-full.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
-import { printDecimalBytes } from "../../proto/base/units.ts";
-import { because } from "../../proto/base/reason.ts";
+import { NEARLY_FULL_PERCENT } from "./disk-full.ts";
+import { SwarmError } from "./errors.ts";
+import { printDecimalBytes } from "./units.ts";
+import { because } from "./reason.ts";
 
 /** For directories, metadata and what the volume gains while it is copied. */
 const MARGIN = 1.05;
