@@ -2,7 +2,7 @@
 // lost. docs/guide/updates.md lists the changes that cannot meet this.
 
 import assert from "node:assert/strict";
-import { mkdir } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import { CreateServiceRequest, UpdateServiceRequest } from "../../proto/gen/control.ts";
@@ -40,6 +40,7 @@ const steps = stepsOf(
   specChanges({
     digests: { 1: one.digest, 2: two.digest },
     platform: two.platform,
+    filesDigest: await storedFiles(),
     directory: `${lab.scratch}/files`,
     fileIds: { secrets: await createFiles("secret"), configs: await createFiles("config") },
   }),
@@ -61,6 +62,14 @@ async function pinned(tag: number): Promise<{ readonly digest: string; readonly 
     digest: container.imageDigest ?? assert.fail("the image has a digest"),
     platform: placement.imagePlatforms[0] ?? assert.fail("the image has a platform"),
   };
+}
+
+async function storedFiles(): Promise<string> {
+  const file = `${lab.scratch}/compose.yml`;
+  await writeFile(file, 'services: {files: {image: "tsswarm/demo:1", scale: 0, volumes: ["./files:/files:ro"]}}');
+  await lab.run("up", "-f", file, "-p", "shop");
+  const { mounts } = (await lab.until((view) => view.service("shop_files"))).spec.task.container;
+  return mounts[0]?.image?.digest ?? assert.fail("the files have a digest");
 }
 
 /** Returns the ID of the one named "second". */

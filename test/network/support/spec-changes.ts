@@ -1,6 +1,7 @@
 // A change of every field of a service's specification, in the order in which one service gets them. Each builds on those before it.
 // test/unit/manager/control/spec-changes.test.ts compares this list with proto/specs.proto.
 
+import { FILES_ENTRY } from "../../../proto/model/image/project-files.ts";
 import { RouteConfig_Http, RouteConfig_Protocol, RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import {
   DisconnectPolicy_Action,
@@ -23,6 +24,8 @@ export interface LabFacts {
   /** The digests of tsswarm/demo, by tag. */
   readonly digests: Readonly<Record<1 | 2, string>>;
   readonly platform: Platform;
+  /** The digest of a directory that the stack "shop" has stored. */
+  readonly filesDigest: string;
   /** A directory with a subdirectory "sub". */
   readonly directory: string;
   /** The IDs of the secret and the config named "second", which have two versions. There are also two named "first". */
@@ -68,6 +71,7 @@ export function specChanges(facts: LabFacts): readonly Change[] {
     ...refusedChanges(),
     ...autoscaleChanges(),
     ...networkChanges(),
+    ...composeChanges(facts),
   ];
 }
 
@@ -295,6 +299,8 @@ function refusedChanges(): readonly Change[] {
     // A service with two replicas can have no schedule. test/volumes/backup.test.ts changes one that can.
     { path: "backups.schedules", value: [{ volume: "shared", cron: "@daily" }] },
     ...each("task.reservations.", { memorySwapBytes: -1, memorySwappiness: 1 }),
+    // Nor can it be a sidecar.
+    ...each("task.", { "placement.follows": ["web"], networkOf: { service: "web" } }),
     // The reservation already has a count.
     ...each("task.reservations.", { "generic.0.names": ["a"] }),
   ];
@@ -323,4 +329,35 @@ function networkChanges(): readonly Change[] {
     // A service in dnsrr mode has no ingress port.
     ...byName.map((change) => ({ ...change, isUnpublished: true })),
   ];
+}
+
+/** What `tsswarm up` sets. These come last, because an update that omits them keeps them. */
+function composeChanges({ filesDigest: digest }: LabFacts): readonly Change[] {
+  const [bound, data] = ["task.container.mounts.4", "task.container.mounts.5"];
+  const image = { digest, subpath: FILES_ENTRY, files: { path: "./conf", stack: "shop" } };
+  const files = { path: "./site", content: "edited", privateCopy: true, sizeBytes: 1, replacedAtMs: 1 };
+  const volume = {
+    type: Mount_Type.VOLUME,
+    source: "filled",
+    target: "/filled",
+    volumeShared: true,
+    volumeSeed: image,
+  };
+  const port = { targetPort: 80, publishMode: PortConfig_PublishMode.HOST };
+  return [
+    ...each("task.", { "discovery.links": { site: "web" }, composeLifecycle: true }),
+    { path: "endpoint.ports.0.hostIp", value: "127.0.0.1", with: { "endpoint.ports.0": port } },
+    {
+      path: `${bound}.image.files.stack`,
+      value: "shop",
+      with: { [bound]: { type: Mount_Type.IMAGE, source: "./conf", target: "/conf", image } },
+    },
+    ...each(`${bound}.image.files.`, files),
+    { path: `${data}.volumeSeed.subpath`, value: FILES_ENTRY, with: { [data]: { ...volume, volumeSingleCopy: true } } },
+    { path: `${data}.volumeCreateSubpath`, value: true, with: { [`${data}.volumeSubpath`]: "new" } },
+    // The volume exists, so its seed is no longer read.
+    ...each(`${data}.volumeSeed.`, { digest: `sha256:${"1".repeat(64)}`, "local.node": "m1", "local.createdAtMs": 1 }),
+    ...each(`${data}.volumeSeed.files.`, { ...files, stack: "other" }),
+    { path: `${data}.volumeSingleCopy`, value: false, with: { [`${data}.volumeSeed`]: image } },
+  ].map((change) => ({ ...change, isUnpublished: true }));
 }

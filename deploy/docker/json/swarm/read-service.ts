@@ -76,5 +76,6 @@ function readPort(port: Fields): PortConfig {
     targetPort: port.integer("TargetPort", UINT32),
     publishedPort: port.integer("PublishedPort", UINT32),
     publishMode: port.choice("PublishMode", { "": INGRESS, ingress: INGRESS, host: HOST }, { ignoreCase: true }),
+    hostIp: undefined,
   };
 }

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { checkSidecars } from "../../../../manager/control/services/sidecars.ts";
 import { withSpec } from "../../../../manager/control/services/update-service.ts";
 import { validateServiceSpec } from "../../../../manager/control/validate/service.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
@@ -19,6 +20,7 @@ const steps = stepsOf(
   specChanges({
     digests: { 1: `sha256:${"a".repeat(64)}`, 2: `sha256:${"b".repeat(64)}` },
     platform: { os: "linux", architecture: "amd64" },
+    filesDigest: `sha256:${"c".repeat(64)}`,
     directory: "/srv/files",
     fileIds: { secrets: "s".repeat(25), configs: "c".repeat(25) },
   }),
@@ -51,12 +53,10 @@ test("each change gives its field another value, and is valid unless it is liste
   for (const { after, before, isRefused, path } of steps) {
     assert.notDeepEqual(valueAt(after, path), valueAt(before, path), path);
     const update = (): void => {
+      const view = { ...memoryStore(new ManualClock()).view(), atMs: 0 };
       validateServiceSpec(after);
-      withSpec(
-        { ...memoryStore(new ManualClock()).view(), atMs: 0 },
-        normalizeService({ ...Service.create(), spec: before }),
-        after,
-      );
+      checkSidecars(view, after, before);
+      withSpec(view, normalizeService({ ...Service.create(), spec: before }), after);
     };
     if (isRefused === true) assert.throws(update, { code: "InvalidArgument" }, path);
     else assert.doesNotThrow(update, path);
