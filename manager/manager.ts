@@ -343,8 +343,6 @@ export class Manager implements GroupManager {
       warn?.(
         `project files that this manager lacks are NOT in this backup (${missing}): back up on another manager, or again after "tsswarm up"`,
       );
-    if (passphrase === "" && files.length > 0)
-      warn?.("this backup includes project files, which may hold secrets: use --passphrase-file to encrypt it");
     if (passphrase === "") yield* encodeWithAttachments(header, this.#store.save("without secrets"), files);
     else yield* encryptBackup(encodeWithAttachments(header, this.#store.save(), files), passphrase, random);
   }

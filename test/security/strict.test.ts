@@ -131,7 +131,10 @@ test("the Redis user follows the role, and backup-encryption rejects a backup wi
   assert.match((await backup("w1", "--unencrypted")).stderr, /strict check "backup-encryption"/);
   assert.ok(!existsSync(`${lab.scratch}/w1--unencrypted`));
   assert.partialDeepStrictEqual(await backup("w1", "--passphrase-file", "-"), { code: 0, stderr: "" });
-  assert.match((await backup("m1")).stderr, /not encrypted, and has the CA's key and any stored registry passwords/);
+  assert.match(
+    (await backup("m1")).stderr,
+    /not encrypted, and has the CA's key and any stored registry passwords and project files/,
+  );
   const accepted = await backup("m1", "--unencrypted");
   assert.match(accepted.stdout, /^Backup of .*\nIt contains .* as a manager\.\n$/, "the two lines of 0.1.0");
   assert.doesNotMatch(accepted.stderr, /not encrypted/);

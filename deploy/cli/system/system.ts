@@ -14,7 +14,7 @@ import { addShutdown } from "./shutdown.ts";
 import { addRecover } from "./recover/command.ts";
 
 const UNENCRYPTED =
-  "WARNING: this backup is not encrypted, and has the CA's key and any stored registry passwords: use --passphrase-file, or --unencrypted to accept that.";
+  "WARNING: this backup is not encrypted, and has the CA's key and any stored registry passwords and project files: use --passphrase-file, or --unencrypted to accept that.";
 
 export function addSystem(command: Command, context: Context): void {
   addDf(command.command("df"), context);
