@@ -32,9 +32,8 @@ export async function checkServesPage(program: string, options: SpawnOptions): P
     await checkFiles(new URL("/", link.value));
   } finally {
     child.kill();
-    await closed;
     daemon.close();
-    rmSync(dir, { recursive: true });
+    await closed.finally(() => rmSync(dir, { recursive: true }));
   }
 }
 

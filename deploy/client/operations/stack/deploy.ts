@@ -12,7 +12,7 @@ import { type OnProgress, type OperationClient, reportWarnings } from "../../ope
 import type { ImageKept } from "../service/images.ts";
 import { prepareUp } from "../up/prepare.ts";
 import { replaceVolume, replacementText } from "../up/replace.ts";
-import type { FilesStored } from "../up/store-files.ts";
+import type { FilesStored } from "../up/types.ts";
 import { deployedSchedules } from "./deployed.ts";
 import { type PrepareRequest, type PreparedStack, type StackOptions, prepareStack } from "./prepare.ts";
 import { sendStack } from "./send.ts";

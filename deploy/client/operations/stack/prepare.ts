@@ -11,7 +11,7 @@ import { checkRequests } from "../../compatibility.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
 import { type ImageOptions, prepareSpecs } from "../service/prepare.ts";
-import type { Replacement } from "../up/replace.ts";
+import type { Replacement } from "../up/types.ts";
 import { allowedStack } from "./allow.ts";
 import { consentedBuilds } from "./build-consent.ts";
 import { deployedServices } from "./deployed.ts";

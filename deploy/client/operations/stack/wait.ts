@@ -10,7 +10,7 @@ import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../..
 import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
-import type { FilesStored } from "../up/store-files.ts";
+import type { FilesStored } from "../up/types.ts";
 
 const OUTPUT_LINES = 10;
 const NAMES_MAX = 5;

@@ -1,5 +1,6 @@
 // Uploads the files and directories that a project binds, and completes their mounts.
 
+import type { FilesStored } from "./types.ts";
 import { type Mount, Mount_Type, type MountedImage } from "../../../../proto/gen/specs.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
@@ -7,7 +8,7 @@ import { type NormalizedService, normalizeServiceSpec } from "../../../../proto/
 import { DIRECTORY_LABEL } from "../../../../proto/model/volume/directory.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import type { ScannedBinds } from "./binds.ts";
-import { type FilesStored, storeFiles } from "./store-files.ts";
+import { storeFiles } from "./store-files.ts";
 
 interface StoreRequest {
   readonly stack: StackSpec;

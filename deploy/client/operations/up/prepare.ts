@@ -16,7 +16,7 @@ import { type LoadedProject, loadForUp } from "./load.ts";
 import { withStoredBinds } from "./mounts.ts";
 import { addMissingVolumes, addPlanObstacles } from "./obstacles.ts";
 import { replacementOf } from "./replace.ts";
-import type { FilesStored } from "./store-files.ts";
+import type { FilesStored } from "./types.ts";
 import { withAnonymousVolumes } from "./volumes-from.ts";
 
 type Progress = OnProgress<ImageKept | FilesStored>;

@@ -1,22 +1,14 @@
 // `up --replace`: replaces the cluster's copy of a writable directory with the local one.
 
+import type { Replacement } from "./types.ts";
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
-import type { MountedImage } from "../../../../proto/gen/specs.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import type { BindPlan } from "../../../docker/compose/up/binds.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { followRestore } from "../volume/restore.ts";
 import type { LocalPaths } from "./local-paths.ts";
-
-export interface Replacement {
-  readonly volume: string;
-  readonly path: string;
-  readonly seed: MountedImage | undefined;
-  /** The services that mount it. */
-  readonly services: readonly string[];
-}
 
 /** The name of the volume that a path of `--replace` stands for. Throws InvalidArgument. */
 export function volumeToReplace(path: string, { volumes }: BindPlan, { inspect }: LocalPaths): string {

@@ -1,5 +1,6 @@
 // Stores a project's file or directory in the cluster, unless the cluster already has it.
 
+import type { FilesStored } from "./types.ts";
 import { errorText, isSwarmError, rewrap, unavailable } from "../../../../proto/base/errors.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import { shortList } from "../../../../proto/base/text.ts";
@@ -22,12 +23,6 @@ export interface StoreFilesRequest {
   readonly current?: MountedImage | undefined;
   /** Uploads nothing. The result is then good only for a plan. */
   readonly plan?: boolean | undefined;
-}
-
-export interface FilesStored {
-  readonly kind: "files-stored";
-  readonly path: string;
-  readonly bytes: number;
 }
 
 const NAMES_MAX = 3;

@@ -24,7 +24,7 @@ const ROWS: readonly Row[] = [
   ["service promote web", "detaches"],
   ["route maintenance on example.com", "fails", "route/wait"],
   ["route maintenance off example.com", "fails"],
-  ["stack deploy --resolve-image never -c - shop", "fails", "stack/deploy", "stack/older-managers"],
+  ["stack deploy --resolve-image never -c - shop", "fails", "stack/send", "stack/older-managers"],
   ["stack wait shop", "fails", "stack/wait", "stack/deployed"],
   ["stack rm shop", "fails", "stack/stop"],
   ["stack cancel shop", "fails"],

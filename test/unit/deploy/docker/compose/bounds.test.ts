@@ -91,12 +91,12 @@ test("services that a profile disables do not count toward the limit of a stack"
 });
 
 test("stops reading secrets once the stack is too large", () => {
-  const text = `${web()}secrets:\n${lines(100, (n) => `  s${n}: {file: s${n}}`)}`;
-  const [content, read] = [Buffer.alloc(4 * 1_048_576), new Set<string>()];
+  const text = `${web()}secrets:\n${lines(300, (n) => `  s${n}: {file: s${n}}`)}`;
+  const [content, read] = [Buffer.alloc(256 * 1_024), new Set<string>()];
   const bytes = (path: string): Buffer => {
     read.add(path);
     return content;
   };
   assert.throws(() => shop(text, { files: { text: () => text, bytes } }), /64 MiB in total/);
-  assert.equal(read.size, 17);
+  assert.equal(read.size, 257);
 });
