@@ -118,9 +118,9 @@ test("a service whose completion is awaited becomes a job with one attempt", () 
   ]);
   assert.deepEqual(rows, [
     ["replicated", Restart.ANY, false],
-    ["replicatedJob", Restart.NONE, true, { service: "shop_db", condition: Condition.HEALTHY }],
+    ["replicatedJob", Restart.NONE, true, { service: "shop_db", condition: Condition.HEALTHY, restart: undefined }],
     ["replicatedJob", Restart.NONE, false],
-    ["replicated", Restart.ANY, false, { service: "shop_seed", condition: Condition.COMPLETED }],
+    ["replicated", Restart.ANY, false, { service: "shop_seed", condition: Condition.COMPLETED, restart: undefined }],
   ]);
 });
 
