@@ -94,7 +94,7 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
   const silent = { ...SILENT_UNDER_UP, ...(service.tty === true && { stdin_open: false }) };
   warnIgnored(scope, scope.reading.isUp ? { ...service, ...silent } : service, {
     ...IGNORED,
-    runtime: "tsswarm uses its own runtime",
+    ...(PLAIN_RUNTIME.test(runtime) && { runtime: "tsswarm uses its own runtime" }),
   });
   warnIgnored(scope, service.deploy?.resources?.reservations, { devices: GPUS });
 }
