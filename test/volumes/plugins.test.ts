@@ -65,7 +65,7 @@ test("the guide's plugin stores a service's files in S3, through restarts of the
     "create",
     "-d",
     "--name=early",
-    "--mount=src=v,dst=/v,volume-driver=rclone",
+    "--mount=src=early,dst=/v,volume-driver=rclone",
     "tsswarm/demo:1",
   );
   await lab.until((view) => view.wanted("early").find(({ status }) => /missing plugin on 2 nodes/.test(status.error)));
