@@ -45,7 +45,7 @@ export function programFiles(dir: string, paths: readonly string[]): readonly Ta
   return [
     { path: "tmp", type: "5", mode: 0o1777 },
     ...members,
-    ...[...libraries, "/bin/busybox"].map((path) => file(path.replace(dir, "").slice(1), readFileSync(path))),
+    ...[...libraries, "/bin/busybox"].map((path) => file(path.replace(dir, "").replace(/^\//, ""), readFileSync(path))),
     ...commands
       .filter((name) => name !== "busybox")
       .map((name) => ({ path: `bin/${name}`, type: "2", linkPath: "busybox" })),
