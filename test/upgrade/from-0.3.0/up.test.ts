@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { eventually } from "../../cluster/support/timeouts.ts";
 import { Project } from "../../compose/support/project.ts";
 import { MixedLab } from "../support/mixed-lab.ts";
 
@@ -46,6 +47,12 @@ test("up changes nothing while a manager runs 0.3.0", async () => {
   await mixed.upgrade("m1");
   await assertRefused(/every manager: upgrade m2 first/);
   await lab.run("node", "demote", "m2");
+  await eventually(
+    async () =>
+      (await lab.tsswarm("m1", ["node", "ls", "--format", "{{.Hostname}}:{{.ManagerStatus}}"])).stdout ===
+        "m1:Leader\nm2:\n" || undefined,
+    () => "m2 is no longer a manager",
+  );
 });
 
 test("its tasks avoid an older worker, whose tasks and ports reach them", async () => {
