@@ -1,6 +1,7 @@
 // Finds the slots that belong on one node, because they share a local volume or follow each other, directly or through
 // others. Read-only.
 
+import { cached } from "../../../proto/base/cached.ts";
 import { Service } from "../../../proto/gen/objects.ts";
 import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import { type NormalizedStep, STACK_LABEL, StepState, hasEnded } from "../../../proto/model/service/stack.ts";
@@ -30,11 +31,9 @@ export function upcomingServices(tx: ReadTx, { spec }: NormalizedService): reado
     )
     .flatMap((step) => {
       if (step.state === StepState.STARTED) return liveService(tx, step.objectId) ?? [];
-      const service =
-        servicesOfSteps.get(step) ??
-        normalizeService({ ...Service.create(), id: step.objectId || step.id, spec: step.service });
-      servicesOfSteps.set(step, service);
-      return service;
+      return cached(servicesOfSteps, step, () =>
+        normalizeService({ ...Service.create(), id: step.objectId || step.id, spec: step.service }),
+      );
     });
 }
 

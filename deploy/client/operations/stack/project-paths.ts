@@ -3,7 +3,8 @@
 
 import { existsSync, realpathSync } from "node:fs";
 import { devNull, homedir } from "node:os";
-import { dirname, isAbsolute, relative, resolve, sep } from "node:path";
+import { dirname, resolve } from "node:path";
+import { subpathOf } from "../../../docker/compose/up/layout.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import type { Files } from "../../../docker/compose/read-context.ts";
@@ -96,6 +97,5 @@ function targetOf(path: string): string {
 }
 
 function isWithin(path: string, dir: string): boolean {
-  const inner = relative(dir, path);
-  return inner.split(sep)[0] !== ".." && !isAbsolute(inner);
+  return subpathOf({ parent: dir, path }) !== undefined;
 }

@@ -25,7 +25,7 @@ export interface ProjectRequest extends Omit<StackSource, "text" | "up"> {
 export function findProject(request: ProjectRequest, onProgress: OnProgress): StackSource & { readonly name: string } {
   const { allow = [], files: typed = [], variables: shell = {} } = request;
   const disk = diskFiles(request.stdin);
-  const envFiles = request.envFiles ?? listIn(shell["COMPOSE_ENV_FILES"]);
+  const envFiles = request.envFiles ?? splitCommas([shell["COMPOSE_ENV_FILES"] ?? ""]);
   const projectOf = (composeFiles: readonly string[]): ProjectPaths =>
     new ProjectPaths({ composeFiles, envFiles, allow, object: objectionOf(request, onProgress) });
   const loading = (paths: readonly string[], env: Variables): LoadRequest => {
@@ -59,10 +59,6 @@ export function findProject(request: ProjectRequest, onProgress: OnProgress): St
     variables: { ...variables, COMPOSE_PROJECT_NAME: name },
     up: true,
   };
-}
-
-function listIn(text = ""): readonly string[] {
-  return text === "" ? [] : splitCommas([text]);
 }
 
 /** Python's virtual environments are often directories with this name. */

@@ -1,5 +1,6 @@
 // Notes that a local directory differs from what filled its volume, because `up` does not send it again.
 
+import { shellWord } from "../../../../proto/base/shell.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Mount } from "../../../../proto/gen/specs.ts";
 import type { DirectoryVolume } from "../../../../proto/gen/volumes.ts";
@@ -31,7 +32,7 @@ export async function noteLocalChanges(
   // An empty directory counts too: a new owner or mode is the usual fix for a container that cannot write.
   const changes = scanned?.entries === 1 ? "the empty local directory's owner and mode" : "the local changes";
   const state = scanned ? `lacks ${changes}` : "the local directory is too large to compare, or unreadable";
-  const command = `tsswarm up --replace ${/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`}`;
+  const command = `tsswarm up --replace ${shellWord(path)}`;
   notes.add(
     at,
     `the cluster's copy of ${path} is in use, and ${state}: to discard it for the local directory, run "${command}"`,

@@ -4,6 +4,7 @@ import { realpathSync, statSync } from "node:fs";
 import { chmod, mkdtemp, rmdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve } from "node:path";
+import { cached } from "../../../../proto/base/cached.ts";
 import { hasErrno } from "../../../../proto/base/errors.ts";
 import type { LocalSource } from "../../../docker/compose/up/binds.ts";
 import type { LocalEntry } from "../../../docker/compose/up/layout.ts";
@@ -24,11 +25,7 @@ export interface LocalPaths {
 
 export function localPaths(projectDir: string, paths: ProjectPaths, signal: AbortSignal): LocalPaths {
   const known = new Map<string, LocalEntry>();
-  const inspect = (path: string): LocalEntry => {
-    const entry = known.get(path) ?? entryAt(resolve(projectDir, path));
-    known.set(path, entry);
-    return entry;
-  };
+  const inspect = (path: string): LocalEntry => cached(known, path, () => entryAt(resolve(projectDir, path)));
   const scan = async (source: LocalSource): Promise<ScannedFiles> => {
     const { kind, real } = inspect(source.path);
     paths.check(resolve(projectDir, source.path));
