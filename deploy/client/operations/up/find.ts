@@ -27,7 +27,7 @@ export function findProject(request: ProjectRequest, onProgress: OnProgress): St
   const disk = diskFiles(request.stdin);
   const envFiles = request.envFiles ?? splitCommas([shell["COMPOSE_ENV_FILES"] ?? ""]);
   const projectOf = (composeFiles: readonly string[]): ProjectPaths =>
-    new ProjectPaths({ composeFiles, envFiles, allow, object: objectionOf(request, onProgress) });
+    new ProjectPaths({ composeFiles, envFiles, allow, isConfined: true, object: objectionOf(request, onProgress) });
   const loading = (paths: readonly string[], env: Variables): LoadRequest => {
     const files = projectOf(paths).guard(disk);
     return { paths, env, files, envFiles: [], profiles: [], interpolates: true, isUp: true, cwd: resolve() };
