@@ -20,8 +20,8 @@ const API_PORT = 1026;
 export const PATIENCE_MS = 600_000;
 const CONSOLE_TAIL = 3000;
 const HARDWARE = {
-  // QEMU 7.2 can hang a guest with two CPUs, and crash Linux 6.12 in cmpxchg16b. Five-level paging is only slower.
-  amd64: { qemu: ["qemu-system-x86_64", "-M", "pc", "-cpu", "max,cx16=off,la57=off", "-smp", "1"], serial: "ttyS0" },
+  // QEMU 7.2 can hang a guest with two CPUs. Five-level paging is only slower.
+  amd64: { qemu: ["qemu-system-x86_64", "-M", "pc", "-cpu", "max,la57=off", "-smp", "1"], serial: "ttyS0" },
   // Newer CPU models have pointer authentication, which is very slow to emulate.
   arm64: { qemu: ["qemu-system-aarch64", "-M", "virt", "-cpu", "cortex-a72", "-smp", "2"], serial: "ttyAMA0" },
 } as const;
@@ -187,8 +187,9 @@ export class Machine {
       ...["tsc=unstable", "no_timer_check", "mitigations=off", "fsck.mode=skip"],
       // On a busy host, clearing a huge page can stall the emulated CPU until the daemon's watchdog fires.
       "transparent_hugepage=never",
-      // This system serves routes. HAProxy needs cmpxchg16b, so it is hidden only from the kernel.
-      ...(system.hasSelinux ? ["security=selinux", "clearcpuid=cx16"] : []),
+      // QEMU 7.2 can crash Linux 6.12 in cmpxchg16b. HAProxy needs that instruction, so only the kernel goes without.
+      "clearcpuid=cx16",
+      ...(system.hasSelinux ? ["security=selinux"] : []),
       // These only take time.
       ...["cryptomgr.notests", "modprobe.blacklist=kvm_amd,powernow_k8,acpi_cpufreq,ata_piix,ata_generic"],
     ];
@@ -199,7 +200,6 @@ export class Machine {
     ]);
     return [
       ...[...qemu, "-accel", "tcg,thread=multi", "-m", "1024"],
-      ...(system.hasSelinux ? ["-cpu", "max,la57=off"] : []),
       ...["-nodefaults", "-no-user-config", "-no-reboot", "-display", "none", "-serial", `file:${this.#console}`],
       ...["-kernel", system.kernel, "-initrd", system.initrd, "-append", kernel.join(" ")],
       ...disks,
