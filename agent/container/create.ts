@@ -74,22 +74,23 @@ export async function createContainer(options: CreateContainerOptions, signal: A
   const sizeBytes = parseStorageOptions(
     network.taskId === "" ? request.options.storageOptions : (deps.defaultStorageOptions ?? {}),
   );
-  // The limit is lifted for the mount, because overlayfs mounts a full layer read-only, and nothing could be deleted.
-  if (sizeBytes > 0) await deps.sizeLimits?.set(dir, 0, signal);
-  const container = await deps.runtime.create(
-    {
-      id,
-      dir,
-      runDir: deps.runDir,
-      spec: deps.storage?.trees === undefined ? runtimeSpec : withClonedImages(runtimeSpec, dir),
-      layers: image.layers,
-      log: request.isTrial === true ? DISCARD_LOG : await prepareLog(options, runtimeSpec),
-      isDurable: request.isLasting === true,
-    },
-    signal,
-  );
-  options.onProgress(record, container);
-  if (sizeBytes > 0) await deps.sizeLimits?.set(dir, sizeBytes, signal);
+  const create = async (): Promise<Container> => {
+    const created = await deps.runtime.create(
+      {
+        id,
+        dir,
+        runDir: deps.runDir,
+        spec: deps.storage?.trees === undefined ? runtimeSpec : withClonedImages(runtimeSpec, dir),
+        layers: image.layers,
+        log: request.isTrial === true ? DISCARD_LOG : await prepareLog(options, runtimeSpec),
+        isDurable: request.isLasting === true,
+      },
+      signal,
+    );
+    options.onProgress(record, created);
+    return created;
+  };
+  const container = await (deps.sizeLimits?.whileLifted({ dir, sizeBytes }, create, signal) ?? create());
   await deps.network.attach({ containerId: id, pid: container.pid, network }, signal);
   if (request.isTrial !== true) await note({ made: true }, container);
   return { container, check };

@@ -11,6 +11,7 @@ import { type StorageDriverName, writableTree } from "./driver.ts";
 import { fileSystemOf } from "./probe.ts";
 
 const SWEEP_MS = 600_000;
+const RESTORE_MS = 30_000;
 
 interface SizeLimitOptions {
   readonly driver: StorageDriverName;
@@ -56,6 +57,21 @@ export class SizeLimits {
       } else if (existsSync(tree)) await this.#tool.run(["qgroup-limit", tree, `${sizeBytes}`], signal);
     } catch (error) {
       throw isSwarmError(error) ? rewrap(error, `cannot limit the container's size: ${error.message}`) : error;
+    }
+  }
+
+  /** Runs `mount` without the limit, because overlayfs mounts a full layer read-only, and nothing could be deleted. */
+  async whileLifted<T>(
+    { dir, sizeBytes }: { readonly dir: string; readonly sizeBytes: number },
+    mount: () => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    if (sizeBytes === 0) return mount();
+    try {
+      await this.set(dir, 0, signal);
+      return await mount();
+    } finally {
+      await this.set(dir, sizeBytes, AbortSignal.timeout(RESTORE_MS));
     }
   }
 

@@ -64,14 +64,17 @@ test("an image is built, run, copied into, mounted and used to populate a volume
 });
 
 if (storage.name === "btrfs")
-  test("a size limit covers files that are copied in before the first start", async () => {
+  test("a size limit covers files that are copied in before the first start, and after a failed one", async () => {
     const { engine, images } = await openBuildNode("limited");
     const options = { storageOptions: { size: "10m" } };
-    const config = ContainerConfig.create({ container: { image: BASE, args: ["true"] }, options });
+    const config = ContainerConfig.create({ container: { image: BASE, args: ["true"], dir: "/etc/group" }, options });
     const container = await engine.create({ name: "", config }, NEVER);
     const files = new ContainerFiles({ dir: buildNodeDir("copies"), clock, images, storage });
-    const tar = Readable.from([writeTar([{ path: "big", data: Buffer.alloc(12 * 2 ** 20, 1) }])]);
-    const copy = files.put(container, { path: "/", tar, keepsKinds: false, isUsers: false }, NEVER);
+    const big = writeTar([{ path: "big", data: Buffer.alloc(12 * 2 ** 20, 1) }]);
+    const copy = () =>
+      files.put(container, { path: "/", tar: Readable.from([big]), keepsKinds: false, isUsers: false }, NEVER);
+    await assert.rejects(copy, { code: "ResourceExhausted", message: /quota exceeded/ });
+    await assert.rejects(container.start(), /not a directory/i);
     await assert.rejects(copy, { code: "ResourceExhausted", message: /quota exceeded/ });
   });
 
