@@ -10,8 +10,10 @@ exec unshare --mount sh -ec '
     mount -o loop,nobarrier,nodiscard "$disk" /var/tmp
     rm "$disk"
     chmod 1777 /var/tmp
-    mkdir /var/tmp/labs
-    mount --mkdir --bind /var/tmp/labs /var/lib/tsswarm-lab
+    mkdir -p /var/tmp/labs /var/tmp/lib/upper/tsswarm-lab /var/tmp/lib/work
+    # The mount point must be our own: a lab of another job removes the real one, which would detach the mount.
+    mount -t overlay -o lowerdir=/var/lib,upperdir=/var/tmp/lib/upper,workdir=/var/tmp/lib/work lib /var/lib
+    mount --bind /var/tmp/labs /var/lib/tsswarm-lab
     export TMPDIR=/var/tmp
   fi
   exec "$@"' sh "$@"
