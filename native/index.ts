@@ -12,6 +12,7 @@ export { OVERLAY, type StorageDriver, type StorageDriverName, removeStored, writ
 export { type StorageChoice, chooseStorage, parseStorageDriver, recordStorage } from "./storage/choice.ts";
 export { fileSystemOf, storageObstacle } from "./storage/probe.ts";
 export { prepareWritable } from "./storage/writable.ts";
+export { overlayDirs } from "./container/overlay-dirs.ts";
 export { SizeLimits } from "./storage/size-limits.ts";
 export { storageDriver } from "./storage/open.ts";
 export { TAR_LIMITS, type TarEntry, type TarSink } from "./tar/tar-entry.ts";
@@ -64,6 +65,7 @@ export {
   FIREWALLD_NAME,
   FIREWALLD_TABLE,
   Firewalld,
+  type FirewalldArgument,
   type FirewalldSettings,
   firewalldList,
   firewalldPorts,

@@ -2,7 +2,6 @@
 
 import { join } from "node:path";
 import { NO_EGRESS_HOOK, firewallProblem, lacksEgressHook } from "../../native/index.ts";
-import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { ReservedPort } from "../../proto/model/network/reserved-ports.ts";
 import { hostDnsServers } from "../container/host-files.ts";
 import { TrafficMeter } from "../stats/traffic-meter.ts";
@@ -40,7 +39,7 @@ export interface NetworkComponents {
   /** Networks that exist on this node only, and the attachments of standalone containers. */
   readonly localNetworks: LocalNetworks;
   /** Explains what this node's kernel or firewall lacks for cluster networking, if anything. */
-  readonly kernelWarning: () => Promise<string | undefined>;
+  readonly kernelWarning: (clusterPort: number) => Promise<string | undefined>;
   /** Passes the containers' DNS queries to a stand-in process. Call it last before the daemon exits. */
   readonly handOverDns: () => Promise<void>;
   readonly bridge: DefaultBridge;
@@ -120,8 +119,8 @@ export function createNetworks(options: SubsystemOptions): NetworkComponents {
     localNetworks,
     router,
     nat: tunnel.nat,
-    kernelWarning: async () =>
-      (await lacksEgressHook(bridge.worker)) ? NO_EGRESS_HOOK : firewallProblem(DEFAULTS.clusterPort, options.signal),
+    kernelWarning: async (clusterPort) =>
+      (await lacksEgressHook(bridge.worker)) ? NO_EGRESS_HOOK : firewallProblem(clusterPort, options.signal),
     handOverDns: () => handover.handOver(),
   };
 }

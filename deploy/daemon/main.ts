@@ -120,6 +120,7 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
   await imageGc;
   await components.images.close();
   await components.engine.events.flush();
+  await components.bridge.firewalld.idle();
   await components.handOverDns();
   lock.release();
 }

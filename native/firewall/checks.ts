@@ -2,6 +2,7 @@
 
 import { networkInterfaces } from "node:os";
 import { errorText } from "../../proto/base/errors.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { NETLINK_NETFILTER, NetlinkSocket } from "../network/netlink.ts";
 import { HOOK, baseChainsOf, chainsOf, dumpChains, dumpTables, tablesOf } from "../network/nftables.ts";
 import {
@@ -15,9 +16,6 @@ import {
 
 /** firewalld has this chain only with StrictForwardPorts. */
 const STRICT_CHAIN = "filter_FORWARD_dnat";
-const CLOSED_PORTS =
-  "firewalld blocks other nodes; to allow those in SUBNET, run: firewall-cmd --permanent --add-rich-rule " +
-  `'rule family=ipv4 source address=SUBNET service name=${FIREWALLD_NAME} accept' && firewall-cmd --reload`;
 
 /** Describes the problem and its fix. `table` is the nftables table name. */
 export function ownedFirewallMessage(table: string): string {
@@ -47,12 +45,20 @@ async function findProblem(clusterPort: number, signal: AbortSignal): Promise<st
     return `firewalld blocks containers until tsswarmd adds the zone ${FIREWALLD_NAME}; see journalctl -u tsswarmd`;
   return [...zones].some(([name, zone]) => name !== "docker" && mayAdmitNodes(zone, clusterPort))
     ? undefined
-    : CLOSED_PORTS;
+    : closedPortsMessage(clusterPort);
+}
+
+function closedPortsMessage(clusterPort: number): string {
+  const custom = clusterPort === DEFAULTS.clusterPort ? [] : [`port port=${clusterPort} protocol=tcp`];
+  const rules = [`service name=${FIREWALLD_NAME}`, ...custom].map(
+    (what) => `--add-rich-rule 'rule family=ipv4 source address=SUBNET ${what} accept'`,
+  );
+  return `firewalld blocks other nodes; to allow those in SUBNET, run: firewall-cmd --permanent ${rules.join(" ")} && firewall-cmd --reload`;
 }
 
 /** An estimate, because the other nodes' addresses are unknown here. `network doctor` tests the real paths. */
 function mayAdmitNodes(zone: FirewalldSettings, clusterPort: number): boolean {
-  const names = [FIREWALLD_NAME, "docker-swarm", `${clusterPort}`];
+  const names = [`${clusterPort}`, ...(clusterPort === DEFAULTS.clusterPort ? [FIREWALLD_NAME, "docker-swarm"] : [])];
   const covers = ([range = ""]: readonly string[]): boolean => {
     const [first = 0, last = first] = range.split("-").map(Number);
     return first <= clusterPort && clusterPort <= last;

@@ -23,7 +23,7 @@ type Item = string | readonly string[];
 export type FirewalldSettings = Readonly<
   Record<string, { readonly type: string; readonly data: string | number | boolean | readonly Item[] }>
 >;
-type Argument = string | FirewalldSettings;
+export type FirewalldArgument = Item | number | FirewalldSettings;
 
 export function firewalldList(settings: FirewalldSettings, key: string): readonly string[] {
   return (settings[key]?.data ?? []) as readonly string[];
@@ -51,15 +51,24 @@ export class Firewalld {
     return new Firewalld(signal);
   }
 
+  withSignal(signal: AbortSignal): Firewalld {
+    return new Firewalld(signal);
+  }
+
   /** `method` is a name such as "zone.getZones". Those under "config" concern the permanent configuration. */
-  call<T>(method: string, ...args: readonly Argument[]): Promise<T> {
+  call<T>(method: string, ...args: readonly FirewalldArgument[]): Promise<T> {
     return this.callOn({ path: method.startsWith("config.") ? `${ROOT}/config` : ROOT, method }, ...args);
   }
 
-  async callOn<T>(to: { readonly path: string; readonly method: string }, ...args: readonly Argument[]): Promise<T> {
+  async callOn<T>(
+    to: { readonly path: string; readonly method: string },
+    ...args: readonly FirewalldArgument[]
+  ): Promise<T> {
     const interfaceAndMember = `${BUS_NAME}.${to.method}`.split(/\.(?=\w+$)/);
-    const signature = args.map((each) => (typeof each === "string" ? "s" : "a{sv}")).join("");
-    const command = ["call", BUS_NAME, to.path, ...interfaceAndMember, signature, ...args.flatMap(encode)];
+    const encoded = args.map(encode);
+    const signature = encoded.map(([type]) => type).join("");
+    const values = encoded.flatMap((each) => each.slice(1).map(String));
+    const command = ["call", BUS_NAME, to.path, ...interfaceAndMember, signature, ...values];
     return ((await busctl(command, this.#signal)) as [T])[0];
   }
 
@@ -73,13 +82,14 @@ export class Firewalld {
   }
 }
 
-/** busctl takes a list or dictionary as its length followed by its items. */
-function encode(argument: Argument): readonly string[] {
-  if (typeof argument === "string") return [argument];
+/** Returns the signature and the words. busctl takes a list or dictionary as its length followed by its items. */
+function encode(argument: FirewalldArgument): readonly (string | number | boolean)[] {
+  if (typeof argument !== "object") return [typeof argument === "string" ? "s" : "i", argument];
+  if (argument instanceof Array) return ["as", argument.length, ...argument];
   const entries = Object.entries(argument).map(([key, { data, type }]) =>
     typeof data === "object" ? [key, type, data.length, ...data.flat()] : [key, type, data],
   );
-  return [entries.length, ...entries.flat()].map(String);
+  return ["a{sv}", entries.length, ...entries.flat()];
 }
 
 async function busctl(command: readonly string[], signal: AbortSignal): Promise<unknown> {

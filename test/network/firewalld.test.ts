@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { ensureZone } from "../../agent/network/host/firewalld-config.ts";
+import { reloadFirewalld } from "../../agent/network/host/firewalld-reload.ts";
 import { Firewalld, firewallProblem } from "../../native/index.ts";
 import { createLogger } from "../../proto/base/log.ts";
 import { runProgram } from "../cluster/support/program.ts";
@@ -32,6 +33,19 @@ async function openPorts(from: Peer, ports: readonly number[]): Promise<readonly
   return ports.filter((_, at) => answers[at] === "ECONNREFUSED");
 }
 
+async function reloadWhileStopping(): Promise<void> {
+  const stopping = new AbortController();
+  const firewalld = await Firewalld.open(stopping.signal);
+  const zones = await firewalld.activeZones();
+  // The names are first read right after the reload.
+  const keys = () => {
+    stopping.abort();
+    return zones.keys();
+  };
+  await reloadFirewalld(firewalld, Object.assign(new Map(zones), { keys }), logger);
+  assert.ok(stopping.signal.aborted);
+}
+
 function tests(): void {
   before(async () => {
     lab = await BridgeLab.start();
@@ -51,10 +65,12 @@ function tests(): void {
   test("the command that doctor prints opens the cluster's ports, and an open table gets no zone", async () => {
     await lab.network.firewalld.ensure(bound());
     assert.deepEqual(await openPorts(lab.outside, [22, 2377]), [22]);
-    const [, fix = ""] = (await firewallProblem(2377, bound()))?.split("run: ") ?? [];
-    await host.sh(fix.replace("SUBNET", "10.9.0.0/24"));
-    assert.deepEqual(await openPorts(lab.outside, [2377, 7946, 7947]), [2377, 7946, 7947]);
-    assert.equal(await firewallProblem(2377, bound()), undefined);
+    for (const port of [2377, 2378]) {
+      const [, fix = ""] = (await firewallProblem(port, bound()))?.split("run: ") ?? [];
+      await host.sh(fix.replaceAll("SUBNET", "10.9.0.0/24"));
+      assert.deepEqual(await openPorts(lab.outside, [port, 7946, 7947]), [port, 7946, 7947]);
+      assert.equal(await firewallProblem(port, bound()), undefined);
+    }
     assert.doesNotMatch(await command("--get-zones"), /tsswarm/);
   });
 
@@ -71,6 +87,18 @@ function tests(): void {
       assert.equal(await peer.call({ protocol: "tcp", host: other, port: 7000 }), `outside ${node}`);
       assert.equal(await lab.outside.call({ protocol: "tcp", host: node, port: 8080 }), `${id} ${other}`);
     }
+  });
+
+  test("our reload keeps bans and policies, even if the daemon stops during it", async () => {
+    const rule = "ipv4 filter bans 7 -s 10.8.0.2 -j DROP";
+    await command("--direct --add-chain ipv4 filter bans", `--direct --add-rule ${rule}`);
+    await reloadWhileStopping();
+    assert.equal(await command("--direct --get-all-rules"), rule);
+    await command("--permanent --new-ipset banned --type hash:ip", "--reload");
+    await command("--ipset banned --add-entry 10.8.0.1", "--policy allow-host-ipv6 --add-port 4444/tcp");
+    await reloadWhileStopping();
+    assert.equal(await command("--ipset banned --get-entries"), "10.8.0.1");
+    assert.equal(await command("--policy allow-host-ipv6 --list-ports"), "4444/tcp");
   });
 
   test("containers reach only the host's ports that the default zone opens", async (t) => {
@@ -98,11 +126,17 @@ function tests(): void {
     assert.doesNotMatch(lab.logged.join(), /failed/);
   });
 
-  test("a default bridge that the administrator trusts keeps its access to the host", async (t) => {
+  test("a subnet or default bridge that the administrator trusts keeps its access to the host", async (t) => {
     const { peer } = await lab.container(t);
-    await command("--zone work --remove-source 10.57.0.0/16", "--zone trusted --add-interface tsswarm0");
-    await lab.network.firewalld.ensure(bound());
-    assert.deepEqual(await openPorts(peer, [5432]), [5432]);
+    for (const [change, open] of [
+      ["--change-source 10.57.0.0/16", [5432]],
+      ["--remove-source 10.57.0.0/16", []],
+      ["--add-interface tsswarm0", [5432]],
+    ]) {
+      await command(`--zone trusted ${change}`);
+      await lab.network.firewalld.ensure(bound());
+      assert.deepEqual(await openPorts(peer, [5432]), open, change);
+    }
   });
 
   test("a daemon in another network namespace leaves this firewalld alone", async () => {

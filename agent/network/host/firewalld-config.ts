@@ -1,6 +1,7 @@
 // What tsswarm adds to firewalld: a service for the cluster's ports, and a zone for our interfaces with its policies.
 // All of it is permanent, so it applies after a reload or a reboot without waiting for the daemon.
 
+import { isIP } from "node:net";
 import {
   FIREWALLD_NAME as NAME,
   type Firewalld,
@@ -8,9 +9,9 @@ import {
   firewalldList as listOf,
   firewalldPorts,
 } from "../../../native/index.ts";
-import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { reloadFirewalld } from "./firewalld-reload.ts";
 
 const text = (data: string): Settings[string] => ({ type: "s", data });
 const list = (data: readonly string[]): Settings[string] => ({ type: "as", data });
@@ -30,7 +31,6 @@ const ZONE: Settings = {
   ingress_priority: { type: "i", data: -1 },
   egress_priority: { type: "i", data: -1 },
 };
-const UNBOUND: Settings = { interfaces: list([]), sources: list([]) };
 const HOST_POLICY = `${NAME}-host`;
 /** Our own tables filter what is forwarded. */
 const POLICIES: Readonly<Record<string, Settings>> = {
@@ -63,13 +63,19 @@ export async function ensureZone(firewalld: Firewalld, own: readonly string[], l
   if ([...zones.values()].some(trustsDefaultBridge)) taken.push("tsswarm+");
   const interfaces = list(own.filter((name) => !taken.includes(name)));
   const defaultZone = await firewalld.call<string>("getDefaultZone");
-  const permanent = await updatePermanent(firewalld, "zone", defaultZone, {});
-  const access = hostAccess({ permanent, runtime: zones.get(defaultZone) ?? {} });
+  const both = async (zone: string): Promise<Both> => ({
+    permanent: await updatePermanent(firewalld, "zone", zone, {}),
+    runtime: zones.get(zone) ?? {},
+  });
+  const access = hostAccess(await both(defaultZone), await both("trusted"));
   await updatePermanent(firewalld, "zone", NAME, { interfaces });
   await updatePermanent(firewalld, "policy", HOST_POLICY, access.permanent);
 
   const loaded = await firewalld.call<string[]>("policy.getPolicies");
-  if (!Object.keys(POLICIES).every((name) => loaded.includes(name))) await reload(firewalld, zones, logger);
+  if (!Object.keys(POLICIES).every((name) => loaded.includes(name))) {
+    logger.info(`reloading firewalld to activate the zone ${NAME}`);
+    await reloadFirewalld(firewalld, zones, logger);
+  }
   await firewalld.call("zone.setZoneSettings2", NAME, { interfaces });
   await firewalld.call("policy.setPolicySettings", HOST_POLICY, access.runtime);
 }
@@ -80,29 +86,42 @@ function trustsDefaultBridge(zone: Settings): boolean {
 
 type Both = Readonly<Record<"permanent" | "runtime", Settings>>;
 
-/** Copies what the default zone opens, which is what containers would reach on the host without a zone of their own. */
-function hostAccess({ permanent, runtime }: Both): Both {
+/** Copies what the default and trusted zones open, which containers would reach without a zone of their own. */
+function hostAccess({ permanent, runtime }: Both, trusted: Both): Both {
   // Runtime-only rules are left out, because programs such as fail2ban add thousands.
   const rules = listOf(permanent, "rules_str").filter(
     (rule) => / (accept|reject|drop)\b/.test(rule) && listOf(runtime, "rules_str").includes(rule),
   );
   // firewalld fails to start if a stored policy names a service or address set that was deleted. So only ports and
   // the services of routes are stored, and only if no rule restricts them.
-  const stored = rules.some((rule) => / (reject|drop)\b/.test(rule)) ? {} : permanent;
+  const stored = rules.some(restricts) ? {} : permanent;
   return {
     permanent: {
       services: list(listOf(stored, "services").filter((name) => name === "http" || name === "https")),
       ports: ports(firewalldPorts(stored)),
       protocols: list([]),
-      rich_rules: list([]),
+      rich_rules: list(acceptSources(trusted.permanent)),
     },
     runtime: {
       services: list(listOf(runtime, "services")),
       ports: ports(firewalldPorts(runtime)),
       protocols: list(runtime["target"]?.data === "ACCEPT" ? ["tcp", "udp"] : listOf(runtime, "protocols")),
-      rich_rules: list(rules),
+      rich_rules: list([...new Set([...rules, ...acceptSources(trusted.runtime)])]),
     },
   };
+}
+
+/** Leaves out MAC addresses and address sets, and a zone that the administrator has restricted. */
+function acceptSources(zone: Settings): readonly string[] {
+  if (zone["target"]?.data !== "ACCEPT" || listOf(zone, "rules_str").some(restricts)) return [];
+  return listOf(zone, "sources").flatMap((source) => {
+    const family = isIP(source.split("/")[0] ?? "");
+    return family === 0 ? [] : `rule family="ipv${family}" source address="${source}" accept`;
+  });
+}
+
+function restricts(rule: string): boolean {
+  return / (reject|drop)\b/.test(rule);
 }
 
 /** Writes the lists only if one differs. Returns the previous settings. */
@@ -118,34 +137,4 @@ async function updatePermanent(
   if (Object.keys(lists).some((key) => listOf(found, key).join() !== listOf(lists, key).join()))
     await firewalld.callOn({ path, method: `config.${kind}.${write}` }, lists);
   return found;
-}
-
-/** Only a reload activates a new zone. It discards runtime settings, which may be all that keeps SSH open. */
-async function reload(firewalld: Firewalld, zones: ReadonlyMap<string, Settings>, logger: Logger): Promise<void> {
-  logger.info(`reloading firewalld to activate the zone ${NAME}`);
-  await firewalld.call("reload");
-  const restore = async (zone: string, settings: Settings): Promise<void> => {
-    const changeable = Object.entries(settings).filter(([, { type }]) => type === "b" || type.startsWith("a"));
-    await firewalld.call("zone.setZoneSettings2", zone, Object.fromEntries(changeable)).catch((error: unknown) => {
-      logger.warn("failed to restore the runtime settings of a firewalld zone", { zone, error: errorText(error) });
-    });
-  };
-  // Remove what the reload added first, because an interface or source can be in only one zone.
-  try {
-    for (const [zone, settings] of await firewalld.activeZones([...zones.keys()]))
-      if (zone !== NAME) await restore(zone, commonItems(settings, zones.get(zone) ?? { ...settings, ...UNBOUND }));
-  } finally {
-    for (const [zone, settings] of zones) await restore(zone, settings);
-  }
-}
-
-/** Returns the lists of `settings`, with only the items that `other` also has. */
-function commonItems(settings: Settings, other: Settings): Settings {
-  const lists = Object.entries(settings).filter(([, { type }]) => type.startsWith("a"));
-  return Object.fromEntries(
-    lists.map(([key, { type }]) => {
-      const kept = new Set(listOf(other, key).map((item) => JSON.stringify(item)));
-      return [key, { type, data: listOf(settings, key).filter((item) => kept.has(JSON.stringify(item))) }];
-    }),
-  );
 }

@@ -27,6 +27,7 @@ export class FirewalldWatch {
   #state = "";
   #defaultZone = "public";
   #lastError = "";
+  #updating: Promise<void> = Promise.resolve();
 
   constructor(options: FirewalldWatchOptions) {
     this.#options = options;
@@ -45,7 +46,7 @@ export class FirewalldWatch {
   async ensure(signal: AbortSignal): Promise<void> {
     if (!isInstalled("firewalld", process.env)) return;
     try {
-      await this.#turn.run(() => this.#update(signal), signal);
+      await this.#turn.run(() => (this.#updating = this.#update(signal)), signal);
       this.#lastError = "";
     } catch (cause) {
       const error = errorText(cause);
@@ -55,15 +56,21 @@ export class FirewalldWatch {
     }
   }
 
+  /** Waits for a running update, which may still have to restore the administrator's runtime settings. */
+  async idle(): Promise<void> {
+    await this.#updating.catch(() => undefined);
+  }
+
   async #update(signal: AbortSignal): Promise<void> {
     const { logger, worker } = this.#options;
     const [tables = []] = await worker.run([{ protocol: "nftables", messages: [nftables.dumpTables()] }]);
     const table = nftables.tablesOf(tables).find((each) => each.table === FIREWALLD_TABLE.table);
     if (table === undefined) return;
     const interfaces = this.#options.interfaces();
-    // These chains hold the zones' interfaces and what the default zone opens. Handles are never reused.
+    // These chains hold the zones' interfaces and what the default and trusted zones open. Handles are never reused.
     const chains = [
       "filter_INPUT_POLICIES",
+      "filter_IN_trusted_deny",
       `filter_IN_${this.#defaultZone}_allow`,
       `filter_IN_${this.#defaultZone}_deny`,
     ];

@@ -20,6 +20,7 @@ import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { type Access, sameAccess } from "../../../proto/rpc/server.ts";
 import { VERSION } from "../../version.ts";
 import type { AuditLog } from "../access/audit/log.ts";
+import { splitHostPort } from "../addresses/addresses.ts";
 import type { TeamDashboard } from "../dashboard/team-dashboard.ts";
 import type { SwarmNode } from "../node.ts";
 import { recoveryHandlers } from "./recovery-handlers.ts";
@@ -52,10 +53,12 @@ export function localHandlers(
   }: Pick<AgentComponents, "images" | "kernelWarning" | "repositories" | "strict">,
   audit: AuditLog,
 ): Handlers<typeof LocalService> {
-  const withKernelWarning = async <T>(response: Promise<T>): Promise<T> => ({
-    ...(await response),
-    kernelWarning: await kernelWarning(),
-  });
+  const withKernelWarning = async <T>(response: Promise<T>): Promise<T> => {
+    const result = await response;
+    if (node.membership === undefined) return result;
+    const { port } = splitHostPort(node.membership.addresses.listenAddr, { flag: "--listen-addr" });
+    return { ...result, kernelWarning: await kernelWarning(port) };
+  };
   return {
     ...node.imageHandlers,
     ...node.volumeHandlers,
