@@ -1,13 +1,13 @@
 // File operations on running and stopped containers: copy in and out, export, diff and commit.
 
 import { existsSync } from "node:fs";
-import { join } from "node:path";
 import {
   type FileChange,
   FileWorkers,
   type PathInfo,
   type StorageDriver,
   decompress,
+  overlayDirs,
   writableTree,
 } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
@@ -155,7 +155,7 @@ export class ContainerFiles {
 
   /** The size of the files that a container has added or changed. */
   async writtenBytes({ dir, imageId }: ContainerView, signal: AbortSignal): Promise<number> {
-    if (!existsSync(writableTree(dir))) return directoryBytes(join(dir, "upper"), signal);
+    if (!existsSync(writableTree(dir))) return directoryBytes(overlayDirs(dir).upperDir, signal);
     try {
       const { layers } = await this.#images.resolve(imageId);
       let bytes = 0;

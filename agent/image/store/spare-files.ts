@@ -6,10 +6,10 @@ import { createHash } from "node:crypto";
 import { constants, existsSync } from "node:fs";
 import { open, rename, stat, statfs, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
+import { fileSystemOf } from "../../../native/index.ts";
 import { type DurableFile, syncDirectory } from "../../../proto/base/durable.ts";
 
 const BLOCK_BYTES = 4_096;
-const BTRFS_MAGIC = 0x9123683e;
 const RESERVE_BYTES = 4 * 1024 ** 2;
 
 const spareOf = (path: string): string => `${path}.spare`;
@@ -27,8 +27,9 @@ export async function keepSpare(path: string): Promise<void> {
 
 /** btrfs needs free space even to overwrite or rename a file, so there a reserve is deleted first. */
 export async function keepReserve(path: string): Promise<void> {
-  const { bavail, bsize, type } = await statfs(dirname(path));
-  if (type !== BTRFS_MAGIC || existsSync(path) || bavail * bsize < 2 * RESERVE_BYTES) return;
+  if (existsSync(path) || (await fileSystemOf(dirname(path))) !== "btrfs") return;
+  const { bavail, bsize } = await statfs(dirname(path));
+  if (bavail * bsize < 2 * RESERVE_BYTES) return;
   // The file system cannot compress the output of a hash.
   await writeFile(path, createHash("shake256", { outputLength: RESERVE_BYTES }).digest(), { mode: 0o600 });
 }

@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { type AgentComponents, type ContainerView, MASKED_PATHS, READ_ONLY_PATHS } from "../../../../agent/index.ts";
+import { overlayDirs } from "../../../../native/index.ts";
 import { unlessCode } from "../../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
 import { isPrivateCopy } from "../../../../proto/model/image/project-files.ts";
@@ -71,7 +72,8 @@ function hasInitOff({ config: { container }, owner }: ContainerView, manager: Ba
 }
 
 function filesJson({ dir, id, logPath, state }: ContainerView, { storage }: AgentComponents): JsonObject {
-  const overlay = { ID: id, UpperDir: join(dir, "upper"), WorkDir: join(dir, "work") };
+  const { upperDir, workDir } = overlayDirs(dir);
+  const overlay = { ID: id, UpperDir: upperDir, WorkDir: workDir };
   const written = (name: string): string => (state.startedAtMs === 0 ? "" : join(dir, name));
   return {
     ResolvConfPath: written("resolv.conf"),
