@@ -35,6 +35,9 @@ async function changesNothing(script: string): Promise<void> {
   } finally {
     await machine.must(signal("CONT"));
   }
+  // The manager drops the connection of a paused daemon, and the check needs it for exec.
+  const isConnected = async () => (await lab.tsswarm("m1", ["exec", "near.1", "true"])).code === 0 || undefined;
+  await eventually(isConnected, () => "the daemon reconnects", { boundMs: 120_000, stepMs: 1000 });
   assert.equal(await brokenPaths(lab, machine), "");
 }
 
