@@ -99,16 +99,18 @@ test("on btrfs, the daemon removes the quota groups of deleted subvolumes, and n
   await machine.must(`set -e; systemctl stop tsswarmd; echo ${disk.stdout} | base64 -d | tar -C / -xz
     mount -o loop,commit=1 /btrfs ${STATE}; echo '{"storage-driver": "btrfs"}' > /etc/tsswarm/daemon.json
     systemctl start tsswarmd`);
-  const groups = (): Promise<string> => machine.must("echo /sys/fs/btrfs/*/qgroups/0_*");
+  const groups = async () => (await machine.must("ls -d /sys/fs/btrfs/*/qgroups/0_*")).split("\n");
   await cli("image load --demo");
   const written = Number(await cli(`run --storage-opt size=20m ${DEMO} sh -c`, FILL));
   assert.ok(written > 10 && written <= 20, `${written} MiB fit in 20`);
   const used = await groups();
   await cli(`run --rm ${DEMO} true`);
-  assert.notEqual(await groups(), used);
+  const withDeleted = await groups();
+  assert.equal(withDeleted.length, used.length + 1);
   // The daemon sweeps at startup, and the kernel deletes subvolumes in the background.
   await eventually(async () => {
     await machine.must("sync; systemctl restart tsswarmd");
-    return (await groups()) === used || undefined;
+    // Each start tests user namespaces in a new subvolume, whose group the next sweep removes.
+    return (await groups()).filter((group) => withDeleted.includes(group)).join() === used.join() || undefined;
   });
 });
