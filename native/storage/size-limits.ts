@@ -69,9 +69,13 @@ export class SizeLimits {
     if (sizeBytes === 0) return mount();
     try {
       await this.set(dir, 0, signal);
-      return await mount();
-    } finally {
-      await this.set(dir, sizeBytes, AbortSignal.timeout(RESTORE_MS));
+      const mounted = await mount();
+      await this.set(dir, sizeBytes, signal);
+      return mounted;
+    } catch (error) {
+      // The signal may be what failed the start. Only the first error is reported.
+      await this.set(dir, sizeBytes, AbortSignal.timeout(RESTORE_MS)).catch(() => undefined);
+      throw error;
     }
   }
 

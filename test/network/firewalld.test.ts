@@ -132,7 +132,7 @@ function tests(): void {
       ["--change-source 10.57.0.0/16", [5432]],
       ["--remove-source 10.57.0.0/16", []],
       ["--add-interface tsswarm0", [5432]],
-    ]) {
+    ] as const) {
       await command(`--zone trusted ${change}`);
       await lab.network.firewalld.ensure(bound());
       assert.deepEqual(await openPorts(peer, [5432]), open, change);
