@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { NO_EGRESS_HOOK, firewallProblem, lacksEgressHook } from "../../native/index.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { ReservedPort } from "../../proto/model/network/reserved-ports.ts";
 import { hostDnsServers } from "../container/host-files.ts";
 import { TrafficMeter } from "../stats/traffic-meter.ts";
@@ -119,8 +120,10 @@ export function createNetworks(options: SubsystemOptions): NetworkComponents {
     localNetworks,
     router,
     nat: tunnel.nat,
-    kernelWarning: async (clusterPort) =>
-      (await lacksEgressHook(bridge.worker)) ? NO_EGRESS_HOOK : firewallProblem(clusterPort, options.signal),
+    kernelWarning: async (port) =>
+      (await lacksEgressHook(bridge.worker))
+        ? NO_EGRESS_HOOK
+        : firewallProblem({ port, defaultPort: DEFAULTS.clusterPort }, options.signal),
     handOverDns: () => handover.handOver(),
   };
 }

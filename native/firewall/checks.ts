@@ -2,7 +2,6 @@
 
 import { networkInterfaces } from "node:os";
 import { errorText } from "../../proto/base/errors.ts";
-import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { NETLINK_NETFILTER, NetlinkSocket } from "../network/netlink.ts";
 import { HOOK, baseChainsOf, chainsOf, dumpChains, dumpTables, tablesOf } from "../network/nftables.ts";
 import {
@@ -17,17 +16,23 @@ import {
 /** firewalld has this chain only with StrictForwardPorts. */
 const STRICT_CHAIN = "filter_FORWARD_dnat";
 
+interface ClusterPort {
+  readonly port: number;
+  /** The one that our firewalld service opens. */
+  readonly defaultPort: number;
+}
+
 /** Describes the problem and its fix. `table` is the nftables table name. */
 export function ownedFirewallMessage(table: string): string {
   return `nftables table ${table} is owned by the host's firewall and cannot be modified, so container traffic that it drops stays blocked: configure that firewall to accept forwarded traffic from and to the interfaces tsswarm0, tsm0, tsd* and tsnet*`;
 }
 
 /** Describes the most serious problem and its fix, if there is one. */
-export function firewallProblem(clusterPort: number, signal: AbortSignal): Promise<string | undefined> {
+export function firewallProblem(clusterPort: ClusterPort, signal: AbortSignal): Promise<string | undefined> {
   return findProblem(clusterPort, signal).catch(errorText);
 }
 
-async function findProblem(clusterPort: number, signal: AbortSignal): Promise<string | undefined> {
+async function findProblem(clusterPort: ClusterPort, signal: AbortSignal): Promise<string | undefined> {
   const chains = dump(dumpChains(0));
   const forward = baseChainsOf(chains).filter(({ hook }) => hook === HOOK.FORWARD);
   const tables = tablesOf(dump(dumpTables())).filter((each) =>
@@ -48,8 +53,8 @@ async function findProblem(clusterPort: number, signal: AbortSignal): Promise<st
     : closedPortsMessage(clusterPort);
 }
 
-function closedPortsMessage(clusterPort: number): string {
-  const custom = clusterPort === DEFAULTS.clusterPort ? [] : [`port port=${clusterPort} protocol=tcp`];
+function closedPortsMessage({ defaultPort, port }: ClusterPort): string {
+  const custom = port === defaultPort ? [] : [`port port=${port} protocol=tcp`];
   const rules = [`service name=${FIREWALLD_NAME}`, ...custom].map(
     (what) => `--add-rich-rule 'rule family=ipv4 source address=SUBNET ${what} accept'`,
   );
@@ -57,11 +62,11 @@ function closedPortsMessage(clusterPort: number): string {
 }
 
 /** An estimate, because the other nodes' addresses are unknown here. `network doctor` tests the real paths. */
-function mayAdmitNodes(zone: FirewalldSettings, clusterPort: number): boolean {
-  const names = [`${clusterPort}`, ...(clusterPort === DEFAULTS.clusterPort ? [FIREWALLD_NAME, "docker-swarm"] : [])];
+function mayAdmitNodes(zone: FirewalldSettings, { defaultPort, port }: ClusterPort): boolean {
+  const names = [`${port}`, ...(port === defaultPort ? [FIREWALLD_NAME, "docker-swarm"] : [])];
   const covers = ([range = ""]: readonly string[]): boolean => {
     const [first = 0, last = first] = range.split("-").map(Number);
-    return first <= clusterPort && clusterPort <= last;
+    return first <= port && port <= last;
   };
   const admits = (rule: string): boolean =>
     rule.endsWith(" accept") && (!/ (service|port) /.test(rule) || names.some((name) => rule.includes(`"${name}"`)));

@@ -66,10 +66,10 @@ function tests(): void {
     await lab.network.firewalld.ensure(bound());
     assert.deepEqual(await openPorts(lab.outside, [22, 2377]), [22]);
     for (const port of [2377, 2378]) {
-      const [, fix = ""] = (await firewallProblem(port, bound()))?.split("run: ") ?? [];
+      const [, fix = ""] = (await firewallProblem({ port, defaultPort: 2377 }, bound()))?.split("run: ") ?? [];
       await host.sh(fix.replaceAll("SUBNET", "10.9.0.0/24"));
       assert.deepEqual(await openPorts(lab.outside, [port, 7946, 7947]), [port, 7946, 7947]);
-      assert.equal(await firewallProblem(port, bound()), undefined);
+      assert.equal(await firewallProblem({ port, defaultPort: 2377 }, bound()), undefined);
     }
     assert.doesNotMatch(await command("--get-zones"), /tsswarm/);
   });
