@@ -9,6 +9,7 @@ import {
   firewalldList as listOf,
   firewalldPorts,
 } from "../../../native/index.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { reloadFirewalld } from "./firewalld-reload.ts";
@@ -115,7 +116,7 @@ function hostAccess({ permanent, runtime }: Both, trusted: Both): Both {
 function acceptSources(zone: Settings): readonly string[] {
   if (zone["target"]?.data !== "ACCEPT" || listOf(zone, "rules_str").some(restricts)) return [];
   return listOf(zone, "sources").flatMap((source) => {
-    const family = isIP(source.split("/")[0] ?? "");
+    const family = isIP(stripPrefixLength(source));
     return family === 0 ? [] : `rule family="ipv${family}" source address="${source}" accept`;
   });
 }
