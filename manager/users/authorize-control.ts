@@ -2,8 +2,9 @@
 // looked up for every call, so a change takes effect at once.
 
 import { ControlService } from "../../proto/gen/control.ts";
-import { limitedUser, requirePermission } from "../../proto/model/users/permissions.ts";
-import { intercept, invoke, rpcName } from "../../proto/rpc/intercept.ts";
+import { permissionOf, requirePermission } from "../../proto/model/users/calls.ts";
+import { limitedUser } from "../../proto/model/users/permissions.ts";
+import { intercept, invoke } from "../../proto/rpc/intercept.ts";
 import type { ClusterControl } from "../control/cluster-control.ts";
 import type { ControlDeps } from "../control/create-control.ts";
 import { deployerControl } from "./deployer/control.ts";
@@ -19,11 +20,11 @@ export function authorizeControl(control: ClusterControl, deps: ControlDeps & Ad
     const { caller } = call.context;
     if (caller.kind !== "user") return invoke(control, call);
     const user = findUser(deps.store.view(), caller.keyHash, deps.clock.now());
-    const permission = CONTROL_PERMISSIONS[call.name];
-    requirePermission(user, permission, rpcName(call.name));
+    const rule = CONTROL_PERMISSIONS[call.name];
+    requirePermission(user, rule);
     const context = { ...call.context, user };
     if (limitedUser(context) === undefined) return invoke(control, { ...call, context });
-    const handlers = permission === "deploy" ? admitImages(deployerControl(deps, user), deps, user) : control;
+    const handlers = permissionOf(rule) === "deploy" ? admitImages(deployerControl(deps, user), deps, user) : control;
     return invoke(restrictReads(handlers, deps, user), { ...call, context });
   });
 }

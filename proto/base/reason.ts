@@ -9,6 +9,8 @@ interface ErrorReasons {
   "data-changes": never;
   /** The server's release does not have the call. */
   unimplemented: never;
+  /** The user's role may not make the call. `alternative` is a command that it may run. */
+  "role-required": "user" | "role" | "command" | "required" | "alternative";
   "cannot-connect": never;
   "daemon-stopping": never;
   "no-leader": never;

@@ -68,7 +68,7 @@ async function walk(t: TestContext, user: TestUser | undefined, rejection: RegEx
 
 /** A response to HEAD has no message. The lookups of `docker inspect` are denied as not found. */
 const ROLE_DENIAL =
-  /^(PermissionDenied|NotFound): (user \w+ \(\w+\) may not call .*: it requires the .* role$|403|Forbidden)/;
+  /^(PermissionDenied|NotFound): (user \w+ \(\w+\) may not run `.+`: it requires the .* role; use `.+` instead|403|Forbidden)/;
 
 test("without a credential, every call is rejected", async (t) => {
   assert.deepEqual(await walk(t, undefined, /^Unauthenticated/), []);

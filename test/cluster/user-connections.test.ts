@@ -42,7 +42,7 @@ test("a worker records the admin who reached it, and a viewer cannot reach it", 
     (await lab.tsswarm("w1", ["events", "--since", "1h", "--until", "0s"])).stdout,
     /create data .*by=ann \(user\)/,
   );
-  assert.match((await as("eve", "--node w1 volume ls")).stderr, /user eve \(viewer\) may not call .*dial/);
+  assert.match((await as("eve", "--node w1 volume ls")).stderr, /user eve \(viewer\) may not run `--node NODE`/);
   assert.match((await as("ann", "--node w1 swarm leave")).stderr, /run it on the node itself/);
 });
 

@@ -169,7 +169,7 @@ test("a viewer sees the resources and the timeline, and the daemon's denial of t
   await viewer.getByRole("region", { name: "Changed since then" }).getByText("Service late removed").waitFor();
   await viewer.goto("/networks");
   await viewer.getByRole("button", { name: "Run the doctor" }).click();
-  await viewer.getByText(/may not call networkDoctor/i).waitFor();
+  await viewer.getByText(/may not run `network doctor`/i).waitFor();
   await viewer.close();
 });
 

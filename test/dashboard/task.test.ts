@@ -162,12 +162,12 @@ test("a viewer sees a task, and the daemon's denial of its logs, health results 
   const viewer = await openViewer(browser, lab);
   await viewer.goto(`/tasks/${first.id}`);
   await viewer.getByText("Healthy", { exact: true }).waitFor();
-  await viewer.getByText(/may not call capsules/i).waitFor();
+  await viewer.getByText(/may not run `capsule inspect`/i).waitFor();
   await viewer.getByRole("link", { name: "Logs" }).click();
-  await viewer.getByText(/may not call logs/i).waitFor();
+  await viewer.getByText(/may not run `service logs`/i).waitFor();
   await viewer.getByRole("link", { name: "Terminal" }).click();
   await viewer.getByRole("button", { name: "Connect", exact: true }).click();
-  await viewer.getByText(/may not call exec/i).waitFor();
+  await viewer.getByText(/may not run `exec`/i).waitFor();
   await checkPage(viewer);
   await viewer.close();
 });

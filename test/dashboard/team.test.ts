@@ -176,7 +176,7 @@ test("a deployer deploys and opens a terminal as themselves, until they lose the
   // The page discards what it showed with the old role, including the terminal.
   await page.getByText("Run a command in shop_api.1").waitFor();
   await click("Connect");
-  await page.getByText(/may not call exec/i).waitFor();
+  await page.getByText(/may not run `exec`/i).waitFor();
   await lab.run("stack", "rm", "shop");
 });
 

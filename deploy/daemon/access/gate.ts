@@ -5,7 +5,8 @@ import type { RestrictedImages } from "../../../agent/index.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
-import { type Permission, limitedUser, requirePermission } from "../../../proto/model/users/permissions.ts";
+import { type CallRule, permissionOf, requirePermission } from "../../../proto/model/users/calls.ts";
+import { limitedUser } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { type Call, invoke, rpcName } from "../../../proto/rpc/intercept.ts";
@@ -32,16 +33,16 @@ export class Gate {
     this.audit = deps.audit;
     const control = this.#guard(ControlService, deps.control, async (call) => {
       // Forwarding reads the request, which records an exec. A viewer could then push real ones out of the log.
-      if (call.name === "exec") await this.authorize(call.context, "deploy", rpcName(call.name));
+      if (call.name === "exec") await this.authorize(call.context, ["deploy", "exec", "exec"]);
       return invoke(deps.control, call);
     });
     this.control = { ...control, exec: (frames, context) => control.exec(auditedExec(deps, frames, context), context) };
     this.local = this.#guard(LocalService, deps.local, async (call) => {
-      const permission = LOCAL_PERMISSIONS[call.name];
-      const context = await this.authorize(call.context, permission, rpcName(call.name));
+      const rule = LOCAL_PERMISSIONS[call.name];
+      const context = await this.authorize(call.context, rule);
       const user = limitedUser(context);
       if (user === undefined) return invoke(deps.local, { ...call, context });
-      const restrict = permission === "deploy" ? restrictLocalImages : restrictLocalReads;
+      const restrict = permissionOf(rule) === "deploy" ? restrictLocalImages : restrictLocalReads;
       return invoke(restrict(deps, user), { ...call, context });
     });
   }
@@ -51,13 +52,13 @@ export class Gate {
     return restrictedImages(this.#deps, user);
   }
 
-  /** Returns the context with its user. Throws Unauthenticated or PermissionDenied. `call` names the RPC or route. */
-  async authorize<C extends CallContext>(context: C, permission: Permission, call: string): Promise<C> {
+  /** Returns the context with its user. Throws Unauthenticated or PermissionDenied. */
+  async authorize<C extends CallContext>(context: C, rule: CallRule): Promise<C> {
     const { caller, signal } = context;
     if (caller.kind === "local") return context;
-    if (caller.kind !== "user") throw new SwarmError("Unauthenticated", `${call} requires a user's credential`);
+    if (caller.kind !== "user") throw new SwarmError("Unauthenticated", "this request requires a user's credential");
     const user = await this.#deps.manager().users.authenticate(caller.keyHash, signal);
-    requirePermission(user, permission, call);
+    requirePermission(user, rule);
     return { ...context, user };
   }
 

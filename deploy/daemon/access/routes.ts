@@ -1,8 +1,8 @@
 // Puts the gate in front of every route of the Docker API.
 
 import { defined } from "../../../proto/base/assert.ts";
-import { isSwarmError, notFound } from "../../../proto/base/errors.ts";
-import type { Permission } from "../../../proto/model/users/permissions.ts";
+import { isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import type { CallRule } from "../../../proto/model/users/calls.ts";
 import type { Route, Routes } from "../http/route.ts";
 import { ROUTE_PERMISSIONS, type RouteKey } from "./route-permissions.ts";
 
@@ -15,15 +15,15 @@ const LOOKUPS: readonly string[] = [
 ] satisfies RouteKey[];
 
 export function gateRoutes(routes: Routes): Routes {
-  const permissions: Readonly<Record<string, Permission>> = ROUTE_PERMISSIONS;
+  const permissions: Readonly<Record<string, CallRule>> = ROUTE_PERMISSIONS;
   const entries = Object.entries<Route>(routes).map(([key, route]): [string, Route] => {
     const permission = defined(permissions[key], `the permission of ${key}`);
     const gated: Route = async (request, backend) => {
       try {
-        return await route(await backend.gate.authorize(request, permission, key), backend);
+        return await route(await backend.gate.authorize(request, permission), backend);
       } catch (error) {
         if (LOOKUPS.includes(key) && request.caller.kind === "user" && isSwarmError(error, "PermissionDenied"))
-          throw notFound(error.message);
+          throw rewrap(error, error.message, "NotFound");
         await backend.gate.auditFailure(
           request,
           key.replace("{ref}", () => request.ref),

@@ -5,9 +5,10 @@ import { ControlService } from "../../../proto/gen/control.ts";
 import type { FileRequest } from "../../../proto/gen/files.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { unrestrictedCall } from "../../../proto/model/users/calls.ts";
 import { denied, ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
-import { intercept, rpcName } from "../../../proto/rpc/intercept.ts";
+import { intercept } from "../../../proto/rpc/intercept.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
 import { type ControlDeps, createControl } from "../../control/create-control.ts";
 import { findNetwork } from "../../control/networks/networks.ts";
@@ -55,8 +56,8 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
   };
   const admitPlan: PlanDeps["admitPlan"] = (tx) => checkWrites(tx, user, tx.eventsSince(0));
   return {
-    ...intercept(ControlService, ({ name }) => {
-      throw denied(user, `may not call ${rpcName(name)}`);
+    ...intercept(ControlService, () => {
+      throw unrestrictedCall(user);
     }),
     createService: (request, context) =>
       confined(request, (spec) => control.createService({ ...request, spec }, context)),

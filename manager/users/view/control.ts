@@ -2,9 +2,10 @@
 
 import { ControlService, type ListRequest, type WatchRequest } from "../../../proto/gen/control.ts";
 import { requireSimplePatterns } from "../../../proto/model/users/patterns.ts";
+import { permissionOf, unrestrictedCall } from "../../../proto/model/users/calls.ts";
 import { denied } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
-import { intercept, invoke, rpcName } from "../../../proto/rpc/intercept.ts";
+import { intercept, invoke } from "../../../proto/rpc/intercept.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
 import type { ControlDeps } from "../../control/create-control.ts";
 import { KIND_NAMES } from "../../store/kinds.ts";
@@ -21,7 +22,8 @@ export function restrictReads(
 ): ClusterControl {
   return intercept(ControlService, (call) => {
     const { name } = call;
-    if (CONTROL_PERMISSIONS[name] === "deploy" && RESPONSES[name] === undefined) return invoke(handlers, call);
+    if (permissionOf(CONTROL_PERMISSIONS[name]) === "deploy" && RESPONSES[name] === undefined)
+      return invoke(handlers, call);
     const mask = (response: unknown): unknown =>
       responseMask(name, { user, view: store.view(), nowMs: clock.now() })(response);
     const answer = invoke(handlers, { ...call, input: allowedRequest(name, call.input, user) });
@@ -41,7 +43,7 @@ export function allowedRequest(name: keyof ControlService, request: unknown, use
 /** Throws PermissionDenied for a method whose response has no mask. */
 export function responseMask(name: keyof ControlService, reader: Reader): Mask<unknown> {
   const mask = RESPONSES[name]?.(reader);
-  if (mask === undefined) throw denied(reader.user, `may not call ${rpcName(name)}: it requires the admin role`);
+  if (mask === undefined) throw unrestrictedCall(reader.user);
   return mask as Mask<unknown>;
 }
 

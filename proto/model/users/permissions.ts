@@ -1,34 +1,15 @@
-// What each role may do. Every RPC and route declares one permission, and its handler may restrict viewers and
-// deployers further.
+// How handlers restrict viewers and deployers, once their role permits the call (calls.ts).
 
 import { assert } from "../../base/assert.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { UserRole } from "../../gen/users.ts";
 import { type NormalizedUser, ROLE_NAMES } from "./user.ts";
 
-export type Permission = "view" | "deploy" | "admin";
-
-/** The permission that each method of a service requires. */
-export type Permissions<S> = { readonly [K in keyof S]: Permission };
-
-const ROLES: Readonly<Record<Permission, readonly UserRole[]>> = {
-  view: [UserRole.VIEWER, UserRole.DEPLOYER, UserRole.ADMIN],
-  deploy: [UserRole.DEPLOYER, UserRole.ADMIN],
-  admin: [UserRole.ADMIN],
-};
-
 /** A PermissionDenied error. `what` continues "user ci (deployer) ...", and is also in the details. */
 export function denied({ spec }: NormalizedUser, what: string): SwarmError {
   return new SwarmError("PermissionDenied", `user ${spec.name} (${ROLE_NAMES[spec.role]}) ${what}`, {
     details: { what },
   });
-}
-
-/** Throws PermissionDenied unless the user's role has the permission. `call` names the RPC or route. */
-export function requirePermission(user: NormalizedUser, permission: Permission, call: string): void {
-  if (ROLES[permission].includes(user.spec.role)) return;
-  const roles = ROLES[permission].map((role) => ROLE_NAMES[role]).join(" or ");
-  throw denied(user, `may not call ${call}: it requires the ${roles} role`);
 }
 
 /** The caller of an authorized call, if that is a viewer or deployer. Undefined for callers with full access. */

@@ -6,9 +6,10 @@ import { type Image, LocalService } from "../../../../proto/gen/local.ts";
 import { tagOfImage } from "../../../../proto/model/image/reference.ts";
 import { requireGrant } from "../../../../proto/model/users/grants.ts";
 import { imageDenied, imageGrant, isOwnTag } from "../../../../proto/model/users/images.ts";
+import { unrestrictedCall } from "../../../../proto/model/users/calls.ts";
 import { denied, requireStack } from "../../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
-import { intercept, rpcName } from "../../../../proto/rpc/intercept.ts";
+import { intercept } from "../../../../proto/rpc/intercept.ts";
 import type { Handlers } from "../../../../proto/rpc/methods.ts";
 import { onEachRequest } from "../../../../proto/rpc/each-request.ts";
 import { withImageEvents } from "../../images/image-events.ts";
@@ -21,8 +22,8 @@ export function restrictedImages({ components, manager }: Deps, user: Normalized
 }
 
 export function restrictLocalImages(deps: Deps, user: NormalizedUser): Handlers<LocalService> {
-  const others = intercept(LocalService, ({ name }) => {
-    throw denied(user, `may not call ${rpcName(name)}`);
+  const others = intercept(LocalService, () => {
+    throw unrestrictedCall(user);
   });
   const images = restrictedImages(deps, user);
   return {

@@ -1,17 +1,17 @@
 // Hides what a viewer, or a deployer outside their stacks, may not see in the node's RPCs.
 
 import { LocalService } from "../../../../proto/gen/local.ts";
-import { denied } from "../../../../proto/model/users/permissions.ts";
+import { unrestrictedCall } from "../../../../proto/model/users/calls.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
-import { intercept, rpcName } from "../../../../proto/rpc/intercept.ts";
+import { intercept } from "../../../../proto/rpc/intercept.ts";
 import type { Handlers } from "../../../../proto/rpc/methods.ts";
 import type { GateDeps } from "../deps.ts";
 
 /** Methods that are not listed here are denied, whatever their permission. */
 export function restrictLocalReads({ local }: GateDeps, user: NormalizedUser): Handlers<LocalService> {
   return {
-    ...intercept(LocalService, ({ name }) => {
-      throw denied(user, `may not call ${rpcName(name)}: it requires the admin role`);
+    ...intercept(LocalService, () => {
+      throw unrestrictedCall(user);
     }),
     version: local.version,
     async info(request, context) {

@@ -27,7 +27,7 @@ export async function runBuild(
   const context = { caller: request.caller, signal };
   if (context.caller.kind === "local") return (await components.builder()).build(build, signal);
   try {
-    const user = limitedUser(await gate.authorize(context, "deploy", "Build"));
+    const user = limitedUser(await gate.authorize(context, ["deploy", "build", "build"]));
     const allowed = user === undefined ? build : restrictBuild(build, gate.imagesOf(user));
     return await (await components.builder()).build(allowed, signal);
   } catch (error) {
@@ -38,11 +38,11 @@ export async function runBuild(
 }
 
 /** For the calls on a BuildKit connection that cover the cache of all users. */
-export async function requireAdmin(call: string, { backend, request }: Call, signal: AbortSignal): Promise<void> {
+export async function requireAdmin(command: string, { backend, request }: Call, signal: AbortSignal): Promise<void> {
   const context = { caller: request.caller, signal };
   if (context.caller.kind === "local") return;
-  await backend.gate.authorize(context, "admin", call).catch(async (error: unknown) => {
-    await backend.gate.auditFailure(context, call, error);
+  await backend.gate.authorize(context, ["admin", command, "images"]).catch(async (error: unknown) => {
+    await backend.gate.auditFailure(context, command, error);
     throw error;
   });
 }

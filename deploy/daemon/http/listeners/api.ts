@@ -41,7 +41,7 @@ export async function openEngineApi({ options, clock, logger: parent }: DaemonCo
       const { gate } = await abortable(ready.promise, signal);
       const context: CallContext = { caller, signal };
       try {
-        return defined((await gate.authorize(context, "view", "connect")).user, "the authenticated user");
+        return defined((await gate.authorize(context, "view")).user, "the authenticated user");
       } catch (error) {
         await gate.auditFailure(context, "connect", error);
         throw error;

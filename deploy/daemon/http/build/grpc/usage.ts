@@ -17,11 +17,11 @@ import { toTimestamp } from "./status.ts";
 export function usageHandlers(backend: Backend, upgrade: ApiRequest): Handler[] {
   return [
     unary(CONTROL.diskUsage, async (request, { signal }) => {
-      await requireAdmin("DiskUsage", { backend, request: upgrade }, signal);
+      await requireAdmin("builder du", { backend, request: upgrade }, signal);
       return { records: (await cacheRecords(backend)).filter(matcherOf(request, backend.clock.now())).map(recordOf) };
     }),
     streaming(CONTROL.prune, async (call) => {
-      await requireAdmin("Prune", { backend, request: upgrade }, call.signal);
+      await requireAdmin("builder prune", { backend, request: upgrade }, call.signal);
       const request = await singleMessage(call);
       const gone = await pruneCache({ ...request, matches: matcherOf(request, backend.clock.now()) }, backend);
       for (const record of gone) await call.send(recordOf(record));

@@ -87,7 +87,7 @@ const ROUTE_CALLS: Readonly<Record<string, readonly string[]>> = {
   "POST /tsswarm/rpc": [],
 };
 
-function viewable(permissions: Readonly<Record<string, string>>): readonly string[] {
+function viewable(permissions: Readonly<Record<string, unknown>>): readonly string[] {
   return Object.keys(permissions).filter((name) => permissions[name] === "view");
 }
 
@@ -192,7 +192,7 @@ test("a viewer's diff names the hidden fields that changed", async () => {
 });
 
 test("the lookups that `docker inspect` tries before services are not found, and say why", async () => {
-  const expected = { code: "NotFound", message: /^user viewer \(viewer\) may not call GET .* role$/ };
+  const expected = { code: "NotFound", message: /^user viewer \(viewer\) may not run `\w+ inspect`/ };
   for (const path of ["containers/c1/json", "images/web/json", "volumes/data", "plugins/p/json"])
     await assert.rejects(call("viewer", `GET /${path}`), expected);
   await assert.rejects(call("viewer", "GET /containers/c1/logs"), { code: "PermissionDenied" });

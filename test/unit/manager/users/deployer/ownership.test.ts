@@ -41,7 +41,7 @@ test("every call on another stack's object is denied, even one that would change
   ];
   for (const call of calls) await assertDenied(call(), /^user ci \(deployer\) has no access to stack bank; [^\n]*$/);
   await assertDenied(ci.removeFile({ kind, ref: "shop_loose" }, LOCAL), /outside a stack/);
-  await assertDenied(ci.pruneNetworks({ filters: [] }, LOCAL), /may not call PruneNetworks/);
+  await assertDenied(ci.pruneNetworks({ filters: [] }, LOCAL), /requires the admin role/);
 });
 
 test("a deployer creates, changes and removes their own objects", async () => {
