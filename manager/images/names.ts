@@ -5,7 +5,9 @@ import type { InventoryTag } from "../../proto/gen/blobs.ts";
 import type { ImageNeed } from "../../proto/model/image/needs.ts";
 import { tagOfImage } from "../../proto/model/image/reference.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
+import { EVERY_STACK } from "../../proto/model/users/images.ts";
 import { ownsStack } from "../../proto/model/users/permissions.ts";
+import { matchesStack } from "../../proto/model/users/stacks.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { claimTag } from "../users/images/names.ts";
 import type { TransferDeps } from "./transfer.ts";
@@ -35,7 +37,7 @@ export function localNames(
     // It may have been pushed since, and a local tag would then hide the registry's later releases.
     if (known.length === 0 && tag.includes("/") && !sources.locations.isReportedAsLocal(digest)) return [];
     const stacks =
-      exact?.stacks ?? known[0]?.stacks.filter((stack) => stack === need.stack) ?? claimedFor(store.view(), need, tag);
+      exact?.stacks ?? (known[0] && narrowed(known[0].stacks, need.stack)) ?? claimedFor(store.view(), need, tag);
     return stacks === undefined ? [] : [{ tag, digest, stacks, createdAtMs: createdAt(need) }];
   });
 }
@@ -48,10 +50,14 @@ function claimedFor(view: ReadTx, { stack }: ImageNeed, tag: string): readonly s
   const deployers = view.users.all().filter((user) => ownsStack(user, stack));
   for (const user of deployers) {
     try {
-      return claimTag(view, user, { tag, current: undefined }).filter((each) => each === stack);
+      return narrowed(claimTag(view, user, { tag, current: undefined }), stack);
     } catch (error) {
       if (!isSwarmError(error, "PermissionDenied")) throw error;
     }
   }
   return deployers.length === 0 ? [] : undefined;
+}
+
+function narrowed(owners: readonly string[], stack: string | undefined): readonly string[] {
+  return stack !== undefined && !owners.includes(EVERY_STACK) && matchesStack(owners, stack) ? [stack] : [];
 }

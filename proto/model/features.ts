@@ -5,6 +5,7 @@ import { AUTOLOCK_FEATURES } from "./autolock/features.ts";
 import { CA_FEATURES } from "./ca-rotation.ts";
 import { type Feature, FeatureFinder } from "./feature-finder.ts";
 import { DISCOVERY, PORT_ADDRESS, TUNNEL_FEATURES } from "./network/features.ts";
+import { USER_FEATURES } from "./users/features.ts";
 import { VOLUME_FEATURES } from "./volume/features.ts";
 import { ROUTE_FEATURES } from "./routes/features.ts";
 import { NEWER_VALUES } from "./service/newer-values.ts";
@@ -396,6 +397,7 @@ export const FEATURES: readonly Feature[] = [
   JOIN_TOKENS,
   ...CA_FEATURES,
   USERS,
+  ...USER_FEATURES,
   CERTIFICATES,
   ATTACHMENTS,
   RESTORE_HOLD,

@@ -33,6 +33,8 @@ export const REQUEST_OBJECTS: Readonly<Partial<Record<CallName, (request: never)
     ...(part?.networks ?? []).map((spec): Stored => ["network", { spec }]),
   ],
   createNetwork: one("network"),
+  createUser: one("user"),
+  updateUser: one("user"),
   updateNode: one("node"),
   swarmInit: one("cluster"),
   updateCluster: cluster,

@@ -19,7 +19,7 @@ const UNLIMITED = "unlimited";
 type List = "stack" | "allow" | "endpoint";
 
 const LISTS: Readonly<Record<List, { readonly help: string; readonly normalize: (text: string) => string }>> = {
-  stack: { help: "stack that the deployer may change", normalize: (text: string) => text },
+  stack: { help: "stack that the deployer may change, or a pattern such as 'pr-*'", normalize: (text: string) => text },
   allow: { help: `grant for the deployer, as KIND=VALUE (${GRANT_KINDS.join(", ")})`, normalize: normalizeGrant },
   endpoint: { help: "public address of the managers for the context, as HOST[:PORT]", normalize: normalizeEndpoint },
 };
@@ -29,6 +29,9 @@ export type SpecOptions = { readonly [Name in `${List}${"" | "Add" | "Rm"}`]?: r
   readonly limitReplicas?: Limit;
   readonly limitCpu?: Limit;
   readonly limitMemory?: Limit;
+  readonly limitVolumeSize?: Limit;
+  readonly limitBackups?: Limit;
+  readonly limitBuilds?: Limit;
   readonly excludeManagers?: boolean;
   readonly requireUserns?: boolean;
 };
@@ -40,13 +43,20 @@ export function addSpecFlags(command: Command, mode: "create" | "update"): Comma
     command.option(`--${name}${mode === "create" ? "" : "-add"} <list>`, `Add a ${help}`, collect);
     if (mode === "update") command.option(`--${name}-rm <list>`, `Remove a ${help.split(",")[0] ?? ""}`, collect);
   }
-  const replicas = (text: string): number =>
-    parseIntegerFlag(text, { flag: "--limit-replicas", min: 0, max: UINT32_MAX });
+  const count = (flag: string): ((text: string) => Limit) =>
+    limit((text) => parseIntegerFlag(text, { flag, min: 0, max: UINT32_MAX }));
   const total = (what: string): string => `Limit the total ${what} of the deployer's stacks, or "${UNLIMITED}"`;
   command
-    .option("--limit-replicas <uint>", total("replicas"), limit(replicas))
+    .option("--limit-replicas <uint>", total("replicas"), count("--limit-replicas"))
     .option("--limit-cpu <decimal>", total("CPUs"), limit(parseCpus))
-    .option("--limit-memory <bytes>", total("memory"), limit(parseBytes));
+    .option("--limit-memory <bytes>", total("memory"), limit(parseBytes))
+    .option("--limit-volume-size <bytes>", total("volume size"), limit(parseBytes))
+    .option("--limit-backups <uint>", total("backups"), count("--limit-backups"))
+    .option(
+      "--limit-builds <uint>",
+      `Limit the deployer's concurrent builds, or "${UNLIMITED}"`,
+      count("--limit-builds"),
+    );
   addSwitch(command, { flag: "--exclude-managers", help: "Keep the deployer's tasks off managers" });
   return addSwitch(command, { flag: "--require-userns", help: "Run the deployer's tasks in user namespaces" });
 }
@@ -78,6 +88,9 @@ export function changedSpec(before: Spec, options: SpecOptions): Spec {
       replicas: capped(options.limitReplicas, limits.replicas),
       nanoCpus: capped(options.limitCpu, limits.nanoCpus),
       memoryBytes: capped(options.limitMemory, limits.memoryBytes),
+      volumeBytes: capped(options.limitVolumeSize, limits.volumeBytes),
+      backups: capped(options.limitBackups, limits.backups),
+      builds: capped(options.limitBuilds, limits.builds),
       excludeManagers: options.excludeManagers ?? limits.excludeManagers,
       requireUserns: options.requireUserns ?? limits.requireUserns,
     },

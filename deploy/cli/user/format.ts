@@ -32,7 +32,7 @@ export function userRow(user: NormalizedUser, nowMs: number): Row {
 
 export function userJson(user: NormalizedUser, nowMs: number): Json {
   const { credentials, id, meta, spec } = user;
-  const { excludeManagers, memoryBytes, nanoCpus, replicas, requireUserns } = spec.limits;
+  const { backups, builds, excludeManagers, memoryBytes, nanoCpus, replicas, requireUserns, volumeBytes } = spec.limits;
   return {
     ID: id,
     Version: { Index: meta.version },
@@ -47,6 +47,9 @@ export function userJson(user: NormalizedUser, nowMs: number): Json {
         Replicas: replicas ?? null,
         NanoCPUs: nanoCpus ?? null,
         MemoryBytes: memoryBytes ?? null,
+        VolumeBytes: volumeBytes ?? null,
+        Backups: backups ?? null,
+        Builds: builds ?? null,
         ExcludeManagers: excludeManagers,
         RequireUserns: requireUserns,
       },

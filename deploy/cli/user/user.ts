@@ -5,11 +5,12 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { User } from "../../../proto/gen/users.ts";
 import { DEFAULT_LIFETIME_DAYS, SELF, normalizeUser } from "../../../proto/model/users/user.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print, warn, warnAll } from "../context.ts";
 import { type ListOptions, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { forEachRef } from "../refs.ts";
+import { patternWarnings } from "../../client/queries/stack-patterns.ts";
 import { retryOnConflict } from "../../client/retry-conflict.ts";
 import { parsePeriod, printCredential } from "./credential.ts";
 import { type SpecOptions, addSpecFlags, changedSpec } from "./flags.ts";
@@ -35,9 +36,11 @@ function addCredentialCommands(command: Command, context: Context): void {
     .action(async (name: string, options: SpecOptions & { readonly expires?: number }) => {
       const spec = changedSpec(normalizeUser(User.create({ spec: { name } })).spec, options);
       const control = await context.control();
+      const warnings = await patternWarnings(context, name, options.stack);
       await printCredential(context, name, (publicKey) =>
         control.createUser({ spec, credential: { publicKey, lifetimeMs: options.expires ?? 0 } }, { signal }),
       );
+      warnAll(context, warnings);
     });
 
   command
@@ -115,8 +118,16 @@ async function update(context: Context, refs: readonly string[], options: Update
   await forEachRef(context, refs, async (ref) => {
     await retryOnConflict(async () => {
       const { id, meta, spec } = normalizeUser(await control.getUser({ ref }, { signal }));
-      const request = { ref: id, version: meta.version, spec: changedSpec(spec, options), suspended };
+      const request = {
+        ref: id,
+        version: meta.version,
+        spec: changedSpec(spec, options),
+        suspended,
+        replacesQuotas: true,
+      };
+      const warnings = await patternWarnings(context, spec.name, options.stackAdd);
       await control.updateUser(request, { signal });
+      warnAll(context, warnings);
     });
     print(context, ref);
     if ((options.endpointAdd ?? options.endpointRm) !== undefined)

@@ -2,7 +2,7 @@
 
 import { invalid, notFound } from "../../../proto/base/errors.ts";
 import type { RemoveResponse } from "../../../proto/gen/control.ts";
-import type { ListUsersResponse, UpdateUserRequest } from "../../../proto/gen/users.ts";
+import { type ListUsersResponse, type UpdateUserRequest, UserRole } from "../../../proto/gen/users.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
@@ -40,10 +40,11 @@ export function currentUser({ user }: CallContext): NormalizedUser {
 }
 
 export async function updateUser(store: Store, request: UpdateUserRequest): Promise<NormalizedUser> {
-  const spec = validUserSpec(request.spec);
+  const sent = validUserSpec(request.spec);
   const id = await store.update((tx) => {
     const user = resolveUser(tx, request.ref);
     checkVersion({ found: user.meta.version, requested: request.version });
+    const spec = request.replacesQuotas || sent.role !== UserRole.DEPLOYER ? sent : withQuotasOf(user, sent);
     if (spec.name !== user.spec.name) throw fieldError("name", `user ${user.spec.name} cannot be renamed`);
     const { suspended } = request;
     tx.users.update({ ...user, spec, ...(suspended !== undefined && { suspended, unconfirmed: false }) });
@@ -51,6 +52,14 @@ export async function updateUser(store: Store, request: UpdateUserRequest): Prom
     return user.id;
   });
   return resolveUser(store.view(), id);
+}
+
+function withQuotasOf(
+  { spec: { limits: stored } }: NormalizedUser,
+  spec: NormalizedUser["spec"],
+): NormalizedUser["spec"] {
+  const { backups = stored.backups, builds = stored.builds, volumeBytes = stored.volumeBytes } = spec.limits;
+  return { ...spec, limits: { ...spec.limits, backups, builds, volumeBytes } };
 }
 
 /** The user CA is removed with the last user, so the next user gets a new one. */

@@ -8,7 +8,7 @@ import { endpointHosts, normalizeEndpoint } from "../../../proto/model/users/end
 import { normalizeGrant } from "../../../proto/model/users/normalize-grant.ts";
 import { type NormalizedUser, ROLE_NAMES, SELF, USER_SERVER_NAME } from "../../../proto/model/users/user.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { checkEnum, checkList, checkNumber, fieldError, invalidField } from "../validate/fields.ts";
+import { type Field, checkEnum, checkList, checkNumber, fieldError, invalidField } from "../validate/fields.ts";
 import { NAME_MAX, checkName } from "../validate/names.ts";
 
 const STACKS_MAX = 100;
@@ -19,6 +19,8 @@ const ENDPOINT_HOSTS_MAX = 64;
 
 /** Lower case and without spaces, so that no name resembles another or an author such as "alice on m1". */
 const NAME = /^[a-z0-9](?:[a-z0-9_.@-]*[a-z0-9])?$/;
+/** A lone "*" would include every stack that an admin ever deploys. */
+const STACK_PATTERN = /^[a-zA-Z0-9][\w.-]*\*$/;
 /** Besides these two, the first words of authors who are not users (author.ts). */
 const RESERVED: readonly string[] = [SELF, USER_SERVER_NAME, "root", "node", "somebody"];
 
@@ -27,12 +29,12 @@ export function validUserSpec(given: UserSpec | undefined): NormalizedUser["spec
   const { allow, endpoints, limits = UserLimits.create(), name, role, stacks } = given ?? UserSpec.create();
   checkUserName(name);
   checkEnum({ path: "role", value: role }, UserRole);
-  checkList({ path: "stacks", value: stacks }, STACKS_MAX, checkName);
+  checkList({ path: "stacks", value: stacks }, STACKS_MAX, checkStack);
   checkList({ path: "allow", value: allow }, GRANTS_MAX, ({ value }) => normalizeGrant(value));
   checkList({ path: "endpoints", value: endpoints }, ENDPOINTS_MAX, ({ value }) => normalizeEndpoint(value));
-  const caps = (["replicas", "nanoCpus", "memoryBytes"] as const).flatMap((key) => {
+  const caps = (["replicas", "nanoCpus", "memoryBytes", "volumeBytes", "backups", "builds"] as const).flatMap((key) => {
     const value = limits[key];
-    const max = key === "replicas" ? UINT32_MAX : Number.MAX_SAFE_INTEGER;
+    const max = ["replicas", "backups", "builds"].includes(key) ? UINT32_MAX : Number.MAX_SAFE_INTEGER;
     if (value !== undefined) checkNumber({ path: `limits.${key}`, value }, { min: 1, max });
     return value ?? [];
   });
@@ -59,6 +61,12 @@ export function checkEndpointTotal({ users }: ReadTx): void {
   throw exhausted(
     `the endpoints of all users may name at most ${ENDPOINT_HOSTS_MAX} hosts: reuse a host, or remove an endpoint first`,
   );
+}
+
+function checkStack(field: Field<string>): void {
+  if (!field.value.includes("*")) checkName(field);
+  else if (field.value.length > NAME_MAX || !STACK_PATTERN.test(field.value))
+    throw invalidField(field, "a pattern is the beginning of a stack name followed by one *, such as 'pr-*'");
 }
 
 function checkUserName(name: string): void {

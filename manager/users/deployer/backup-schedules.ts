@@ -3,9 +3,8 @@
 import { equalValues } from "../../../proto/base/equal.ts";
 import type { BackupSchedules } from "../../../proto/gen/backup-specs.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
-import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
-import { type StackNames, withServiceName } from "./names.ts";
+import { withServiceName } from "./names.ts";
 import type { ServiceScope } from "./rules.ts";
 
 /** A deployer can keep any schedule that an admin set. */
@@ -15,11 +14,7 @@ export function checkBackupSchedules({ schedules }: BackupSchedules, { before, r
     const name = withServiceName({ text: schedule.volume, service: spec.name });
     // The mount of a granted volume names no stack, so the node would not check its label.
     const isLent = isGranted(review.user, { kind: "volume", value: schedule.volume });
-    if (isLent || stackOfName(review.user, review.names, name) === undefined)
+    if (isLent || review.names.stackOf(name) === undefined)
       review.adminOnly(`scheduling backups of volume ${schedule.volume}, which is not a volume of the stack,`);
   }
-}
-
-export function stackOfName({ spec }: NormalizedUser, names: StackNames, name: string): string | undefined {
-  return spec.stacks.toSorted().findLast((stack) => names.problem({ name, stack }) === undefined);
 }

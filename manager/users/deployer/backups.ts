@@ -14,7 +14,6 @@ import type { ReadTx } from "../../store/tx.ts";
 import { abandonedCopy } from "../../volumes/backups/restores.ts";
 import { hostOf } from "../../volumes/copies.ts";
 import type { TestPlan } from "../../volumes/restore-tests/plan.ts";
-import { stackOfName } from "./backup-schedules.ts";
 import { checkTaskAccess } from "./changes.ts";
 import { NOT_ON_MANAGERS, checkLimitSettings } from "./limits.ts";
 import { StackNames } from "./names.ts";
@@ -44,7 +43,7 @@ export function ownBackups(deps: BackupDeps, user: NormalizedUser): OwnHandlers 
 
 function accessOf(user: NormalizedUser): BackupAccess {
   const requireVolume = (view: ReadTx, volume: string): string => {
-    const stack = stackOfName(user, new StackNames(view, user), volume);
+    const stack = new StackNames(view, user).stackOf(volume);
     if (stack !== undefined) return stack;
     const subject = volume === "" ? "the cluster's state" : "a volume outside their stacks";
     throw denied(user, `has no access to the backups of ${subject}: that requires the admin role`);
@@ -55,7 +54,7 @@ function accessOf(user: NormalizedUser): BackupAccess {
     limits: { ...NodeNeeds.create(), constraints, userNamespaces: requireUserns },
     stacksOf: (view) => {
       const names = new StackNames(view, user);
-      return (volume) => stackOfName(user, names, volume);
+      return (volume) => names.stackOf(volume);
     },
     requireVolume,
     requireTest: (view, plan) => checkTest(new Review(view, user), plan),

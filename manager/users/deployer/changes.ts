@@ -131,8 +131,9 @@ function checkIdentity(
     return undefined;
   }
   const isKept = before !== undefined && before.name === after.name && stackOf(before) === stack;
-  if (isKept || (allowsStackName && after.name === stack)) return stack;
-  const problem = review.names.problem({ name: after.name, stack });
+  if (isKept) return stack;
+  const name = allowsStackName && after.name === stack ? `${stack}_` : after.name;
+  const problem = review.names.problem({ name, stack });
   if (problem !== undefined) review.reject(`its name ${problem}`);
   return stack;
 }

@@ -14,6 +14,7 @@ import { earlierVolumeMounts } from "../../control/services/mounts.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { NOT_ON_MANAGERS, avoidsManagers } from "./limits.ts";
 import { stackOfVolume } from "./mount-rules.ts";
+import { StackNames } from "./names.ts";
 import { dnsNamesOn } from "./network-rules.ts";
 import { stackOf } from "./review.ts";
 import { isReduction } from "./service-change.ts";
@@ -71,9 +72,13 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
 }
 
 /** A volume that the service already has stays as it is, so that its tasks are not replaced. */
-function withVolumeStack(mount: Mount, service: string, { before, user }: Confinement): Mount {
+function withVolumeStack(mount: Mount, service: string, { before, user, view }: Confinement): Mount {
   if (mount.type !== Mount_Type.VOLUME || mount.source === "") return mount;
   if (isGranted(user, { kind: "volume", value: mount.source })) return { ...mount, volumeStack: "" };
   const [earlier] = earlierVolumeMounts(mount, before);
-  return { ...mount, volumeStack: earlier === undefined ? stackOfVolume(user, mount, service) : earlier.volumeStack };
+  return {
+    ...mount,
+    volumeStack:
+      earlier === undefined ? stackOfVolume(new StackNames(view, user), mount, service) : earlier.volumeStack,
+  };
 }

@@ -6,11 +6,11 @@ import { cleanPath } from "../../../proto/base/path.ts";
 import { type Mount, Mount_Type, type MountedImage, type ProjectFiles } from "../../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
-import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import { isPlugin } from "../../../proto/model/volume/drivers.ts";
 import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
 import { earlierVolumeMounts } from "../../control/services/mounts.ts";
-import { readsLabels, withServiceName } from "./names.ts";
+import { type StackNames, readsLabels, withServiceName } from "./names.ts";
 import { type Rules, type Scope, type ServiceScope, applyRules, each, fields } from "./rules.ts";
 
 const TMPFS_OPTION =
@@ -27,7 +27,7 @@ const IMAGE_RULES: Rules<MountedImage> = {
     replacedAtMs: "any",
     privateCopy: "any",
     stack: (stack, { review }) => {
-      if (!review.user.spec.stacks.includes(stack)) review.adminOnly(`using the project files of stack ${stack}`);
+      if (!ownsStack(review.user, stack)) review.adminOnly(`using the project files of stack ${stack}`);
     },
   }),
 };
@@ -83,10 +83,10 @@ export function checkStackLabel(labels: Readonly<Record<string, string>>, { revi
 }
 
 /** The user's stack that a volume's name has as its prefix, preferring the one in the mount's labels. */
-export function stackOfVolume(user: NormalizedUser, mount: Mount, service: string): string | undefined {
+export function stackOfVolume(names: StackNames, mount: Mount, service: string): string | undefined {
   const name = withServiceName({ text: mount.source, service });
-  const stacks = user.spec.stacks.filter((stack) => name.startsWith(`${stack}_`));
-  return stacks.find((stack) => stack === mount.volumeLabels[STACK_LABEL]) ?? stacks.sort().at(-1);
+  const stacks = names.candidates(name);
+  return stacks.find((stack) => stack === mount.volumeLabels[STACK_LABEL]) ?? stacks[0];
 }
 
 function checkVolume(mount: Mount, { before, review, spec }: ServiceScope): void {
@@ -94,7 +94,7 @@ function checkVolume(mount: Mount, { before, review, spec }: ServiceScope): void
   const grant = { kind: "volume", value: source } as const;
   const earlier = earlierVolumeMounts(mount, before);
   // Options can mount any host path or device. A deployer can only keep those that an admin set, and size their own.
-  const isOwnName = source !== "" && stackOfVolume(review.user, mount, spec.name) !== undefined;
+  const isOwnName = source !== "" && stackOfVolume(review.names, mount, spec.name) !== undefined;
   if (Object.keys(volumeOptions).length > 0 && !(isOwnName && hasPlainStorage(mount))) {
     const what = `the driver options of volume ${source || mount.target}`;
     const isKept = earlier.some((had) => equalValues(had.volumeOptions, volumeOptions));
@@ -104,13 +104,13 @@ function checkVolume(mount: Mount, { before, review, spec }: ServiceScope): void
   }
   if (source === "" || isGranted(review.user, grant)) return;
   const name = withServiceName({ text: source, service: spec.name });
-  const stack = volumeStack ?? stackOfVolume(review.user, mount, spec.name);
+  const stack = volumeStack ?? stackOfVolume(review.names, mount, spec.name);
   // Without `volumeStack`, the node checks nothing, so an admin must have declared it as a plain volume of the stack.
   const isDeclared = (had: Mount): boolean => had.volumeLabels[STACK_LABEL] === stack && hasPlainStorage(had);
   const isKept =
     earlier.length > 0 &&
     earlier.every((had) => had.volumeStack === volumeStack && (volumeStack !== undefined || isDeclared(had)));
-  const isOwn = stack !== undefined && review.user.spec.stacks.includes(stack);
+  const isOwn = stack !== undefined && ownsStack(review.user, stack);
   const isFree = isOwn && review.names.problem({ name, stack }) === undefined;
   if (volumeStack === undefined ? isFree && isKept : isFree || (isOwn && isKept)) return;
   review.missingGrant(`using volume ${source}, which is not a plain volume of the stack,`, grant);

@@ -1,47 +1,88 @@
-// The names that a deployer may give to new objects, volumes and DNS aliases. Ownership comes from labels alone. This
-// rule only keeps a stack from taking a name that another stack needs.
+// The names that a deployer may give to new objects, volumes, images and DNS aliases. Ownership comes from labels alone.
+// This rule only keeps a stack from taking a name that another stack needs: the longest prefix wins. A stack that only a
+// pattern grants counts as that pattern, so a deployer gains nothing by inventing a longer name.
 
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isWithin, templateFieldsOf } from "../../../proto/model/task/template.ts";
+import { ownsStack } from "../../../proto/model/users/permissions.ts";
+import { matchesStack, patternPrefix } from "../../../proto/model/users/stacks.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { NAME_MAX } from "../../control/validate/names.ts";
 import type { ReadTx } from "../../store/tx.ts";
+
+/** What follows the stack in a name: "-" for images, whose names are in lower case, and otherwise "_". */
+type Separator = "_" | "-";
 
 export class StackNames {
   readonly #view: ReadTx;
   readonly #user: NormalizedUser;
-  #others: readonly string[] | undefined;
+  readonly #separator: Separator;
+  #cached: { readonly known: ReadonlySet<string>; readonly others: readonly string[] } | undefined;
 
-  constructor(view: ReadTx, user: NormalizedUser) {
+  constructor(view: ReadTx, user: NormalizedUser, separator: Separator = "_") {
     this.#view = view;
     this.#user = user;
+    this.#separator = separator;
   }
 
   /** Returns why the stack may not use the name, or undefined. "a_b_c" is for stack a_b, if that exists, and not a. */
   problem({ name, stack }: { readonly name: string; readonly stack: string }): string | undefined {
-    if (!name.startsWith(`${stack}_`)) return `must begin with "${stack}_"`;
+    if (!name.startsWith(this.#prefix(stack))) return `must begin with "${this.#prefix(stack)}"`;
     // DNS and the names of secrets ignore case.
     const folded = name.toLowerCase();
     // A template can continue in any way.
     const [fixed = ""] = folded.split("{{");
     const canBeginWith = (prefix: string): boolean =>
       fixed.startsWith(prefix) || (fixed !== folded && prefix.startsWith(fixed));
-    const other = this.#otherStacks().find(
-      (each) => each.length > stack.length && canBeginWith(`${each.toLowerCase()}_`),
+    const granted = this.#user.spec.stacks.filter((each) => matchesStack([each], stack));
+    const rank = Math.max(...(granted.length > 0 ? granted : [stack]).map((each) => this.#rank(each)));
+    const other = this.#stacks().others.find(
+      (each) => this.#rank(each) > rank && canBeginWith(this.#prefix(each).toLowerCase()),
     );
     return other === undefined ? undefined : `is reserved for stack ${other}`;
   }
 
-  /** The stacks that exist or are assigned to a user, except this user's. */
-  #otherStacks(): readonly string[] {
-    if (this.#others !== undefined) return this.#others;
+  /** The user's stacks that the name begins with: the known ones from the longest, then the rest from the shortest. */
+  candidates(name: string): readonly string[] {
+    const [fixed = ""] = name.slice(0, NAME_MAX + 1).split("{{");
+    const ends = [...fixed.matchAll(new RegExp(this.#separator, "g"))].map(({ index }) => index);
+    const stacks = this.#user.spec.stacks
+      .filter((each) => fixed.startsWith(this.#prefix(each)))
+      .flatMap((each) => {
+        const prefix = patternPrefix(each);
+        if (prefix === undefined) return each;
+        return ends.filter((end) => end >= prefix.length).map((end) => prefix + fixed.slice(prefix.length, end));
+      });
+    const order = (stack: string): number => (this.#stacks().known.has(stack) ? -stack.length : stack.length);
+    return stacks.sort((a, b) => order(a) - order(b));
+  }
+
+  /** The user's stack that the name belongs to, if any. */
+  stackOf(name: string): string | undefined {
+    return this.candidates(name).find((stack) => this.problem({ name, stack }) === undefined);
+  }
+
+  #prefix(granted: string): string {
+    const prefix = patternPrefix(granted) ?? granted + this.#separator;
+    return this.#separator === "-" ? prefix.toLowerCase() : prefix;
+  }
+
+  /** Stack shop outranks "shop_*". It ties with "shop-*" for images, or those stacks could build nothing. */
+  #rank(granted: string): number {
+    return this.#prefix(granted).length - (granted.endsWith("_*") ? 0.5 : 0);
+  }
+
+  /** `known` are the stacks that exist or are granted, and `others` those that reserve names against this user. */
+  #stacks(): { readonly known: ReadonlySet<string>; readonly others: readonly string[] } {
+    if (this.#cached !== undefined) return this.#cached;
     const { configs, networks, secrets, services, users } = this.#view;
     const objects = [...services.all(), ...networks.all(), ...secrets.all(), ...configs.all()];
-    const stacks = new Set([
-      ...objects.flatMap(({ spec }) => spec.labels[STACK_LABEL] ?? []),
-      ...users.all().flatMap(({ spec }) => spec.stacks),
-    ]);
-    this.#others = [...stacks].filter((stack) => !this.#user.spec.stacks.includes(stack));
-    return this.#others;
+    const existing = [...new Set(objects.flatMap(({ spec }) => spec.labels[STACK_LABEL] ?? []))];
+    const granted = [...new Set([this.#user, ...users.all()].flatMap(({ spec }) => spec.stacks))];
+    const reserving = [...existing.filter((stack) => !matchesStack(granted, stack)), ...granted];
+    const others = reserving.filter((stack) => !ownsStack(this.#user, stack));
+    this.#cached = { known: new Set([...existing, ...granted]), others };
+    return this.#cached;
   }
 }
 

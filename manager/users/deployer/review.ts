@@ -25,7 +25,7 @@ export function stackOf({ labels }: Pick<Labelled, "labels">): string | undefine
 
 /** Says how to put an object into one of the user's stacks. */
 export function stackLabelHint({ spec: { stacks } }: NormalizedUser): string {
-  return `the label of one of the user's stacks (${shortList(stacks, 5) || "none"}): --label ${STACK_LABEL}=${stacks[0] ?? "STACK"}`;
+  return `the label of one of the user's stacks (${shortList(stacks, 5) || "none"}): --label ${STACK_LABEL}=${stacks[0]?.replace("*", "NAME") ?? "STACK"}`;
 }
 
 /** Reads the user again, because a request can outlast a change of their grants. */

@@ -129,7 +129,7 @@ function checkFollowed(name: string, { review }: ServiceScope): void {
 }
 
 function isOwnName(name: string, review: ServiceScope["review"]): boolean {
-  return review.user.spec.stacks.some((stack) => review.names.problem({ name, stack }) === undefined);
+  return review.names.stackOf(name) !== undefined;
 }
 
 /**

@@ -10,6 +10,7 @@ import { type OwnedTag, imageGrant, isOwnTag } from "../../../proto/model/users/
 import { denied, ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { StackNames } from "../deployer/names.ts";
 import { nameOf } from "./deployed.ts";
 
 /** Docker Hub's official images whose names have the form STACK-NAME. A local tag would hide them from everybody. */
@@ -37,15 +38,7 @@ const OFFICIAL_IMAGES: ReadonlySet<string> = new Set([
 export function namingStack(view: ReadTx, user: NormalizedUser, image: string): string | undefined {
   const { value: repository } = imageGrant(image);
   if (repository.includes("/") || OFFICIAL_IMAGES.has(repository)) return undefined;
-  const stacks = [
-    ...user.spec.stacks,
-    ...view.users.all().flatMap(({ spec }) => spec.stacks),
-    ...view.services.all().flatMap(({ spec }) => spec.labels[STACK_LABEL] ?? []),
-  ];
-  const [longest] = stacks
-    .filter((stack) => repository.startsWith(`${stack.toLowerCase()}-`))
-    .sort((a, b) => b.length - a.length);
-  return ownsStack(user, longest) ? longest : undefined;
+  return new StackNames(view, user, "-").stackOf(repository);
 }
 
 /** Returns the stacks that the tag belongs to once the user has written it. Throws PermissionDenied. */

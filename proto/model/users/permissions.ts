@@ -3,6 +3,7 @@
 import { assert } from "../../base/assert.ts";
 import { SwarmError } from "../../base/errors.ts";
 import { UserRole } from "../../gen/users.ts";
+import { matchesStack } from "./stacks.ts";
 import { type NormalizedUser, ROLE_NAMES } from "./user.ts";
 
 /** A PermissionDenied error. `what` continues "user ci (deployer) ...", and is also in the details. */
@@ -25,7 +26,7 @@ export function limitedUser(context: {
 /** `stack` is undefined for an object outside any stack. */
 export function ownsStack({ spec }: NormalizedUser, stack: string | undefined): boolean {
   if (spec.role === UserRole.ADMIN) return true;
-  return spec.role === UserRole.DEPLOYER && stack !== undefined && spec.stacks.includes(stack);
+  return spec.role === UserRole.DEPLOYER && stack !== undefined && matchesStack(spec.stacks, stack);
 }
 
 /** Throws PermissionDenied unless the user owns the stack. */

@@ -143,6 +143,10 @@ const REQUESTS: Record<string, Call[]> = {
   "mapping a bind of /var/lib/docker": mount({ bindMapped: true }),
   "the form in which a Docker client sent a service": service({ dockerForm: {} }),
   "the IPAM options of a network": network({ ipamOptions: {} }),
+  "granting stacks by pattern": calls(["createUser", "updateUser"], { spec: { stacks: ["shop", "pr-*"] } }),
+  "a limit on a user's volumes, backups or builds": ["volumeBytes", "backups", "builds"].flatMap((key) =>
+    calls(["createUser", "updateUser"], { spec: { limits: { [key]: 1 } } }),
+  ),
   "a Raft setting": cluster({ raft: {} }),
 };
 

@@ -95,7 +95,16 @@ test("update edits lists and limits in their stored form, and a new role drops a
     Role: "deployer",
     Stacks: ["b"],
     Allow: ["port=80", "image=nginx", "bind=/srv/y/*"],
-    Limits: { Replicas: 9, NanoCPUs: null, MemoryBytes: 2 ** 30, ExcludeManagers: true, RequireUserns: true },
+    Limits: {
+      Replicas: 9,
+      NanoCPUs: null,
+      MemoryBytes: 2 ** 30,
+      VolumeBytes: null,
+      Backups: null,
+      Builds: null,
+      ExcludeManagers: true,
+      RequireUserns: true,
+    },
     Endpoints: ["example.com:2377"],
   };
   assert.deepEqual(await specOf(user, "ci"), edited);
@@ -104,7 +113,16 @@ test("update edits lists and limits in their stored form, and a new role drops a
   assert.match(typo.err, /--allow-rm port=81: user ci has only port=80, /);
   assert.deepEqual(await specOf(user, "ci"), edited);
   await user("update ci --role viewer");
-  const Limits = { Replicas: null, NanoCPUs: null, MemoryBytes: null, ExcludeManagers: false, RequireUserns: false };
+  const Limits = {
+    Replicas: null,
+    NanoCPUs: null,
+    MemoryBytes: null,
+    VolumeBytes: null,
+    Backups: null,
+    Builds: null,
+    ExcludeManagers: false,
+    RequireUserns: false,
+  };
   assert.deepEqual(await specOf(user, "ci"), { ...edited, Role: "viewer", Stacks: [], Allow: [], Limits });
 });
 
@@ -138,7 +156,7 @@ test("rejects invalid users and stores nothing", async () => {
     ["create ci", /required flag "--role"/],
     ["create ci --role root", /viewer, deployer or admin/],
     ["create ci --role deployer", /at least one stack/],
-    [`${deployer} --stack a*`, /stacks\[1\]/],
+    [`${deployer} --stack a*b`, /stacks\[1\]/],
     [`${deployer} --limit-replicas 0`, /"unlimited"/],
     [`${deployer} ${many(100, "--stack=s")}`, /maximum is 100/],
     [`${deployer} ${many(201, "--allow=volume=v")}`, /maximum is 200/],
