@@ -146,9 +146,18 @@ export class LocalVolumes {
     return this.#show(record, this.#usersOf(record).length);
   }
 
-  /** Throws NotFound, or FailedPrecondition while a container uses it. */
-  async remove(name: string, signal: AbortSignal): Promise<void> {
-    await this.#withLock(name, () => this.#removeVolume(this.#catalog.find(name), signal), signal);
+  /** Throws NotFound, or FailedPrecondition while a container uses it. `check` runs under the volume's lock. */
+  async remove(name: string, signal: AbortSignal, check?: (record: VolumeRecord) => void): Promise<void> {
+    const remove = async (): Promise<void> => {
+      const volume = this.#catalog.find(name);
+      check?.(volume.record);
+      await this.#removeVolume(volume, signal);
+    };
+    await this.#withLock(name, remove, signal);
+  }
+
+  hasStandaloneUser(name: string): boolean {
+    return this.#users.of(name).some(({ containerId }) => this.#users.isStandalone(containerId));
   }
 
   /** The size of the contents, or 0 for a mounted file system, whose data is not deleted with the volume. */

@@ -37,6 +37,7 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
   activate: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).activate,
   retire: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).retire,
   reserve: async ({ volumes }) => (await import("../reserve-job.ts")).reserveHandler(volumes),
+  remove: async (deps) => (await import("../remove-job.ts")).removeHandler(deps),
   sizedCopy: async ({ volumes }) => (await import("../btrfs/jobs.ts")).copyHandler(await volumes.sized()),
   replicate: async ({ volumes }) => (await import("../btrfs/jobs.ts")).replicateHandler(await volumes.sized()),
   resize: async ({ volumes }) => (await import("../btrfs/jobs.ts")).resizeHandler(await volumes.sized()),

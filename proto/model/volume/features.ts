@@ -155,6 +155,14 @@ export const RESTORE_TESTS: Feature = {
   otherwise: "refuse",
 };
 
+/** Older nodes fail the job. */
+export const VOLUME_REMOVAL: Feature = {
+  level: 4,
+  what: "removing a volume from another node",
+  fields: ["VolumeJob.work.remove"],
+  otherwise: "refuse",
+};
+
 export const SFTP: Feature = {
   level: 4,
   what: "an SFTP destination",
@@ -207,6 +215,7 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   PLUGINS,
   RESTORE_TESTS,
   SFTP,
+  VOLUME_REMOVAL,
   VOLUME_JOBS,
   GROUP_MOVES,
   UNDONE_MOVES,
