@@ -1,24 +1,16 @@
 // Receives an image that was sent to this node: fetches it from other nodes before a task needs it, and reports
-// progress.
+// progress. The leader removes images in the same way.
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { notFound } from "../../../proto/base/errors.ts";
-import type { ImageProgress } from "../../../proto/gen/local.ts";
 import type { ImageOpen, StreamFrame } from "../../../proto/gen/streams.ts";
 import { type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import { PullProgress } from "../transfer/pull-progress.ts";
-import type { FoundImage, PullRequest } from "../store/api.ts";
-import type { InheritedName } from "../store/inherited.ts";
+import type { ImageStore } from "../store/image-store.ts";
 import type { ImagePeers } from "./peers.ts";
 
 export interface ReceiveOptions {
-  readonly store: {
-    find(ref: string): Promise<FoundImage | undefined>;
-    pull(request: PullRequest, signal: AbortSignal): AsyncIterable<ImageProgress>;
-    tag(ref: string, target: string): Promise<void>;
-    inherit(name: InheritedName): Promise<void>;
-    digests(): readonly string[];
-  };
+  readonly store: Pick<ImageStore, "digests" | "find" | "inherit" | "ownership" | "pull" | "remove" | "tag" | "untag">;
   readonly peers: Pick<ImagePeers, "begin" | "origins">;
   readonly clock: Clock;
 }
@@ -31,7 +23,29 @@ const STEP_MS = 250;
  */
 export async function* receiveImage(
   options: ReceiveOptions,
-  { digest, inheritance, isReplica, name }: ImageOpen,
+  open: ImageOpen,
+  signal: AbortSignal,
+): AsyncGenerator<StreamFrame, void, undefined> {
+  if (open.removal === undefined) yield* receive(options, open, signal);
+  else await remove(options, open, signal);
+  yield { frame: { $case: "exit", value: { code: 0 } } };
+}
+
+async function remove(
+  { store }: ReceiveOptions,
+  { digest, name, removal }: ImageOpen,
+  signal: AbortSignal,
+): Promise<void> {
+  const found = store.ownership(name);
+  if (found === undefined || found.id !== store.ownership(digest)?.id) return;
+  if (removal?.keepsImage === true) await store.untag(name);
+  else if (!name.includes("@")) await store.remove(name, { force: false }, signal);
+  else if (found.tags.length === 0) await store.remove(found.id, { force: false }, signal);
+}
+
+async function* receive(
+  options: ReceiveOptions,
+  { digest, inheritance, isReplica, name, owners }: ImageOpen,
   signal: AbortSignal,
 ): AsyncGenerator<StreamFrame, void, undefined> {
   const { store } = options;
@@ -42,8 +56,8 @@ export async function* receiveImage(
     yield* fetch(options, { reference: { ...reference, digest }, isReplica }, signal);
   const found = await store.find(digest);
   if (inheritance !== undefined) await store.inherit({ ...inheritance, name, ref: found?.id ?? digest });
-  else if (reference.digest === undefined) await store.tag(found?.id ?? digest, name);
-  yield { frame: { $case: "exit", value: { code: 0 } } };
+  else if (reference.digest === undefined)
+    await store.tag(found?.id ?? digest, name, owners && { [name]: owners.stacks });
 }
 
 async function* fetch(

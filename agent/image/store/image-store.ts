@@ -16,14 +16,9 @@ import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { InventoryImage, InventoryTag } from "../../../proto/gen/blobs.ts";
-import { Image, type ImageProgress, type LoadedBackupImage } from "../../../proto/gen/local.ts";
+import type { Image, ImageProgress, LoadedBackupImage } from "../../../proto/gen/local.ts";
 import type { BackupImage, BackupSource, ExportedImages } from "../../../proto/model/image/backup.ts";
-import {
-  type ImageReference,
-  familiarRepository,
-  parseImageReference,
-  tagOfImage,
-} from "../../../proto/model/image/reference.ts";
+import { type ImageReference, tagOfImage } from "../../../proto/model/image/reference.ts";
 import type { OwnedTag } from "../../../proto/model/users/images.ts";
 import { exportImages } from "../backup/export.ts";
 import { restoreImages } from "../backup/restore.ts";
@@ -35,6 +30,7 @@ import { Cleaner, type CleanupThresholds, type DiskUse } from "../cleanup/cleane
 import type { ManifestBytes, Origin, OutgoingImage } from "../content.ts";
 import { type Derivation, deriveImage } from "../derive.ts";
 import { DOCUMENT_BYTES_MAX, type ImageDocument } from "../image-config.ts";
+import { describeImage, newestFirst, repoDigests } from "./describe.ts";
 import { type TagStacks, digestOf, inventoryOf } from "./image-metadata.ts";
 import { inventoryTagsOf } from "../lookup/inventory-tags.ts";
 import type { StoredImage } from "./image-index.ts";
@@ -50,6 +46,7 @@ import {
   parseNewTag,
   withPushed,
   withTags,
+  withoutTag,
 } from "./naming.ts";
 import { mediaTypeOf } from "../manifest.ts";
 import { configPlatform, matchingPlatforms, type Platform, platformText, type TargetPlatform } from "../platform.ts";
@@ -416,6 +413,11 @@ export class ImageStore {
     await this.#storage.change((images) => withTags(images, requireImage(images, ref).image, [tag], { tagStacks }));
   }
 
+  /** Leaves the image in place. */
+  untag(tag: string): Promise<void> {
+    return this.#storage.change((images) => withoutTag(images, tag));
+  }
+
   inherit(name: InheritedName): Promise<void> {
     return this.#storage.change((images) => withInheritance(images, name));
   }
@@ -459,37 +461,11 @@ export class ImageStore {
   }
 
   #describe(image: StoredImage): Image {
-    const { document } = image;
-    const createdAtMs = Date.parse(document.created);
-    return Image.create({
-      id: image.id,
-      tags: image.tags,
-      createdAtMs: Number.isFinite(createdAtMs) ? createdAtMs : 0,
-      sizeBytes: image.layers.reduce((sum, chainId) => sum + this.#storage.layers.sizeBytes(chainId), 0),
-      architecture: document.architecture,
-      os: document.os,
-      layers: document.diffIds,
-      configJson: image.configBytes,
-      containers: this.#options.inUse().get(image.id) ?? 0,
-      labels: { ...document.config.Labels },
-      repoDigests: repoDigests(image),
-      digest: digestOf(image),
-      lastUsedAtMs: this.#storage.lastUsedAtMs(image),
-    });
+    return describeImage(this.#storage, image, this.#options.inUse().get(image.id) ?? 0);
   }
-}
-
-function repoDigests({ roots }: StoredImage): readonly string[] {
-  return roots.flatMap(({ manifests, repositories }) =>
-    repositories.map((name) => `${familiarRepository(parseImageReference(name))}@${manifests[0]?.digest}`),
-  );
 }
 
 function withPlatform(image: StoredImage): { readonly image: StoredImage; readonly platform: Platform | undefined } {
   const { architecture, os } = image.document;
   return { image, platform: architecture === "" ? undefined : { architecture, os, variant: "" } };
-}
-
-function newestFirst(one: Image, other: Image): number {
-  return other.createdAtMs - one.createdAtMs || (one.id < other.id ? -1 : 1);
 }

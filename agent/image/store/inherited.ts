@@ -2,7 +2,7 @@
 
 import type { Inheritance } from "../../../proto/gen/streams.ts";
 import type { Images } from "./image-index.ts";
-import { findImage, parseNewTag, requireImage, withTags } from "./naming.ts";
+import { findImage, parseNewTag, requireImage, withTags, withoutTag } from "./naming.ts";
 
 export interface InheritedName extends Inheritance {
   readonly name: string;
@@ -19,6 +19,5 @@ export function withInheritance(images: Images, { isWithdrawn, name, ref, stacks
       from: "inherited",
       tagStacks: { [tag]: stacks },
     });
-  if (holder === undefined) return images;
-  return new Map(images).set(holder.id, { ...holder, tags: holder.tags.filter((each) => each !== tag) });
+  return withoutTag(images, tag);
 }

@@ -114,6 +114,12 @@ export function withTags(
   });
 }
 
+export function withoutTag(images: Images, tag: string): Images {
+  const holder = findImage(images, tag)?.image;
+  if (holder === undefined) return images;
+  return new Map(images).set(holder.id, { ...holder, tags: holder.tags.filter((each) => each !== tag) });
+}
+
 export function ownedTagsOf({ pulledTags, tags, tagStacks }: StoredImage): readonly OwnedTag[] {
   return tags.map((tag) => ({ tag, stacks: tagStacks?.[tag] ?? [], isLocal: !pulledTags.includes(tag) }));
 }
