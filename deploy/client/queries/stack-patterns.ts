@@ -21,7 +21,9 @@ export async function patternWarnings(
   const control = await client.control();
   const { users } = await collectPages(control.listUsers({}, { signal }));
   const { services } = await collectPages(control.listServices(ListRequest.create(), { signal }));
-  const titles = new Map(services.flatMap(({ spec }) => spec?.labels[STACK_LABEL] ?? []).map((name) => [name, name]));
+  const titles = new Map(
+    services.flatMap(({ service }) => service?.spec?.labels[STACK_LABEL] ?? []).map((name) => [name, name]),
+  );
   for (const { name, stacks: granted } of users.flatMap(({ spec }) => spec ?? []))
     if (name !== user) for (const stack of granted) titles.set(stack, `${stack} (user ${name})`);
   const warning = (text: string, selects: (stack: string) => boolean): readonly string[] => {
