@@ -30,6 +30,7 @@ import { resolve } from "../resolve.ts";
 import { compareText } from "../text.ts";
 import { type RollbackDeps, withSupportedDigest } from "./image.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
+import { aliasWarnings } from "./alias-warnings.ts";
 import { omittedLogWarnings } from "./log-warnings.ts";
 import { checkNotRenamed, renameWarnings } from "./second-writer.ts";
 import { serviceWithCounts } from "./counts.ts";
@@ -88,7 +89,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
     const service = findService(tx, id);
     addServiceCredentials(tx, service, logins);
     const warnings = [...warningsOf(tx, service.spec, request.imageVolumes), ...renameWarnings(tx, service)];
-    return { service, warnings: [...warnings, ...omittedLogWarnings(request, service)] };
+    return { service, warnings: [...warnings, ...aliasWarnings(tx, service), ...omittedLogWarnings(request, service)] };
   };
 }
 

@@ -30,6 +30,7 @@ import { checkNumber, fieldError } from "../validate/fields.ts";
 import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, type ServiceWrite, commitService, findService } from "./services.ts";
+import { aliasWarnings } from "./alias-warnings.ts";
 import { omittedLogWarnings } from "./log-warnings.ts";
 import { withSupportedDigest } from "./image.ts";
 import { resolveReferences } from "./references.ts";
@@ -111,6 +112,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
       ...backupWarnings(before.spec, service.spec),
       ...(service.specVersion === before.specVersion ? [] : rollbackWarnings(service)),
       ...warningsOf(tx, service.spec, imageVolumes),
+      ...aliasWarnings(tx, { before: before.spec, spec: service.spec }),
       ...omittedLogWarnings(request, service),
     ];
     return { service, warnings };

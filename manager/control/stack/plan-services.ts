@@ -16,6 +16,7 @@ import { mapReferences } from "../secrets/references.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { compareText } from "../text.ts";
 import { backupWarnings, removalWarnings } from "../backups/schedule.ts";
+import { aliasWarnings } from "../services/alias-warnings.ts";
 import { omittedLogWarnings } from "../services/log-warnings.ts";
 import { resolveReferences } from "../services/references.ts";
 import { warningsOf } from "../services/prepare.ts";
@@ -87,6 +88,7 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
     const before = draft.real.services.get(service.id)?.spec;
     const warnings = [
       ...warningsOf(draft.view, service.spec, requested.imageVolumes),
+      ...aliasWarnings(draft.real, { before, spec: service.spec }),
       ...omittedLogWarnings(requested, service),
       ...backupWarnings(before, service.spec),
       ...checkUnlistedSidecars(draft.view, { before, spec: service.spec }, listed),

@@ -7,16 +7,17 @@ import {
   type RouteOptions,
   type RouteOptions_ForwardAuth,
 } from "../../../proto/gen/route-specs.ts";
-import { DEFAULT_HOST, wildcardOf } from "../../../proto/model/routes/hosts.ts";
-import { hasLogin, matchesPath, routeName, routesOf, siteName, sitesOf } from "../../../proto/model/routes/routes.ts";
+import { DEFAULT_HOST } from "../../../proto/model/routes/hosts.ts";
+import { routeName, routesOf } from "../../../proto/model/routes/routes.ts";
 import type { FileKindName } from "../../../proto/model/secrets/files.ts";
 import { clusterRoutes } from "../../certificates/own.ts";
-import { claimsOn, clusterRouteTitle, routedServices } from "../../control/routes/claims.ts";
+import { clusterRouteTitle, routedServices } from "../../control/routes/claims.ts";
 import { type NamedFile, usesFile } from "../../control/routes/files.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { Review } from "./review.ts";
 import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
+import { checkSharedHost } from "./shared-hosts.ts";
 
 const ROUTE_RULES: Rules<RouteConfig> = {
   // checkHosts checks these together.
@@ -56,7 +57,7 @@ export const checkRoutes: (routes: RouteList, scope: ServiceScope) => void = fie
   routes: each((route: RouteConfig, scope: ServiceScope) => {
     applyRules(ROUTE_RULES, route, scope);
     checkHosts(scope.review, route);
-    checkShadowing(route, scope);
+    for (const host of route.hosts) checkSharedHost(scope.review, { host, route });
   }),
 });
 
@@ -78,28 +79,6 @@ function checkHosts(review: Review, { hosts, path, tls }: RouteConfig): void {
     else if (tls !== RouteConfig_Tls.AUTO && path !== "")
       review.requireGrant(`choosing the certificate of ${host}`, { kind: "host", value: host });
     else review.requireGrant(`the route ${host}${path}`, { kind: "host", value: `${host}${path}` });
-}
-
-/**
- * Browsers send the password or session of a route to every path below it, so a more specific route would collect them.
- * A grant that also covers the guarded route does not show that an admin intended that.
- */
-function checkShadowing(route: RouteConfig, { before, review }: ServiceScope): void {
-  const had = sitesOf(before);
-  const isMoved = (site: string): boolean =>
-    review.original.services.all().some(({ spec }) => review.owns(spec) && sitesOf(spec).includes(site));
-  for (const host of route.hosts.filter((name) => !had.includes(siteName(name, route))))
-    for (const covering of new Set([host, wildcardOf(host)]))
-      for (const { route: other, service } of claimsOn(review.view, covering)) {
-        if (service === undefined || review.owns(service.spec) || !hasLogin(other)) continue;
-        const takesOver = covering !== host && matchesPath(route, other.path || "/");
-        if (!takesOver && (other.options?.exact === true || !matchesPath(other, route.path))) continue;
-        if (isMoved(siteName(host, route))) continue;
-        const value = `${host}${route.path}`;
-        const what = `taking requests from the restricted route ${siteName(covering, other)}`;
-        if (value === `${covering}${other.path}`) review.adminOnly(what);
-        else if (!review.user.spec.allow.includes(`host=${value}`)) review.missingGrant(what, { kind: "host", value });
-      }
 }
 
 /** Routers call the service without the guards of its own route, and pass its denials on to the client. */
