@@ -2,7 +2,7 @@
 
 import { CommanderError } from "commander";
 import { systemClock } from "../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, hasReason, isSwarmError } from "../../proto/base/errors.ts";
 import { COMPLETE, type OpenClient, type Target, openClient } from "../client/open.ts";
 import { type Context, failureText, warn } from "./context.ts";
 import { readCommandLine, readFlags } from "./command-line.ts";
@@ -93,7 +93,7 @@ async function run(words: readonly string[], signal: AbortSignal): Promise<void>
       await printSuggestions({ program, nouns: TOP_LEVEL_COMMANDS }, words.slice(1), context);
       return;
     }
-    const noun = TOP_LEVEL_COMMANDS.find(({ name }) => name === args[0]);
+    const noun = TOP_LEVEL_COMMANDS.find((each) => each.name === args[0]);
     const command = program.commands.find((each) => each.name() === noun?.name);
     if (noun !== undefined && command !== undefined) (await noun.load())(command, context, words);
     const line = readCommandLine(program, words);
@@ -104,8 +104,12 @@ async function run(words: readonly string[], signal: AbortSignal): Promise<void>
     const path = pathOf(line.command);
     // This overwrites the arguments in the process list, which every user of the host can read.
     if (SECRET_ARGUMENTS.has(path)) process.title = path;
-    await prepare(path.replace(/^tsswarm /, ""));
-    await program.parseAsync(line.argv, { from: "user" });
+    const name = path.replace(/^tsswarm /, "");
+    await prepare(name);
+    await program.parseAsync(line.argv, { from: "user" }).catch(async (error: unknown) => {
+      if (!hasReason(error, "role-required")) throw error;
+      throw (await import("../../proto/model/users/calls.ts")).namingCommand(error, name);
+    });
   } finally {
     close();
   }

@@ -1,7 +1,12 @@
 // Runs a command for each of several names (`rm a b c`). It reports failures, continues, and exits with 1.
 
-import { errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { errorText, hasReason, isSwarmError } from "../../proto/base/errors.ts";
 import { type Context, warn } from "./context.ts";
+
+/** Whether the remaining names would fail in the same way. */
+export function endsCommand(error: unknown): boolean {
+  return !isSwarmError(error) || hasReason(error, "role-required") || isSwarmError(error, "Unavailable", "Cancelled");
+}
 
 export async function forEachRef(
   context: Context,
@@ -12,7 +17,7 @@ export async function forEachRef(
     try {
       await act(ref);
     } catch (error) {
-      if (!isSwarmError(error) || error.code === "Unavailable" || error.code === "Cancelled") throw error;
+      if (endsCommand(error)) throw error;
       warn(context, `Error response from daemon: ${errorText(error)}`);
       context.exit(1);
     }

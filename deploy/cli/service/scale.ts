@@ -1,6 +1,6 @@
 // `tsswarm service scale`: sets the number of replicas of one or more services.
 
-import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { UINT32_MAX } from "../../../proto/base/integer.ts";
 import type { ConvergeRequest } from "../../client/operations/service/progress/tracker.ts";
 import { type ScaleRequest, scaleService } from "../../client/operations/service/scale.ts";
@@ -8,6 +8,7 @@ import { convergeService } from "../../client/operations/service/converge.ts";
 import { convergeTarget } from "../../client/operations/service/change.ts";
 import { type Context, failureText, print, warn } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
+import { endsCommand } from "../refs.ts";
 import { showProgress } from "./progress.ts";
 
 /** Parses "web=3". Throws InvalidArgument. */
@@ -34,7 +35,7 @@ export async function scaleServices(
       print(context, `${ref} scaled to ${replicas}`);
       scaled.push(convergeTarget(service));
     } catch (error) {
-      if (!isSwarmError(error) || error.code === "Unavailable" || error.code === "Cancelled") throw error;
+      if (endsCommand(error)) throw error;
       warn(context, `${ref}: ${failureText(error)}`);
       context.exit(1);
     }

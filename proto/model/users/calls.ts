@@ -10,25 +10,24 @@ import { type NormalizedUser, ROLE_NAMES } from "./user.ts";
 /** For each topic, the closest command that a viewer may run, and a closer one for deployers. */
 const ALTERNATIVES = {
   cluster: ["info"],
-  users: ["user inspect"],
+  users: ["user inspect self"],
   events: ["system events"],
   nodes: ["node ls"],
   networks: ["network ls"],
   routes: ["route ls"],
-  secrets: ["secret ls"],
-  configs: ["config ls"],
+  files: ["inspect NAME"],
   stacks: ["stack ps STACK"],
   services: ["service inspect SERVICE"],
   tasks: ["service ps SERVICE"],
   stats: ["service stats"],
-  create: ["service ls", "service create"],
+  create: ["service ls", "service create IMAGE"],
   update: ["service ps SERVICE", "service update SERVICE"],
   logs: ["why SERVICE", "service logs SERVICE"],
   exec: ["why SERVICE", "exec SERVICE COMMAND"],
   volumes: ["volume ls --cluster"],
   backups: ["volume ls --cluster", "volume backups"],
   images: ["service ls", "image ls"],
-  build: ["service ls", "build"],
+  build: ["service ls", "build PATH"],
 } as const;
 
 type Topic = keyof typeof ALTERNATIVES;
