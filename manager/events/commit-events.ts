@@ -9,6 +9,7 @@ import type { HistoricalCommit } from "../history/types.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { changedFields } from "./changed-fields.ts";
 import { type Attributes, type Find, OUTLINES, onNode } from "./attributes.ts";
+import { owningStack } from "./owning-stack.ts";
 import { updateTransition } from "./update-event.ts";
 
 const VALUE_LENGTH_MAX = 1_000;
@@ -37,7 +38,9 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
   }
   for (const change of changes) {
     if (isHidden(change) || isJobProgress(change) || isReplicaRefresh(change)) continue;
-    drafts.push(draftOf(change, find));
+    const draft = draftOf(change, find);
+    const stack = owningStack(view, { $case: change.kind, value: change.object } as never);
+    drafts.push(stack === undefined ? draft : { ...draft, attributes: { ...draft.attributes, stack } });
     if (change.kind === "task" && change.action !== "remove") drafts.push(...volumeWarning(change, find));
     if (change.kind === "service") drafts.push(...scalingDecision(change));
     const turn = change.kind === "service" ? updateTransition(change) : undefined;

@@ -76,7 +76,7 @@ export async function removeNetwork(
   request: { readonly ref: string; readonly scope: string },
   context: CallContext,
 ): Promise<void> {
-  const network = await findNetwork(deps, request, context);
+  const network = await findNetwork(deps, { ...request, isLimited: limitedUser(context) !== undefined }, context);
   if (network.scope === "local") await removeLocalNetwork(deps, network, context);
   else await removeClusterNetwork(deps, { ref: network.id }, context);
 }

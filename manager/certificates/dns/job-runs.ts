@@ -9,6 +9,7 @@ import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { DNS_LIMITS_MS } from "../../../proto/model/routes/acme-dns.ts";
 import { completionsOf, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
+import { errorOfTask } from "../../../proto/model/task/status.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -85,8 +86,9 @@ export class DnsJobRuns {
         const statuses = tasks.filter((task) => task.jobIteration === run.iteration).map(({ status }) => status);
         if (statuses.some(({ state }) => state === TaskState.COMPLETE)) return;
         const failure = statuses.find(({ state }) => state === TaskState.FAILED || state === TaskState.REJECTED);
+        // The host's deployers see this error, and the job's own may quote its command.
         if (failure !== undefined)
-          throw failed(failure.error, failure.state === TaskState.FAILED ? "service logs" : "service ps");
+          throw failed(errorOfTask(failure).shown, failure.state === TaskState.FAILED ? "service logs" : "service ps");
         if (serviceOf(store.view(), run) === undefined) throw failed("its service was changed", "service ps");
         if (clock.monotonicMs() < untilMs) continue;
         const limit = `within ${DNS_LIMITS_MS.job / 60_000} minutes`;

@@ -48,8 +48,8 @@ export async function* readAt(
   const name = method as keyof typeof reads;
   const { responseSerialize } = ControlService[name];
   const user = limitedUser(context);
-  const mask = user && responseMask(name, { user, view, nowMs: atMs });
   const input = decodeRequest(name, request);
+  const mask = user && responseMask(name, { user, view, nowMs: atMs, request: input });
   const messages = await reads[name]((user === undefined ? input : allowedRequest(name, input, user)) as never);
   for await (const message of yieldBetweenPages<unknown>(messages, { clock, signal: context.signal }))
     yield { response: responseSerialize((mask === undefined ? message : mask(message)) as never) };

@@ -25,7 +25,7 @@ export function restrictReads(
     if (permissionOf(CONTROL_PERMISSIONS[name]) === "deploy" && RESPONSES[name] === undefined)
       return invoke(handlers, call);
     const mask = (response: unknown): unknown =>
-      responseMask(name, { user, view: store.view(), nowMs: clock.now() })(response);
+      responseMask(name, { user, view: store.view(), nowMs: clock.now(), request: call.input })(response);
     const answer = invoke(handlers, { ...call, input: allowedRequest(name, call.input, user) });
     return ControlService[name].responseStream
       ? masked(answer as AsyncIterable<unknown>, mask)

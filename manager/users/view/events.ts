@@ -1,5 +1,5 @@
 // What viewers and deployers get of events. It works on finished events, because old ones come from Redis. Types and
-// attributes that are not listed here are for admins.
+// attributes that are not listed here are for admins, and for the deployers of the event's stack.
 
 import type { ClusterEvent } from "../../../proto/gen/events.ts";
 import { TaskStatus } from "../../../proto/gen/objects.ts";
@@ -38,8 +38,9 @@ export function visibleEvent<E extends Event>(user: NormalizedUser, event: E): E
     const shown = action.startsWith("health_status") ? action : action.replace(/: .*/s, `: ${HIDDEN}`);
     return { ...event, action: shown, attributes: only(attributes, (key) => CONTAINER_ATTRIBUTES.has(key)) };
   }
-  if (scope !== "swarm" || !CLUSTER_TYPES.has(type)) return undefined;
+  if (scope !== "swarm") return undefined;
   if (ownsStack(user, attributes[type === "stack" ? "name" : "stack"])) return event;
+  if (!CLUSTER_TYPES.has(type)) return undefined;
   const shown = only(attributes, (key) => CLUSTER_ATTRIBUTES.has(key.replace(/\.(id|old|new)$/, "")));
   const { reason } = attributes;
   return { ...event, attributes: reason === undefined ? shown : { ...shown, reason: visibleReason(event, reason) } };

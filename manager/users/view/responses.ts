@@ -1,6 +1,7 @@
 // What viewers and deployers get in the responses of the cluster API, now or from history.
 
 import { defined } from "../../../proto/base/assert.ts";
+import type { ListBackupStatesResponse } from "../../../proto/gen/backup-control.ts";
 import type { GetRouteCaResponse } from "../../../proto/gen/certificates.ts";
 import type * as Control from "../../../proto/gen/control.ts";
 import type { NodeTunnel, TunnelStatus } from "../../../proto/gen/tunnel-control.ts";
@@ -18,6 +19,7 @@ import type {
 import { normalizeService, normalizeTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { HIDDEN, withoutCause } from "../../../proto/model/users/hidden.ts";
+import { findService } from "../../control/services/services.ts";
 import { reasonFor } from "../../control/why/reason.ts";
 import { reasonOf } from "../../control/why/why.ts";
 import type { Kind } from "../../store/kinds.ts";
@@ -26,7 +28,6 @@ import { file, network, node, tunnelSupport } from "./objects.ts";
 import { listedBackupSummaries } from "./restore-tests.ts";
 import { certificateNote, listedRoutes } from "./routes.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
-import { listedBackupStates } from "./volumes.ts";
 
 type Method = keyof Control.ControlService;
 type Response<M extends Method> = ReturnType<Control.ControlService[M]["responseDeserialize"]>;
@@ -69,7 +70,8 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
       ),
       warnings: each(withoutCause),
     }),
-  listBackupStates: listedBackupStates,
+  listBackupStates: (reader) =>
+    maskOf<ListBackupStatesResponse>()([], { states: each(visible("backupState", reader)) }),
   listBackupSummaries: listedBackupSummaries,
   listNetworks: () => maskOf<Control.ListNetworksResponse>()([], { networks: each(network) }),
   getNetwork: (reader) =>
@@ -93,7 +95,8 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
     }),
   listRevisions: (reader) =>
     maskOf<Control.ListRevisionsResponse>()([], { revisions: each(visible("revision", reader)) }),
-  listRoutes: () => listedRoutes,
+  listRoutes: ({ user, view }) =>
+    listedRoutes(({ serviceId }) => owns(user, view.services.get(serviceId)?.spec.labels)),
   getRouteCa: () => maskOf<GetRouteCaResponse>()(["certPem"], {}),
   watchDeployment: (reader) =>
     maskOf<DeploymentProgress>()(["warnings"], {
@@ -130,7 +133,9 @@ function fileDetails({ user }: Reader): Mask<FileDetails> {
 
 /** Reasons quote errors, so they are derived again from the masked objects. */
 function why(reader: Reader): Mask<Control.WhyResponse> {
-  const { nowMs, view } = reader;
+  const { nowMs, request, user, view } = reader;
+  // Only the answer for a service has notes or a reason, and it may have no task to identify it.
+  const isOwn = (): boolean => owns(user, findService(view, (request as Control.RefRequest).ref).spec.labels);
   const task = visible<Task>("task", reader);
   const whyTask = maskOf<Control.WhyTask>()(["remedies", "hostname"], {
     task,
@@ -142,11 +147,12 @@ function why(reader: Reader): Mask<Control.WhyResponse> {
     },
   });
   return maskOf<Control.WhyResponse>()(["scaling", "routes"], {
-    certificates: each(certificateNote),
+    certificates: each((note: string) => (isOwn() ? note : certificateNote(note))),
     tasks: each(whyTask),
     reason: (reason, { tasks }) => {
+      if (reason === "" || isOwn()) return reason;
       const service = view.services.get(tasks[0]?.task?.serviceId ?? "");
-      if (reason === "" || service === undefined) return withoutCause(reason);
+      if (service === undefined) return withoutCause(reason);
       return reasonOf(normalizeService(visible<Service>("service", reader)(service)));
     },
   });

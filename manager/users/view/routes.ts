@@ -54,19 +54,24 @@ export const autoscalePolicy: Mask<Specs.AutoscalePolicy> = maskOf<Specs.Autosca
 /** A note is a summary, followed by the message that `listedRoutes` masks. */
 export const certificateNote: Mask<string> = (note) => note.replace(/(?<=: ).*/s, withoutCause);
 
-export const listedRoutes: Mask<Routes.ListRoutesResponse> = maskOf<Routes.ListRoutesResponse>()([], {
-  routes: each(
-    maskOf<Routes.RouteStatus>()(["id", "serviceId", "serviceName", "pendingNodeIds", "servingTasks", "maintenance"], {
-      config: routeConfig,
-      closedTasks: each(maskOf<Routes.RouteStatus_ClosedTask>()(["name", "starting"], { closed: closedPorts })),
-      failures: each(maskOf<Routes.RouteStatus_Failure>()(["nodeId"], { message: withoutCause })),
-      certificates: each(
-        maskOf<Routes.CertificateStatus>()(["host", "state", "source", "expiresAtMs", "awaitsDns"], {
-          message: withoutCause,
-        }),
-      ),
-    }),
-  ),
-  routers: each(maskOf<Routes.RouterStatus>()(["nodeId", "hostname", "down", "draining"], { error: withoutCause })),
-  config: routerConfig,
-});
+const routeStatus = maskOf<Routes.RouteStatus>()(
+  ["id", "serviceId", "serviceName", "pendingNodeIds", "servingTasks", "maintenance"],
+  {
+    config: routeConfig,
+    closedTasks: each(maskOf<Routes.RouteStatus_ClosedTask>()(["name", "starting"], { closed: closedPorts })),
+    failures: each(maskOf<Routes.RouteStatus_Failure>()(["nodeId"], { message: withoutCause })),
+    certificates: each(
+      maskOf<Routes.CertificateStatus>()(["host", "state", "source", "expiresAtMs", "awaitsDns"], {
+        message: withoutCause,
+      }),
+    ),
+  },
+);
+
+export function listedRoutes(isOwn: (route: Routes.RouteStatus) => boolean): Mask<Routes.ListRoutesResponse> {
+  return maskOf<Routes.ListRoutesResponse>()([], {
+    routes: each((route: Routes.RouteStatus) => (isOwn(route) ? route : routeStatus(route))),
+    routers: each(maskOf<Routes.RouterStatus>()(["nodeId", "hostname", "down", "draining"], { error: withoutCause })),
+    config: routerConfig,
+  });
+}

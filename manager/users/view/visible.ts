@@ -7,6 +7,7 @@ import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { owningStack } from "../../events/owning-stack.ts";
 import type { Kind } from "../../store/kinds.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { logConfig } from "./container.ts";
@@ -14,13 +15,14 @@ import * as objects from "./objects.ts";
 import { restoreTest } from "./restore-tests.ts";
 import { serviceSpec } from "./specs.ts";
 import { revision, service, task } from "./tasks.ts";
-import { backupState, volumeJob, volumeMove, volumeRestore } from "./volumes.ts";
+import { visibleBackupState, volumeJob, volumeMove, volumeRestore } from "./volumes.ts";
 
 export interface Reader {
   readonly user: NormalizedUser;
   /** The state that is being read, and its time. */
   readonly view: ReadTx;
   readonly nowMs: number;
+  readonly request?: unknown;
 }
 
 type Message<K extends Kind> = Extract<StoreChange["object"], { readonly $case: K }>["value"];
@@ -35,10 +37,11 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   secret: objects.file,
   config: objects.file,
   volume: objects.volume,
-  volumeMove,
-  volumeJob,
-  backupState,
-  volumeRestore,
+  volumeMove: (value, reader) => (isOwn({ $case: "volumeMove", value }, reader) ? value : volumeMove(value)),
+  volumeJob: (value, reader) =>
+    isOwn({ $case: "volumeJob", value }, reader) ? { ...volumeJob(value), status: value.status } : volumeJob(value),
+  backupState: visibleBackupState,
+  volumeRestore: (value, reader) => (isOwn({ $case: "volumeRestore", value }, reader) ? value : volumeRestore(value)),
   restoreTest: (object, { user }) => restoreTest(user)(object),
   backupDestination: ADMINS_ONLY,
   service: visibleService,
@@ -72,6 +75,10 @@ export function isVisibleKind(kind: Kind): boolean {
 
 export function owns(user: NormalizedUser, labels: Readonly<Record<string, string>> | undefined): boolean {
   return ownsStack(user, labels?.[STACK_LABEL]);
+}
+
+function isOwn(object: NonNullable<StoreChange["object"]>, { user, view }: Pick<Reader, "user" | "view">): boolean {
+  return ownsStack(user, owningStack(view, object));
 }
 
 /** An admin can move a service between stacks, so its earlier specs may belong to another. */

@@ -1,6 +1,5 @@
 // What viewers see of volume moves, jobs and backups. Errors are masked, because they can name a volume's files.
 
-import type { ListBackupStatesResponse } from "../../../proto/gen/backup-control.ts";
 import type { BackupRetention } from "../../../proto/gen/backup-specs.ts";
 import type {
   BackupPurpose,
@@ -17,6 +16,7 @@ import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { KEEP_RULES } from "../../../proto/model/volume/backup-schedule.ts";
+import { owningStack } from "../../events/owning-stack.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { forDeployer } from "../../volumes/backups/runs.ts";
@@ -95,20 +95,17 @@ export const volumeRestore: Mask<VolumeRestore> = maskOf<VolumeRestore>()(
   { meta, error: hiddenText, warnings: () => [], needs: () => [] },
 );
 
-/** A deployer sees the errors of their own services' backups. */
-export function listedBackupStates({
-  user,
-  view,
-}: {
-  readonly user: NormalizedUser;
-  readonly view: ReadTx;
-}): Mask<ListBackupStatesResponse> {
-  const isOwn = (name: string): boolean => ownsStack(user, liveServiceNamed(view, name)?.spec.labels[STACK_LABEL]);
-  return maskOf<ListBackupStatesResponse>()([], {
-    states: each((state: BackupState) =>
-      state.services.some(isOwn)
-        ? { ...forDeployer(state), schedules: backupState(state).schedules }
-        : backupState(state),
-    ),
-  });
+/** A deployer sees the errors of their own services' and volumes' backups. */
+export function visibleBackupState(
+  state: BackupState,
+  { user, view }: { readonly user: NormalizedUser; readonly view: ReadTx },
+): BackupState {
+  const stacks = [
+    owningStack(view, { $case: "backupState", value: state }),
+    ...state.services.map((name) => liveServiceNamed(view, name)?.spec.labels[STACK_LABEL]),
+  ];
+  const masked = backupState(state);
+  return stacks.some((stack) => ownsStack(user, stack))
+    ? { ...forDeployer(state), schedules: masked.schedules }
+    : masked;
 }

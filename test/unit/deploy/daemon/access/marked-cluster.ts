@@ -9,6 +9,10 @@ import { Attachment, NodeDescription, RegistryCredential, Service } from "../../
 import { RedisSetting } from "../../../../../proto/gen/redis.ts";
 import { AcmeConfig, RouteConfig_Tls } from "../../../../../proto/gen/route-specs.ts";
 import { Mount_Type, ServiceSpec, UpdateConfig_FailureAction } from "../../../../../proto/gen/specs.ts";
+import { BackupState, VolumeRestore } from "../../../../../proto/gen/backups.ts";
+import { VolumeJob } from "../../../../../proto/gen/volume-jobs.ts";
+import { VolumeMove } from "../../../../../proto/gen/volume-moves.ts";
+import { VolumeCopy } from "../../../../../proto/gen/volumes.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { logFields } from "../../../../../proto/model/task/log-driver.ts";
 import { TaskState, isTerminal } from "../../../../../proto/model/task/state.ts";
@@ -119,6 +123,7 @@ export async function markedCluster(): Promise<MarkedCluster> {
   await failNewTask(cluster);
   await markRoute(cluster);
   await cluster.live(60_000);
+  await markVolumes(cluster);
   return { cluster, control, redis, as, earlierMs };
 }
 
@@ -147,13 +152,37 @@ function markCluster({ store }: FastCluster): Promise<void> {
   });
 }
 
+/** Only the label says whose a volume is. */
+function markVolumes({ store }: FastCluster): Promise<void> {
+  return store.update((tx) => {
+    for (const [volume, stack, mark] of [
+      ["shop_data", "shop", "LEAK_own"],
+      ["shop_audit", "", "LEAK_other"],
+    ] as const) {
+      const of = (kind: string) => ({ id: `${volume}-${kind}`, volume, nodeId: "n1", error: `${mark}_${kind}` });
+      const [job, move] = [
+        { ...of("job"), status: of("job") },
+        { ...of("move"), volumes: list(volume) },
+      ];
+      tx.volumes.create(KINDS.volume.normalize(VolumeCopy.create({ ...of("copy"), name: volume, stack })));
+      tx.volumeJobs.create(KINDS.volumeJob.normalize(VolumeJob.create(job)));
+      tx.volumeMoves.create(KINDS.volumeMove.normalize(VolumeMove.create(move)));
+      tx.volumeRestores.create(KINDS.volumeRestore.normalize(VolumeRestore.create(of("restore"))));
+      tx.backupStates.create(KINDS.backupState.normalize(BackupState.create(of("backup"))));
+      const secret = BackupState.create({ ...of("private"), error: "LEAK_other_backup", isErrorPrivate: true });
+      tx.backupStates.create(KINDS.backupState.normalize(secret));
+    }
+  });
+}
+
 /** Not even an admin may see the keys. */
 function markRoute({ store }: FastCluster): Promise<void> {
   return store.update((tx) => {
     const acme = AcmeConfig.create({ agreeTos: true, directoryUrl: "https://ca.test/LEAK_directory" });
     for (const each of tx.clusters.all()) tx.clusters.update({ ...each, spec: { ...each.spec, acme } });
     const mode = { $case: "replicated", value: { replicas: 0 } } as const;
-    const spec = { name: "site", mode, routes: { routes: list({ hosts: list("site.test"), port: 80 }) } };
+    const labels = { "com.docker.stack.namespace": "shop" };
+    const spec = { name: "site", labels, mode, routes: { routes: list({ hosts: list("site.test"), port: 80 }) } };
     tx.services.create(KINDS.service.normalize(Service.create({ id: "site", spec })));
     for (const kind of [Issuer_Kind.ACME, Issuer_Kind.BINDING])
       tx.issuers.create(KINDS.issuer.normalize(Issuer.create({ id: `i${kind}`, kind, key: "LEAK_account_key" })));

@@ -129,11 +129,12 @@ async function markersFor(role: Role): Promise<ReadonlyMap<string, readonly stri
   return found;
 }
 
-const OF_STACK = ["args", "check", "command", "config", "env", "form", "health", "lines", "log", "volume"];
+const OF_STACK = ["args", "check", "command", "config", "env", "form", "health", "lines", "log", "volume", "refusal"];
+const ofVolume = (owner: string): string[] => ["backup", "job", "move", "restore"].map((kind) => `${owner}_${kind}`);
 const OF_CLUSTER = [
   ...["alert", "attached", "default_log", "exec", "image_label", "local_image", "local_network", "local_volume"],
   ...["login", "manager_token", "mirror", "proxy", "redis", "redis_error", "registry", "standalone", "webhook"],
-  ...["worker_token", "directory", "refusal"],
+  ...["worker_token", "directory", ...ofVolume("other")],
 ];
 
 for (const role of ["viewer", "other"] as const)
@@ -141,13 +142,17 @@ for (const role of ["viewer", "other"] as const)
     assert.deepEqual(await markersFor(role), new Map());
   });
 
-test("a deployer gets the markers of their own stack and no others", async () => {
-  assert.deepEqual([...(await markersFor("owner")).keys()].sort(), OF_STACK);
+test("a deployer gets the markers of their own stack wherever an admin does, and no others", async () => {
+  const [found, all] = [await markersFor("owner"), await markersFor("admin")];
+  assert.deepEqual([...found.keys()].sort(), [...OF_STACK, ...ofVolume("own")].sort());
+  // The stored certificate, which only admins can watch, also has the order's URLs.
+  const expected = (marker: string) => all.get(marker)?.filter((name) => marker !== "refusal" || name !== "watch");
+  for (const [marker, calls] of found) assert.deepEqual(calls, expected(marker), marker);
 });
 
 test("an admin gets every marker, and a task's error wherever it is quoted", async () => {
   const found = await markersFor("admin");
-  assert.deepEqual([...found.keys()].sort(), [...OF_STACK, ...OF_CLUSTER].sort());
+  assert.deepEqual([...found.keys()].sort(), [...OF_STACK, ...ofVolume("own"), ...OF_CLUSTER].sort());
   for (const name of ["getService", "watchDeployment", "why", "watch", "readPast", "GET /events", "GET /tasks"])
     assert.ok(found.get("health")?.includes(name), name);
   for (const name of ["why", "listRoutes"]) assert.ok(found.get("refusal")?.includes(name), name);
