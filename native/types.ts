@@ -16,6 +16,11 @@ export interface ContainerOptions {
   readonly runDir: string;
   /** The OCI runtime spec. The root is mounted at root.path, only in the container's mount namespace. */
   readonly spec: RuntimeSpec;
+  /**
+   * KEY=VALUE pairs that override the spec's environment. Unlike the spec, they are never written to a file, and their
+   * values are redacted in the log.
+   */
+  readonly secretEnv?: readonly string[] | undefined;
   /** The read-only layer directories, topmost first. */
   readonly layers: readonly string[];
   readonly log: LogOptions;
@@ -104,6 +109,8 @@ export interface ExecOptions {
   readonly outlivesSession?: boolean;
   /** End the session when the command exits, even if one of its children keeps the output open. */
   readonly ignoresChildren?: boolean;
+  /** Redact the values of the container's `secretEnv` in the output. */
+  readonly isRedacted?: boolean;
 }
 
 export interface AttachOptions {

@@ -18,6 +18,8 @@ export interface ContainerRequest {
   readonly options: MachineOptions;
   /** Environment variables that apply unless the spec or the image sets them. */
   readonly variables: Readonly<Record<string, string>>;
+  /** KEY=VALUE pairs that only the runtime may see. */
+  readonly secretEnv?: readonly string[];
   readonly annotations: Readonly<Record<string, string>>;
   readonly network: NetworkRequest;
   /**

@@ -17,6 +17,7 @@ export const PLAN_OP = {
   OUTLIVE: 12,
   NO_WAIT: 13,
   USERNS: 14,
+  REDACT: 15,
   HOSTNAME: 32,
   OVERLAY: 33,
   BIND_ROOT: 34,

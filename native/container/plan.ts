@@ -15,8 +15,12 @@ import type { ExecOptions, LogOptions } from "../types.ts";
 /** If this spec annotation is "true", stdin stays open for attach. */
 export const STDIN_ANNOTATION = "tsswarm.stdin";
 
+/** Shorter texts, such as the braces of a JSON value, occur in any output. */
+const REDACTED_LENGTH_MIN = 4;
+
 export interface PlanOptions extends Bundle {
   readonly spec: RuntimeSpec;
+  readonly secretEnv?: readonly string[] | undefined;
   /** Topmost first. If empty, `spec.root.path` is used directly as the root. */
   readonly layers: readonly string[];
   /** The container's directory. */
@@ -49,6 +53,7 @@ export function compilePlan(options: PlanOptions): Buffer {
     plan.add("STDIN");
   }
   addProcess(plan, process, options.filter);
+  addSecretEnv(plan, options.secretEnv ?? []);
   return plan.finish();
 }
 
@@ -60,6 +65,7 @@ export function compileExecPlan(options: ExecOptions, cgroupDir?: string): Buffe
   if (cgroupDir !== undefined) plan.add("CGROUP_DIR", cgroupDir);
   if (options.outlivesSession === true) plan.add("OUTLIVE");
   if (options.ignoresChildren === true) plan.add("NO_WAIT");
+  if (options.isRedacted === true) plan.add("REDACT");
   if (options.privileged === true) plan.add("CAPABILITIES", UNLIMITED, UNLIMITED, UNLIMITED, 0, 0);
   if (options.user !== "") plan.add("USER", options.user);
   if (options.cwd !== "") plan.add("CWD", options.cwd);
@@ -189,6 +195,16 @@ function addProcess(plan: PlanWriter, process: SpecProcess, filter: Uint8Array |
   plan.add("CWD", workingDirectory(process));
   for (const pair of process.env) plan.add("ENV", pair);
   for (const arg of process.args) plan.add("ARG", arg);
+}
+
+/** Each line of a value is redacted on its own, because terminals and loggers change what is between them. */
+function addSecretEnv(plan: PlanWriter, pairs: readonly string[]): void {
+  // The error of `add` would quote the value.
+  if (pairs.some((pair) => pair.includes("\0"))) throw invalid("a secret variable contains a NUL byte");
+  for (const pair of pairs) plan.add("ENV", pair);
+  const lines = pairs.flatMap((pair) => pair.slice(pair.indexOf("=") + 1).split("\n")).map((line) => line.trim());
+  const texts = new Set(lines.filter((line) => line.length >= REDACTED_LENGTH_MIN));
+  if (texts.size > 0) plan.bytes("REDACT", Buffer.from(`${[...texts].join("\0")}\0`));
 }
 
 function limit(value: number): bigint {

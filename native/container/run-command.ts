@@ -5,14 +5,14 @@ import type { Container } from "../types.ts";
 
 const SIGKILL = 9;
 
-/** Returns the exit code. An abort kills the command. */
+/** Returns the exit code. An abort kills the command. The output is redacted, because callers store it. */
 export async function runCommand(
   container: Pick<Container, "exec">,
   { args, onOutput }: { readonly args: readonly string[]; readonly onOutput: (chunk: Buffer) => void },
   signal: AbortSignal,
 ): Promise<number> {
   const plain = { env: [], cwd: "", user: "", tty: false, stdin: false, size: undefined };
-  const session = await container.exec({ args, ...plain, ignoresChildren: true }, signal);
+  const session = await container.exec({ args, ...plain, ignoresChildren: true, isRedacted: true }, signal);
   const streams = [session.stdout, session.stderr];
   const drain = (): void => {
     for (const stream of streams) {

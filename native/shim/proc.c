@@ -53,7 +53,9 @@ static void close_streams(struct child *child) {
 }
 
 static void prepare(struct proc *proc, struct child *child, const struct plan *plan) {
-    struct record tty;
+    struct record tty, secrets;
+    if (plan_find(plan, PLAN_REDACT, &secrets))
+        proc->secrets = secrets;
     proc->pidfd = proc->sync = proc->in = proc->outs[0] = proc->outs[1] = -1;
     proc->tty = plan_find(plan, PLAN_TTY, &tty);
     if (proc->tty) {
@@ -165,6 +167,8 @@ int proc_spawn_exec(struct proc *proc, const struct plan *container, const struc
     child.init = init->pid;
     proc->outlives = plan_find(plan, PLAN_OUTLIVE, &record);
     proc->no_wait = plan_find(plan, PLAN_NO_WAIT, &record);
+    if (plan_find(plan, PLAN_REDACT, &record))
+        proc->secrets = init->secrets;
     int result = sync_pair(&proc->sync, &child.sync, err);
     if (result == 0)
         result = open_streams(proc, &child, plan_find(plan, PLAN_STDIN, &record), err);
@@ -196,6 +200,8 @@ void proc_close(struct proc *proc) {
     close_fd(&proc->in);
     close_fd(&proc->outs[0]);
     close_fd(&proc->outs[1]);
+    buffer_free(&proc->redactors[0].held);
+    buffer_free(&proc->redactors[1].held);
 }
 
 int proc_exit_signal(const struct proc *proc) { return WIFSIGNALED(proc->status) ? WTERMSIG(proc->status) : 0; }

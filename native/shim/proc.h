@@ -9,6 +9,7 @@
 #include "../common/error.h"
 #include "../common/plan.h"
 #include "../common/userns.h"
+#include "redact.h"
 
 struct client;
 
@@ -37,7 +38,9 @@ struct proc {
     struct client *client; /* an exec's client, while connected */
     struct error failure;  /* why it could not start; the text is empty otherwise */
     int failure_code;
-    struct userns userns; /* only for the container's init */
+    struct userns userns;  /* only for the container's init */
+    struct record secrets; /* the texts to redact; its length is 0 if there are none */
+    struct redactor redactors[2];
 };
 
 /* Creates the container's init process, which then waits for SYNC_START. */

@@ -153,15 +153,28 @@ void shim_on_sync(struct shim *shim, struct proc *proc) {
     }
 }
 
+/* Writes the container's output to the log, and an exec's to its client. A length of 0 ends the stream. */
+static void write_output(struct shim *shim, struct proc *proc, uint32_t stream, const char *data, size_t length) {
+    struct buffer redacted = {0};
+    if (proc->secrets.length > 0) {
+        redact(&proc->redactors[stream - 1], &proc->secrets, data, length, &redacted);
+        length = buffer_length(&redacted);
+        data = redacted.data;
+    }
+    if (length > 0 && proc->container)
+        log_write(&shim->log, (int)stream, data, length);
+    else if (length > 0 && proc->client != NULL)
+        client_send(proc->client, FRAME_OUTPUT, stream, data, length);
+    buffer_free(&redacted);
+}
+
 static void forward_output(struct shim *shim, struct proc *proc, uint32_t stream, const char *data, size_t length) {
+    write_output(shim, proc, stream, data, length);
     if (!proc->container) {
         if (proc->reaped)
             proc->late_bytes += length;
-        if (proc->client != NULL)
-            client_send(proc->client, FRAME_OUTPUT, stream, data, length);
         return;
     }
-    log_write(&shim->log, (int)stream, data, length);
     for (struct client *client = shim->clients; client != NULL; client = client->next)
         if (client->proc == proc)
             client_send(client, FRAME_OUTPUT, stream, data, length);
@@ -192,6 +205,7 @@ static void drain(struct shim *shim, struct proc *proc) {
                 break;
             total += pump(shim, proc, which) + 1;
         }
+        write_output(shim, proc, (uint32_t)which + 1, NULL, 0);
     }
 }
 

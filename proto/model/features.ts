@@ -115,6 +115,18 @@ const FILES: Feature = {
   onNodes: true,
 };
 
+/** Older nodes would mount it as a file. */
+const SECRET_VARIABLES: Feature = {
+  level: 4,
+  what: "a secret as an environment variable",
+  fields: ["secrets", "configs"].flatMap((list) => [
+    `TaskSpec.container.${list}.env?`,
+    `ServiceSpec.task.container.${list}.env?`,
+  ]),
+  otherwise: "refuse",
+  onNodes: true,
+};
+
 const GATEWAY_HOSTS: Feature = {
   level: 2,
   what: "host-gateway as a host address",
@@ -388,6 +400,7 @@ export const FEATURES: readonly Feature[] = [
   REDIS,
   REDIS_WORKER_URL,
   FILES,
+  SECRET_VARIABLES,
   GATEWAY_HOSTS,
   REDIS_LOGS,
   STACKS,

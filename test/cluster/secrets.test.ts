@@ -36,6 +36,20 @@ function file(name: string, content: string | Buffer): string {
   return `${lab.scratch}/${name}`;
 }
 
+const PRINT_TOKEN = ["sh", "-c", 'printf %s "$TOKEN"'];
+const containerOf = ({ status }: NormalizedTask): string => status.container?.containerId ?? "";
+
+async function onW1(...words: readonly string[]): Promise<string> {
+  const { code, stderr, stdout } = await lab.tsswarm("w1", words);
+  assert.equal(code, 0, stderr);
+  return stdout;
+}
+
+async function filesWithSecrets(...others: readonly string[]): Promise<string> {
+  const grep = ["grep", "-rlaE", "hush-[12]", "--exclude-dir=scratch", labDir(lab.lab.name), ...others];
+  return (await runProgram(grep)).stdout;
+}
+
 /** Waits for a running task other than `before`. */
 function running(service: string, before?: NormalizedTask): Promise<NormalizedTask> {
   return lab.until((view) =>
@@ -127,6 +141,37 @@ test("maximum-size configs that exceed one message arrive intact", async () => {
   await lab.remove("big");
 });
 
+test("a variable reaches the program, exec and health checks, and is redacted in what is stored", async () => {
+  const vars = {
+    image: DEMO,
+    command: ["sh", "-c", 'echo "got $$TOKEN."; exec sleep 1000'],
+    healthcheck: { test: 'printf "checked $$TOKEN"; test $${#TOKEN} = 6', interval: "200ms" },
+    logging: { options: { env: "TOKEN" } },
+    restart: "always",
+    stop_grace_period: "0s",
+    deploy: { placement: { constraints: ["node.hostname==w1"] }, update_config: { monitor: "100ms" } },
+    "x-tsswarm": { secret_env: { TOKEN: "token" } },
+  };
+  const project = { services: { vars }, secrets: { token: { file: file("token", "hush-1\r\n") } } };
+  const up = ["up", "-p", "env", "-f", file("env.yml", JSON.stringify(project))];
+  await lab.run(...up);
+  const first = await running("env_vars");
+  assert.equal(await lab.run("exec", first.id, ...PRINT_TOKEN), "hush-1");
+  assert.equal(await lab.run("service", "logs", "--raw", "env_vars"), "got ***.\n");
+  file("token", "hush\0");
+  assert.match((await lab.tsswarm("m1", up)).stderr, /secret env_token cannot be variable TOKEN/);
+  const next = file("token", "hush-2");
+  assert.doesNotMatch(await lab.run(...up, "--plan"), /hush/);
+  await lab.run("secret", "set", "-q", "env_token", next);
+  const id = containerOf(await running("env_vars", first));
+  assert.equal(await onW1("exec", id, ...PRINT_TOKEN), "hush-2");
+  assert.match(await lab.run("capsule", "inspect", "--pretty", first.id), /checked \*\*\*.*got \*\*\*\./s);
+  await onW1("commit", id, "committed");
+  for (const line of [`inspect ${id}`, "image inspect committed", "events --since 10m --until 0s"])
+    assert.doesNotMatch(await onW1(...line.split(" ")), /hush-/);
+  assert.doesNotMatch(await lab.run("service", "inspect", "env_vars"), /hush/);
+});
+
 test("they stay mounted while the daemons are down, are removed with the container, and are recovered from the manager's log", async () => {
   const task = await running("app");
   const pid = task.status.container?.pid ?? assert.fail("it runs");
@@ -135,15 +180,25 @@ test("they stay mounted while the daemons are down, are removed with the contain
       .split("\n")
       .find((line) => line.includes("/run/secrets/db")) ?? "";
   assert.match(mount, / - tmpfs /);
+  const vars = await running("env_vars");
   await Promise.all([lab.kill("m1"), lab.kill("w1")]);
   await lab.start("w1");
   assert.equal(password(task), "hush-1");
   assert.deepEqual(mountsNaming(`files-${task.status.container?.containerId}`), [], "the node itself does not hold it");
+  await eventually(
+    async () => (await lab.tsswarm("w1", ["inspect", containerOf(vars)])).stdout.includes("checked ***") || undefined,
+  );
+  assert.equal(await onW1("exec", containerOf(vars), ...PRINT_TOKEN), "hush-2");
+  assert.equal(await filesWithSecrets(), "");
   await lab.powerOff("w1");
   await eventually(() => (mountsNaming(mount).length === 0 ? true : undefined));
   await lab.start("w1");
   await lab.start("m1");
   assert.equal(password(await running("app", task)), "hush-1");
+  const rebooted = await running("env_vars", vars);
+  assert.equal(await lab.run("exec", rebooted.id, ...PRINT_TOKEN), "hush-2");
+  await lab.run("service", "rollback", "-q", "env_vars");
+  assert.equal(await lab.run("exec", (await running("env_vars", rebooted)).id, ...PRINT_TOKEN), "hush-1");
 });
 
 test("a secret's content appears in no node's files, no backup and no response", async () => {
@@ -153,16 +208,7 @@ test("a secret's content appears in no node's files, no backup and no response",
   await lab.run("stack", "deploy", "-d", "-c", file("late.yml", JSON.stringify({ services: { web } })), "late");
   assert.match((await lab.tsswarm("m1", ["system", "backup", "-o", plain])).stderr, /secrets are NOT in this backup/);
   await lab.run("system", "backup", "-o", sealed, "--passphrase-file", file("phrase", "open sesame\n"));
-  const found = await runProgram([
-    "grep",
-    "-rlaE",
-    "hush-[12]",
-    "--exclude-dir=scratch",
-    labDir(lab.lab.name),
-    plain,
-    sealed,
-  ]);
-  assert.equal(found.stdout, "");
+  assert.equal(await filesWithSecrets(plain, sealed), "");
   assert.ok(!readFileSync(sealed).includes("PRIVATE KEY"));
   for (const line of ["secret inspect db", "config inspect --pretty url", "service inspect app", "service history app"])
     assert.doesNotMatch(await lab.run(...line.split(" ")), /hush|aHVzaC/);
@@ -171,7 +217,7 @@ test("a secret's content appears in no node's files, no backup and no response",
 test("an encrypted backup restores its secrets with the passphrase, and a plain one lists those it lacks", async () => {
   await lab.run("swarm", "leave", "--force");
   const plain = await lab.tsswarm("m1", ["system", "restore", `${lab.scratch}/plain`]);
-  assert.match(plain.stderr, /did not include the contents of these secrets: db\./);
+  assert.match(plain.stderr, /did not include the contents of these secrets: db, env_token\./);
   await lab.run("swarm", "leave", "--force");
   const restore = ["system", "restore", `${lab.scratch}/sealed`, "--passphrase-file"];
   assert.match(

@@ -168,3 +168,13 @@ test("a container that writes constantly is never blocked, and its log stays wit
     assert.equal(line.kind === "line" && line.data.toString(), "some words to fill the log with");
   await harness.remove(made);
 });
+
+test("secret variables are redacted when they overlap, span lines or writes, or end the output", async () => {
+  const secretEnv = ["A=abcdef", "B=efgh", 'C={\r\n  "key": 1\r\n}', "D=on"];
+  const slowly = "for c in x a b c d e f g h - a b c - 1 2 3 4 5 6 7 8; do printf $c; sleep 0.01; done; echo";
+  const script = `echo "<$A> $D"; echo "$C"; ${slowly}; printf "end $A"; printf abc >&2`;
+  const { stderr, stdout } = await harness.run({ args: sh(script), secretEnv });
+  assert.deepEqual([stdout, stderr], ["<***> on\n{\r\n  ***\r\n}\nx***-abc-12345678\nend ***", "abc"]);
+  const long = await harness.run({ args: sh("yes $A- | head -n 30000 | tr -d '\\n'"), secretEnv });
+  assert.equal(long.stdout, "***-".repeat(30_000));
+});

@@ -15,7 +15,7 @@ import type { ContainerRequest } from "../../container/request.ts";
 import { idMapFor } from "../../container/userns/node.ts";
 import type { TaskDeps } from "../deps.ts";
 import { requestOf } from "../request.ts";
-import { type TaskFile, filesOf } from "./contents.ts";
+import { type TaskFile, contentsOf } from "./contents.ts";
 import { FileSource } from "./source.ts";
 
 const PREFIX = "files-";
@@ -45,7 +45,7 @@ export class TaskFiles {
     const { id, spec } = request;
     if (fileReferences(spec).length === 0) return make(request);
     return this.#slots.run(async () => {
-      const files = filesOf(task, await this.source.fetch(task.id, report, signal), node);
+      const { files, secretEnv } = contentsOf(task, await this.source.fetch(task.id, report, signal), node);
       const dir = join(runDir, `${PREFIX}${id}`);
       await mkdir(dir, { recursive: true, mode: 0o700 });
       try {
@@ -54,7 +54,7 @@ export class TaskFiles {
         // A tmpfs cannot be idmapped before Linux 6.3, so the files get the host's IDs.
         for (const [index, file] of files.entries())
           mounts.push(await writeTaskFile(join(dir, String(index)), withHostOwner(idMap, file)));
-        return await make({ ...request, spec: { ...spec, mounts } });
+        return await make({ ...request, secretEnv, spec: { ...spec, mounts } });
       } finally {
         await removeTmpfs(dir);
       }

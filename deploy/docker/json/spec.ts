@@ -36,7 +36,7 @@ import { setsVolumePolicy } from "../../../proto/model/volume/policy.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { messageJson } from "./field-json.ts";
-import { referencesJson } from "./file-references.ts";
+import { referencesJson, secretEnvJson } from "./file-references.ts";
 import { healthcheckJson } from "./health.ts";
 import { mountJson } from "./mount.ts";
 import { type Json, type JsonEntries, compact } from "./value.ts";
@@ -182,7 +182,7 @@ function containerJson(container: ContainerSpec): Json {
   const json = messageJson(CONTAINER, container, {
     image: { Image: imageWithDigest(container) },
     mounts: { Mounts: container.mounts.map(mountJson) },
-    secrets: { Secrets: referencesJson(container.secrets, "Secret") },
+    secrets: { Secrets: referencesJson(container.secrets, "Secret"), SecretEnv: secretEnvJson(container) },
     configs: { Configs: referencesJson(container.configs, "Config") },
     healthcheck: { Healthcheck: healthcheckJson(container.healthcheck) },
     apparmor: apparmorJson(container.apparmor),

@@ -2,15 +2,22 @@
 // part of the task spec, so changing it is an ordinary update and a rollback restores the previous one.
 
 import type { FileReference } from "../../../proto/gen/specs.ts";
-import { FILE_MODE, type FileKindName, fileReferences, versionId } from "../../../proto/model/secrets/files.ts";
+import {
+  FILE_MODE,
+  type FileKindName,
+  fileReferences,
+  targetPath,
+  versionId,
+} from "../../../proto/model/secrets/files.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";
 import { versionsIn } from "./usage.ts";
+import { checkVariableContent } from "./variables.ts";
 
 /**
  * A reference without a version keeps the one in `before`, or gets the current one. Throws InvalidArgument if the
- * secret, config or version does not exist.
+ * secret, config or version does not exist, or does not fit its variable.
  */
 export function withFileVersions(
   view: ReadTx,
@@ -29,10 +36,24 @@ export function withFileVersions(
     if (name.toLowerCase() !== requested.name.toLowerCase())
       throw fieldError(path, `${noun} not found: ${requested.name}; the ID ${id} belongs to ${name}`);
     const version = requested.version || (versionsIn(before?.task, id)[0] ?? file.current);
-    if (view.fileVersions.get(versionId({ id, version })) === undefined)
+    const content = view.fileVersions.get(versionId({ id, version }));
+    if (content === undefined)
       throw fieldError(path, `${noun} ${name} has no version ${version}; the current version is ${file.current}`);
-    const { target, uid, gid, mode = FILE_MODE } = requested;
-    return { id, name, version, target: target || requested.name, uid: uid || "0", gid: gid || "0", mode };
+    const { env, target, uid, gid, mode = FILE_MODE } = requested;
+    if (env !== undefined) {
+      checkVariableContent({ env, name, service: spec.name }, content);
+      return { ...requested, id, name, version, target: targetPath(noun, requested) };
+    }
+    return {
+      ...requested,
+      id,
+      name,
+      version,
+      target: target || requested.name,
+      uid: uid || "0",
+      gid: gid || "0",
+      mode,
+    };
   });
 }
 

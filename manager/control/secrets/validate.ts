@@ -7,6 +7,7 @@ import { FILE_BYTES_MAX, FILE_KIND_NAMES, type FileKindName, targetPath } from "
 import { checkLabels } from "../validate/names.ts";
 import { type Field, checkEnum, checkList, checkText, invalidField, fieldError } from "../validate/fields.ts";
 import type { FileContent } from "./stored.ts";
+import { validateVariables } from "./variables.ts";
 
 const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_.-]{0,62}[a-zA-Z0-9])?$/;
 const LABELS_BYTES_MAX = 65_536;
@@ -41,6 +42,7 @@ export function checkFileLabels(labels: Readonly<Record<string, string>>): void 
 }
 
 export function validateReferences({ path, value: container }: Field<ContainerSpec>): void {
+  validateVariables({ path, value: container });
   const taken = new Map(container.mounts.map(({ target }) => [target, "a mount"]));
   for (const noun of FILE_KIND_NAMES)
     checkList({ path: `${path}.${noun}s`, value: container[`${noun}s`] }, REFERENCES_MAX, (field) => {

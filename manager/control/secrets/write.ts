@@ -11,6 +11,7 @@ import type {
 import type { StoredFile } from "../../../proto/gen/objects.ts";
 import { FileSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
+import { secretVariables } from "../../../proto/model/secrets/variables.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { checkRenewal } from "../../certificates/own.ts";
 import { authorOf } from "../author.ts";
@@ -21,6 +22,7 @@ import { checkVersion } from "../versions.ts";
 import { addFile, addVersion, dropFile, findFile, hasSameContent } from "./stored.ts";
 import { servicesReferencing, versionsIn } from "./usage.ts";
 import { checkFileLabels, fileKindName, validateFile } from "./validate.ts";
+import { checkVariableContent } from "./variables.ts";
 
 export async function createFile(
   { random, store }: ServiceDeps,
@@ -67,10 +69,15 @@ export async function setFile(
     const before = findFile(tx, noun, ref);
     const content = { id: before.id, spec: before.spec, data };
     validateFile(noun, content);
+    const users = servicesReferencing(tx, before.id);
+    for (const { spec } of users)
+      for (const variable of secretVariables(spec.task.container))
+        if (variable.id === before.id)
+          checkVariableContent({ ...variable, service: spec.name }, { ...before.spec, data });
     const unchanged = hasSameContent(tx, before, content);
     const file = unchanged ? before : addVersion(tx, noun, content);
     const warnings = noun === "secret" && !unchanged ? checkRenewal(tx, file.spec.name, tx.atMs) : [];
-    const serviceIds = servicesReferencing(tx, file.id)
+    const serviceIds = users
       .filter(({ spec }) => versionsIn(spec.task, file.id).some((version) => version !== file.current))
       .map((service) => service.id);
     if (serviceIds.length > 0)

@@ -26,6 +26,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
 import { backupWarnings, rollbackWarnings, withScheduleSettingsOf } from "../backups/schedule.ts";
 import { withExistingFiles } from "../secrets/references.ts";
+import { withKeptVariables } from "../secrets/variables.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
 import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
@@ -136,7 +137,8 @@ function withDroppedSettings(
   // Without these, the tasks would run as the host's root or under another profile.
   const usernsMode = task.container.usernsMode || (knowsUserns === true ? "" : before.task.container.usernsMode);
   const apparmor = task.container.apparmor || (knowsApparmor === true ? "" : before.task.container.apparmor);
-  return { ...requested, task: { ...task, container: { ...task.container, usernsMode, apparmor } } };
+  const secrets = withKeptVariables(task.container.secrets, before.task.container);
+  return { ...requested, task: { ...task, container: { ...task.container, usernsMode, apparmor, secrets } } };
 }
 
 /** Returns the service as it would be after an update to this spec. */

@@ -156,5 +156,6 @@ function fileRule(noun: FileKindName): (reference: FileReference, scope: Service
     uid: "any",
     gid: "any",
     mode: "any",
+    env: "any",
   });
 }

@@ -20,7 +20,7 @@ export const logConfig: Mask<LogConfig> = maskOf<LogConfig>()(["driver"], { opti
 
 const localImage = maskOf<LocalImage>()(["node", "createdAtMs"], {});
 
-const files = each(maskOf<FileReference>()(["id", "name", "version", "target", "uid", "gid", "mode"], {}));
+const files = each(maskOf<FileReference>()(["id", "name", "version", "target", "uid", "gid", "mode", "env"], {}));
 
 const mountedImage = maskOf<MountedImage>()(["subpath"], {
   digest: (digest, image) => (image.files === undefined ? digest : HIDDEN),

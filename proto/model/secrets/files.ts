@@ -32,7 +32,8 @@ export function describeFileReferences(container: ContainerSpec, noun: FileKindN
   });
 }
 
-/** The normalized absolute path in the container. */
-export function targetPath(noun: FileKindName, { name, target }: FileReference): string {
+/** The normalized absolute path in the container, or "$NAME" for a variable. */
+export function targetPath(noun: FileKindName, { env, name, target }: FileReference): string {
+  if (env !== undefined) return `$${env}`;
   return cleanPath(`${noun === "secret" && !target.startsWith("/") ? "/run/secrets" : ""}/${target || name}`);
 }

@@ -31,6 +31,7 @@ export interface Made {
 
 export interface MakeChange extends SpecChange {
   readonly layers?: readonly string[];
+  readonly secretEnv?: readonly string[];
   readonly log?: Omit<LogOptions, "path">;
 }
 
@@ -56,6 +57,7 @@ export class Harness {
         dir,
         runDir: this.bed.runDir,
         spec,
+        secretEnv: change.secretEnv,
         layers: storedLayers(change.layers ?? [this.bed.layer]),
         log: { path: logPath, ...log },
       },

@@ -199,10 +199,12 @@ function containerChanges({ digests, platform }: LabFacts): readonly Change[] {
 function fileChanges({ fileIds }: LabFacts): readonly Change[] {
   return (["secrets", "configs"] as const).flatMap((kind) => {
     const at = `task.container.${kind}.0.`;
+    const next = `task.container.${kind}.1.`;
     return [
       { path: `${at}name`, value: "first" },
       { path: `${at}id`, value: fileIds[kind], with: { [`${at}name`]: "second" } },
       ...each(at, { version: 1, target: `/etc/${kind}`, uid: "65534", gid: "65534", mode: 0o440 }),
+      { path: `${next}env`, value: "PASSWORD", with: { [`${next}name`]: "first" }, isRefused: kind === "configs" },
     ];
   });
 }

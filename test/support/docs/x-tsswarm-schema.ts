@@ -5,6 +5,7 @@ import {
   EXTENSION_SETTINGS,
   NETWORK_ADDRESSES,
   AUTOSCALE,
+  SECRET_ENV,
   SHARED_VOLUMES,
 } from "../../../deploy/docker/compose/schema/x-tsswarm.ts";
 import type { TypedRow } from "../../../proto/fields/table.ts";
@@ -178,6 +179,11 @@ export function xTsswarmSchema(): object {
     [SHARED_VOLUMES]: {
       description: "Volumes that several tasks may write to at once. The same as volume-shared in --mount.",
       ...oneOrList([{ type: "string" }]),
+    },
+    [SECRET_ENV]: {
+      description: "Maps environment variables to the secrets that they get. The same as env= in --secret.",
+      type: "object",
+      additionalProperties: { type: "string" },
     },
     [NETWORK_ADDRESSES]: {
       description: "Fixed addresses for the service's slots, in slot order, by network. The same as ip= in --network.",

@@ -1,4 +1,5 @@
 // `--secret` and `--config` of a service: NAME, or source=NAME,target=PATH,uid=N,gid=N,mode=0440.
+// A secret can also be source=NAME,env=VARIABLE.
 
 import { parseCsvFields } from "../../../../proto/base/csv.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
@@ -12,24 +13,24 @@ export function fileFlag(noun: FileKindName): ListFlag<FileReference> {
   return {
     name: noun,
     type: noun,
-    help: `Specify ${noun}s to expose to the service`,
+    help: `Specify ${noun}s to expose to the service${noun === "secret" ? " (source=NAME,env=VARIABLE for a variable)" : ""}`,
     one: `a ${noun}`,
-    removedBy: "its name or ID",
+    removedBy: noun === "secret" ? "its name, ID or variable" : "its name or ID",
     parse: (text) => [parseFileReference(text)],
     get: (spec) => spec.task.container[`${noun}s`],
     set: (spec, items) => CONTAINER.set(spec, { [`${noun}s`]: items }),
-    // References with the same target are kept, and the managers reject them.
-    key: (reference) => `${reference.name.toLowerCase()}:${targetPath(noun, reference)}`,
+    // Files with the same target are kept, and the managers reject them.
+    key: (reference) => reference.env ?? `${reference.name.toLowerCase()}:${targetPath(noun, reference)}`,
     select: selectReferences,
   };
 }
 
-/** A full ID beats a name, which beats an ID prefix. Throws InvalidArgument if the prefix fits several files. */
+/** A full ID beats a name, which beats an ID prefix, then a variable. Throws InvalidArgument if it is ambiguous. */
 function selectReferences(references: readonly FileReference[], ref: string): readonly FileReference[] {
   const found = matchRef(ref, references, { nameIs: ({ name }) => name.toLowerCase() === ref.toLowerCase() });
   const names = new Set(found.map(({ name }) => name));
   if (names.size > 1) throw invalid(`${ref} is ambiguous (${[...names].join(", ")}): use a name or a longer ID`);
-  return found;
+  return found.length > 0 ? found : references.filter(({ env }) => env === ref);
 }
 
 /** Throws InvalidArgument. */
@@ -46,9 +47,9 @@ export function parseFileReference(text: string): FileReference {
 
 function partOf({ key, value }: { readonly key: string; readonly value: string }): Partial<FileReference> {
   if (key === "source" || key === "src") return { name: value };
-  if (key === "target" || key === "uid" || key === "gid") return { [key]: value };
+  if (key === "target" || key === "uid" || key === "gid" || key === "env") return { [key]: value };
   if (key === "mode") return { mode: modeOf(value) };
-  throw invalid(`invalid field '${key}': valid fields are source, target, uid, gid and mode`);
+  throw invalid(`invalid field '${key}': valid fields are source, target, uid, gid and mode, or env for a secret`);
 }
 
 /** Octal with a leading 0, otherwise decimal, as in Docker. */

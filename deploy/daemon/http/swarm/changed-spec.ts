@@ -8,6 +8,7 @@ import type { ContainerSpec, Placement, Resources } from "../../../../proto/gen/
 import { fullReference, parseImageReference } from "../../../../proto/model/image/reference.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../../proto/model/objects.ts";
 import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
+import { secretVariables } from "../../../../proto/model/secrets/variables.ts";
 import { swapOf, withMemoryLimit } from "../../../../proto/model/task/swap.ts";
 import { Fields } from "../../../docker/json/fields.ts";
 import { apiSpecJson } from "../../../docker/json/swarm/api-spec.ts";
@@ -45,9 +46,11 @@ export function changedSpec({
   const isSameImage = fullImage(requested.task.container) === fullImage(stored.task.container);
   const { image, imageDigest, localImage } = (isSameImage ? stored : requested).task.container;
   const { container, limits, placement } = spec.task;
+  // A request lists only the secrets that are files.
+  const secrets = [...new Set([...container.secrets, ...secretVariables(stored.task.container)])];
   const task = {
     ...spec.task,
-    container: { ...container, image, imageDigest, localImage },
+    container: { ...container, image, imageDigest, localImage, secrets },
     limits: { ...limits, ...changedSwap(tasks, knowsSwap) },
     placement: { ...placement, ...changedPlatforms(tasks, isSameImage) },
     networks: changedNetworks(tasks),

@@ -6,6 +6,7 @@ import { Obstacles } from "../notes.ts";
 import { type Named, type SourceLocation, mapNamed, own, locationOf } from "../location.ts";
 import { dependenciesOf, networksOf } from "../schema/model.ts";
 import { routeFiles } from "../schema/routes.ts";
+import { secretEnvOf } from "../schema/x-tsswarm.ts";
 import type { Model, Resource, Service } from "../types.ts";
 
 type Kind = "network" | "volume" | "secret" | "config";
@@ -18,6 +19,7 @@ interface Reference {
 
 function referencesOf(service: Service): readonly Reference[] {
   const volumes = (service.volumes ?? []).filter(({ type, source = "" }) => type === "volume" && source !== "");
+  const variables = secretEnvOf(service);
   const lists = [
     ["volume", volumes],
     ["secret", service.secrets],
@@ -30,6 +32,11 @@ function referencesOf(service: Service): readonly Reference[] {
       at: locationOf(service.networks ?? service, key),
     })),
     ...lists.flatMap(([kind, uses = []]) => uses.map((use) => ({ kind, key: use.source ?? "", at: locationOf(use) }))),
+    ...Object.entries(variables).map(([name, key]): Reference => ({
+      kind: "secret",
+      key,
+      at: locationOf(variables, name),
+    })),
     ...(["secret", "config"] as const).flatMap((kind) =>
       routeFiles(service, kind).map((key) => ({ kind, key, at: locationOf(service, "x-tsswarm") })),
     ),

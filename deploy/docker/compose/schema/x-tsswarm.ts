@@ -6,8 +6,8 @@ import { parseAddress } from "../../../../proto/base/ip.ts";
 import { type Setting, settings } from "../../../../proto/fields/sections.ts";
 import { typeOf } from "../../../../proto/fields/values.ts";
 import { AUTOSCALE_KEYS } from "../../../../proto/fields/autoscale.ts";
-import { withErrorContext } from "../location.ts";
-import type { Extension, ExtensionScalar } from "../types.ts";
+import { type Named, withErrorContext } from "../location.ts";
+import type { Extension, ExtensionScalar, Service } from "../types.ts";
 import { type Field, type Reader, fields, named, requireCompose, oneOrList, pathOf, fieldError } from "./field.ts";
 import { routes } from "./routes.ts";
 import { text } from "./values.ts";
@@ -21,6 +21,13 @@ export const NETWORK_ADDRESSES = "network_addresses";
 export const AUTOSCALE = "autoscale";
 /** The volumes that get the `volume-shared` option of --mount. */
 export const SHARED_VOLUMES = "shared_volumes";
+
+/** Maps variables to secrets: the `env=` option of --secret. */
+export const SECRET_ENV = "secret_env";
+
+export function secretEnvOf(service: Service): Named<string> {
+  return (service[EXTENSION]?.[SECRET_ENV] ?? {}) as Named<string>;
+}
 
 /** Each `name` is the key within x-tsswarm. */
 export const EXTENSION_SETTINGS: readonly Setting[] = settings("compose")
@@ -70,6 +77,7 @@ const KEYS: Readonly<Record<string, Reader<Extension[string]>>> = {
   ),
   [SHARED_VOLUMES]: oneOrList(text),
   [NETWORK_ADDRESSES]: named(oneOrList(scalar(checkAddress))),
+  [SECRET_ENV]: named(text),
   routes,
 };
 

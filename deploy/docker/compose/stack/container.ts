@@ -11,7 +11,7 @@ import { serviceLogConfig } from "../../../../proto/model/task/log-warnings.ts";
 import { locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
 import type { Service } from "../types.ts";
 import { messageOf } from "./field-values.ts";
-import { fileReferences } from "./files.ts";
+import { fileReferences, variableReferences } from "./files.ts";
 import { mountsOf } from "./mounts.ts";
 import { privilegesOf } from "./privileges.ts";
 import { type StackScope, convertEach, isSet, orDefault, stackLabels } from "./scope.ts";
@@ -31,7 +31,7 @@ export function containerOf(key: string, service: Service, scope: StackScope): C
     ...privilegesOf(service, scope),
     ...capabilitiesOf(service, scope),
     mounts: mountsOf(service, scope),
-    secrets: fileReferences("secret", service, scope),
+    secrets: [...fileReferences("secret", service, scope), ...variableReferences(service, scope)],
     configs: fileReferences("config", service, scope),
     hosts: (service.extra_hosts ?? []).map((entry) => entry.replace(/^([^:]*):(.*)$/s, "$2 $1")),
     ulimits: sortedBy(Object.entries(service.ulimits ?? {}), ([name]) => name).map(([name, limit]) =>

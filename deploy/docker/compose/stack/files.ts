@@ -9,6 +9,7 @@ import { withinLimit } from "../../../../proto/base/size-limits.ts";
 import { own, locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
 import { type ReadContext, attempt } from "../read-context.ts";
 import { routeFiles } from "../schema/routes.ts";
+import { secretEnvOf } from "../schema/x-tsswarm.ts";
 import type { FileObject, Service } from "../types.ts";
 import { type StackScope, fullName, isSet, createMessage, stackLabels } from "./scope.ts";
 
@@ -55,7 +56,10 @@ function isBuildOnly(key: string, { model }: StackScope): boolean {
     secrets.some(({ source }) => source === key);
   return (
     services.some(({ build }) => usesIt(build)) &&
-    !services.some((service) => usesIt(service) || routeFiles(service, "secret").includes(key))
+    !services.some(
+      (service) =>
+        usesIt(service) || [...routeFiles(service, "secret"), ...Object.values(secretEnvOf(service))].includes(key),
+    )
   );
 }
 
@@ -80,6 +84,12 @@ export function fileReferences(kind: Kind, service: Service, scope: StackScope):
     return createMessage(FileReference, { name, target: isSet(target) ? target : source, uid, gid, mode });
   });
   return sortedBy(references, ({ name }) => name);
+}
+
+export function variableReferences(service: Service, scope: StackScope): readonly FileReference[] {
+  return sortedBy(Object.entries(secretEnvOf(service)), ([env]) => env).map(([env, key]) =>
+    createMessage(FileReference, { name: fullName(scope, key, own(scope.model.secrets, key)), env }),
+  );
 }
 
 /** Compose mounts the file itself, so a script can be run. */

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { filesOf } from "../../../../agent/task/secrets/contents.ts";
+import { contentsOf } from "../../../../agent/task/secrets/contents.ts";
 import { FileSource } from "../../../../agent/task/secrets/source.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
@@ -17,16 +17,23 @@ import { ManualClock } from "../../../support/time/manual-clock.ts";
 const SECRET = FileVersion.create({ id: "s.1", data: Buffer.from("hush{{.}}") });
 const { task: spec } = webSpec({
   env: ["SLOT={{.Task.Slot}}"],
-  secrets: [FileReference.create({ id: "s", name: "db", version: 1, target: "pass" })],
+  secrets: [
+    FileReference.create({ id: "s", name: "db", version: 1, target: "pass" }),
+    FileReference.create({ id: "s", name: "db", version: 1, env: "PASS" }),
+  ],
   configs: [FileReference.create({ id: "c", name: "conf", version: 1 })],
 });
 
 function filled(text: string | Buffer): string {
   const config = FileVersion.create({ id: "c.1", data: Buffer.from(text), templateDriver: "golang" });
   const task = normalizeTask(Task.create({ spec, slot: 3 }));
-  const [, file] = filesOf(task, [SECRET, config], { hostname: "w1", platform: Platform.create() });
+  const [, file] = contentsOf(task, [SECRET, config], { hostname: "w1", platform: Platform.create() }).files;
   return Buffer.from(file?.data ?? []).toString();
 }
+
+test("a template can read a secret variable", () => {
+  assert.equal(filled('{{env "PASS"}}'), filled('{{secret "pass"}}').trimEnd());
+});
 
 test("a template can read the task, its variables and its secrets by target, and other text is unchanged", () => {
   assert.equal(

@@ -119,6 +119,7 @@ const REQUESTS: Record<string, Call[]> = {
   "--ipc": container({ ipcMode: "host" }),
   "a seccomp profile for a service": container({ seccomp: "unconfined" }),
   "--security-opt apparmor": container({ apparmor: "strict" }),
+  "a secret as an environment variable": container({ secrets: [{ name: "db", env: "A" }] }),
   "--userns": container({ usernsMode: "host" }),
   "service discovery as in Compose": service({ task: { discovery: { links: {} } } }),
   "publishing a port on one address": service({ endpoint: { ports: [{ hostIp: "127.0.0.1" }] } }),
