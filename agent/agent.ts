@@ -85,6 +85,8 @@ export interface AgentOptions {
   readonly stats?: ServeStats;
   /** Serves connections to this node's Docker API that the leader relays. */
   readonly api?: ServeApi | undefined;
+  /** Serves `cp` and `port-forward`. */
+  readonly enter?: TaskSupervisor["stream"];
   /** Receives the cluster's registry credentials. */
   readonly logins?: Pick<ClusterCredentials, "take">;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
@@ -139,7 +141,8 @@ export class Agent {
     const journal = new Journal({ dir: join(options.dir, "journal"), logger });
     const probe: ServeProbe | undefined = networks?.probe?.bind(networks);
     const receiveImage = options.images?.receive.bind(options.images);
-    const serves = { probe, receiveImage, api: options.api, stats: options.stats, volumes: options.volumes?.serve };
+    const { api, enter, stats } = options;
+    const serves = { probe, receiveImage, api, enter, stats, volumes: options.volumes?.serve };
     this.#worker = new TaskSupervisor({
       executor,
       journal,

@@ -59,3 +59,4 @@ export { openBuilder } from "./builder/open.ts";
 export { BuildError } from "./builder/error.ts";
 export type * from "./builder/types.ts";
 export { streamUrl } from "./builder/context/download.ts";
+export { taskAccess } from "./task/remote/access.ts";

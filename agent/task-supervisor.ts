@@ -56,6 +56,8 @@ export interface TaskSupervisorOptions {
   readonly receiveImage?: ServeImage | undefined;
   /** If absent, this node's Docker API cannot be reached through a manager. */
   readonly api?: ServeApi | undefined;
+  /** Serves the files and ports of a task. */
+  readonly enter?: TaskSupervisor["stream"] | undefined;
   /** If absent, this node serves no stats. */
   readonly stats?: ServeStats | undefined;
   /** If absent, this node does not list its volumes. */
@@ -191,6 +193,8 @@ export class TaskSupervisor {
     if (open.kind?.$case === "volumes" && this.#options.volumes) return this.#options.volumes(open.kind.value, signal);
     const entry = this.#entries.get(open.taskId);
     if (entry === undefined) throw notFound(`task ${open.taskId} is not on this node`);
+    const { enter } = this.#options;
+    if (enter && (open.kind?.$case === "copy" || open.kind?.$case === "forward")) return enter(open, input, signal);
     return entry.manager.stream(open, input, signal);
   }
 

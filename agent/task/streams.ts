@@ -6,10 +6,8 @@ import { inChunks } from "../../proto/base/bytes.ts";
 import { invalid, preconditionError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { ExecOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
+import { FRAME_BYTES_MAX } from "../../proto/rpc/stream-frames.ts";
 import { type LogSource, serveLogs } from "./logs.ts";
-
-/** Limit on the data in one frame. */
-const FRAME_BYTES_MAX = 65_536;
 
 export interface StreamSource extends LogSource {
   readonly open: StreamOpen;
@@ -49,6 +47,8 @@ export async function* serveStream(
       yield { frame: { $case: "exit", value: { code: 0 } } };
       return;
     case "api":
+    case "copy":
+    case "forward":
     case "capsules":
     case "figures":
     case "volumes":

@@ -197,6 +197,11 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Show the last hour's events and exit", "tsswarm events --since 1h --until now"],
   ],
   exec: [["Open a shell in a service's task, on any node", "tsswarm exec -it web.1 sh"]],
+  cp: [["Copy a file from a service's task, on any node", "tsswarm cp web.1:/tmp/report.csv ."]],
+  "port-forward": [
+    ["Reach a database at 127.0.0.1:5432", "tsswarm port-forward shop_db 5432"],
+    ["Reach port 80 of one replica at 127.0.0.1:8080", "tsswarm port-forward web.2 8080:80"],
+  ],
   login: [["Log in, and let all nodes pull with these credentials", "tsswarm login --cluster registry.example"]],
   run: [
     ["Run a shell and remove the container afterwards", "tsswarm run --rm -it alpine sh"],

@@ -122,7 +122,7 @@ process.on("SIGTERM", stop);
 process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   // A closed pipe (`| head`) ends the command quietly. Other errors must be reported, or a full disk would silently
   // truncate a backup.
-  if (error.code === "EPIPE") process.exit(0);
+  if (error.code === "EPIPE") process.exit();
   process.stderr.write(`cannot write the output: ${errorText(error)}\n`);
   process.exit(1);
 });

@@ -136,6 +136,11 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => withAt((await import("./why.ts")).addWhy),
   },
   {
+    name: "port-forward",
+    description: "Forward local ports to a task on any node",
+    load: async () => (await import("./port-forward.ts")).addPortForward,
+  },
+  {
     name: "dashboard",
     description: "Open the web dashboard",
     load: async () => (await import("./dashboard/dashboard.ts")).addDashboard,

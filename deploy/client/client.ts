@@ -19,6 +19,8 @@ export interface DaemonClient extends Pick<Transports, "local" | "control"> {
   readonly dial: () => Promise<Hijacked>;
   /** The client of another node, through this daemon. Absent if --node has already selected one. */
   readonly onNode?: (ref: string) => DaemonClient;
+  /** A client that may use any manager of the context, for a command that otherwise stays with the first. */
+  readonly onAnyManager?: () => DaemonClient;
   readonly isRemote: () => Promise<boolean>;
   /** Whether the caller is a viewer or deployer, whose attempts to use node-level objects are denied and audited. */
   readonly isLimitedUser: () => Promise<boolean>;

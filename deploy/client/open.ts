@@ -83,12 +83,16 @@ export function openClient(
       () => undefined,
     );
   };
-  const onNode = (node: string): DaemonClient => {
+  const another = (node?: string): DaemonClient => {
     const other = openClient({ ...target, node }, signal);
     closed.signal.addEventListener("abort", other.close, { once: true });
     return other.client;
   };
-  return { client: target.node === undefined ? { ...client, onNode } : client, prepare, close };
+  return {
+    client: target.node === undefined ? { ...client, onNode: another, onAnyManager: another } : client,
+    prepare,
+    close,
+  };
 }
 
 /** The remote end of ssh:// must reach the daemon of its host, whatever context the account there uses. */

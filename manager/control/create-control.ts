@@ -13,6 +13,7 @@ import type { ClusterControl } from "./cluster-control.ts";
 import { capsules } from "./capsules.ts";
 import { type ClusterDeps, getCluster, updateCluster } from "./cluster.ts";
 import { NetworkDoctor } from "./doctor/doctor.ts";
+import { copyFiles, portForward } from "./streams/copy-forward.ts";
 import { dialNode } from "./streams/dial-node.ts";
 import { type TaskStreams, exec } from "./streams/exec.ts";
 import { getFile, listFiles } from "./secrets/read.ts";
@@ -201,5 +202,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     logs: (request, context) => logs(deps, request, context),
     dialNode: (requests, context) => dialNode(deps, requests, context),
     exec: (requests, context) => exec(deps, requests, context),
+    portForward: (requests, context) => portForward(deps, requests, context),
+    copyFiles: (requests, context) => copyFiles(deps, requests, context),
   };
 }

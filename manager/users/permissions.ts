@@ -105,5 +105,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   watch: "view",
   logs: ["deploy", "service logs", "logs"],
   exec: ["deploy", "exec", "exec"],
+  portForward: ["deploy", "port-forward", "exec"],
+  copyFiles: ["deploy", "cp", "exec"],
   dialNode: ["admin", "--node NODE", "tasks"],
 };

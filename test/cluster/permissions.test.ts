@@ -25,7 +25,7 @@ const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateServi
   dismissBackupAlerts, listDirectoryVolumes, replaceVolume,
   startBackup, listBackups, restoreVolume, restoreVolumes, cancelVolumeRestore, watchBackup,
   startRestoreTest, cancelRestoreTest, cancelVolumeOperation,
-  exec, storeFiles, replicateFiles, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,
+  exec, portForward, copyFiles, storeFiles, replicateFiles, sendImage, resolveImage, POST /networks/create, DELETE /networks/{ref}, POST /secrets/create,
   POST /secrets/{ref}/update, DELETE /secrets/{ref}, POST /configs/create, POST /configs/{ref}/update,
   DELETE /configs/{ref}, POST /services/create, POST /services/{ref}/update, DELETE /services/{ref},
   GET /services/{ref}/logs, GET /tasks/{ref}/logs, listImages, inspectImage, tagImage, removeImage, pushImage,

@@ -131,6 +131,7 @@ export class ContainerFiles {
       await job.next(piece).catch(failed);
     }
     await job.next().catch(failed);
+    checkFilesExist(container, "written");
     container.publish("extract-to-dir");
   }
 
@@ -236,10 +237,10 @@ async function ifItRuns<T>(change: Promise<T>): Promise<T | undefined> {
 }
 
 /** A task's files are removed when it exits, even during a read. A partial result must not look complete. */
-function checkFilesExist(container: EngineContainer): void {
+function checkFilesExist(container: EngineContainer, access = "read"): void {
   const { name, owner } = container.view();
   if (owner === "task" && container.running() === undefined)
-    throw preconditionError(`task ${name} exited while its files were being read`);
+    throw preconditionError(`task ${name} exited while its files were being ${access}`);
 }
 
 function checkPath(path: string): void {

@@ -1,12 +1,10 @@
 // Checks whether one task accepts routers' connections, and redirects them if it listens on another of its addresses.
 
-import { type Listener, type NetworkWorker, dumpListeners, listenersOf } from "../../../native/index.ts";
+import type { Listener, NetworkWorker } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
-import { ipBytes, ipText, stripPrefixLength } from "../../../proto/base/ip.ts";
+import { stripPrefixLength } from "../../../proto/base/ip.ts";
 import type { ClosedPorts } from "../../../proto/gen/route-specs.ts";
-import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
-import { DNS_ADDRESS } from "../dns/rules.ts";
+import { tcpListeners } from "../tcp-listeners.ts";
 import { NamespaceClient } from "../mesh/namespace-client.ts";
 import { probeHost } from "../path/probe-path.ts";
 import type { TaskNetworkState } from "../request.ts";
@@ -17,9 +15,6 @@ export interface PortProbeOptions {
   readonly clock: Clock;
   readonly network: () => TaskNetworkState | undefined;
 }
-
-/** Java opens IPv6 sockets for IPv4 addresses. */
-const MAPPED_PREFIX = Buffer.from("00000000000000000000ffff", "hex");
 
 export class PortProbe {
   readonly #options: PortProbeOptions;
@@ -37,7 +32,7 @@ export class PortProbe {
     const cidr = task?.attachments.find(({ network }) => network.ingress)?.addresses[0];
     if (task === undefined || cidr === undefined) return undefined;
     const ingress = stripPrefixLength(cidr);
-    const listeners = await this.#listeners(task.pid);
+    const listeners = await tcpListeners(this.#options.worker, task.pid);
     const listens = (port: number, addresses: readonly string[]): boolean =>
       listeners.some((each) => each.port === port && addresses.includes(each.address));
     const reached = (port: number): readonly string[] => ["0.0.0.0", this.#redirects.get(port) ?? ingress];
@@ -66,24 +61,4 @@ export class PortProbe {
     await space.nft({ pid }, redirectMessages(ingress, redirects));
     this.#redirects = redirects;
   }
-
-  async #listeners(pid: number): Promise<readonly Listener[]> {
-    const dumps = dumpListeners(PROTOCOL_NUMBER.tcp);
-    const replies = await this.#options.worker
-      .run(dumps.map((dump) => ({ protocol: "sockets", pid, messages: [dump] })))
-      .catch((error: unknown) => {
-        // The task has just exited, or the kernel lacks sock_diag. Connecting still works without it.
-        if (isSwarmError(error)) return [];
-        throw error;
-      });
-    return listenersOf(replies.flat())
-      .map(({ address, port }) => ({ address: unmapped(address), port }))
-      .filter(({ address }) => address !== DNS_ADDRESS);
-  }
-}
-
-function unmapped(address: string): string {
-  const bytes = ipBytes(address);
-  const { length } = MAPPED_PREFIX;
-  return MAPPED_PREFIX.equals(bytes.subarray(0, length)) ? ipText(bytes.subarray(length)) : address;
 }

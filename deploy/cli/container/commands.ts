@@ -19,7 +19,11 @@ export const CONTAINER_COMMANDS: readonly ShortForm[] = [
     "Create an image from a container's changes",
     async () => (await import("./commit-export.ts")).addCommit,
   ),
-  subcommand("cp", "Copy files between a container and the host", async () => (await import("./copy/cp.ts")).addCp),
+  subcommand(
+    "cp",
+    "Copy files between the host and a container, or a task on any node",
+    async () => (await import("./copy/cp.ts")).addCp,
+  ),
   subcommand("create", "Create a container", async () => (await import("./create.ts")).addCreate),
   subcommand(
     "diff",

@@ -19,6 +19,13 @@ import { LOCAL_PERMISSIONS } from "./local-permissions.ts";
 import { LimitedEvents } from "./view/events.ts";
 import { restrictLocalReads } from "./view/local.ts";
 
+/** The calls that enter a task. */
+const TASK_COMMANDS: Partial<Record<keyof ControlService, string>> = {
+  exec: "exec",
+  portForward: "port-forward",
+  copyFiles: "cp",
+};
+
 export class Gate {
   readonly control: Handlers<ControlService>;
   readonly local: Handlers<LocalService>;
@@ -33,10 +40,16 @@ export class Gate {
     this.audit = deps.audit;
     const control = this.#guard(ControlService, deps.control, async (call) => {
       // Forwarding reads the request, which records an exec. A viewer could then push real ones out of the log.
-      if (call.name === "exec") await this.authorize(call.context, ["deploy", "exec", "exec"]);
+      const command = TASK_COMMANDS[call.name];
+      if (command !== undefined) await this.authorize(call.context, ["deploy", command, "exec"]);
       return invoke(deps.control, call);
     });
-    this.control = { ...control, exec: (frames, context) => control.exec(auditedExec(deps, frames, context), context) };
+    this.control = {
+      ...control,
+      exec: (frames, context) => control.exec(auditedExec(deps, frames, context), context),
+      portForward: (frames, context) => control.portForward(auditedExec(deps, frames, context), context),
+      copyFiles: (frames, context) => control.copyFiles(auditedExec(deps, frames, context), context),
+    };
     this.local = this.#guard(LocalService, deps.local, async (call) => {
       const rule = LOCAL_PERMISSIONS[call.name];
       const context = await this.authorize(call.context, rule);

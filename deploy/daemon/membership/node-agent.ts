@@ -11,6 +11,7 @@ import {
   NodeStats,
   receiveImage,
   rejoinHash,
+  taskAccess,
 } from "../../../agent/index.ts";
 import { unavailable } from "../../../proto/base/errors.ts";
 import { Group } from "../../../proto/base/task-group.ts";
@@ -88,6 +89,7 @@ export class NodeAgent {
         };
       },
       api: api && ((open, input, signal) => serveRelayed(api, { open, input }, signal)),
+      enter: taskAccess({ ...components, worker: components.bridge.worker, clock }),
       stats: (open, signal) => this.#stats.serve(open, signal),
       executor: components.executor,
       networks: components.clusterNetworks,

@@ -2,10 +2,10 @@
 // relies on the leader, which admits only admins and managers' local callers and names the one who is calling.
 
 import type { ApiOpen, StreamFrame } from "../../../proto/gen/streams.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
 import { sanitizeUserName } from "../../../proto/rpc/caller.ts";
+import { inputBytes, toFrames } from "../../../proto/rpc/stream-frames.ts";
 import type { Peer } from "../http/server/peer.ts";
-import { connectToApi, toFrames } from "../http/tunnels/connection.ts";
+import { connectToApi } from "../http/tunnels/connection.ts";
 import type { RemoteApi } from "./api.ts";
 
 export async function* serveRelayed(
@@ -18,15 +18,7 @@ export async function* serveRelayed(
   yield { frame: { $case: "started", value: {} } };
   yield* toFrames(
     "stdout",
-    connectToApi((socket) => api.acceptAs(socket, peer), bytesOf(input), signal),
+    connectToApi((socket) => api.acceptAs(socket, peer), inputBytes(input), signal),
   );
   yield { frame: { $case: "exit", value: { code: 0 } } };
-}
-
-async function* bytesOf(frames: AsyncIterable<StreamFrame>): AsyncGenerator<Uint8Array> {
-  for await (const { frame } of frames) {
-    if (frame?.$case === "stdinClosed") return;
-    if (frame?.$case === "stdin") yield frame.value;
-  }
-  throw new SwarmError("Cancelled", "the client disconnected");
 }

@@ -3,10 +3,12 @@
 import { preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { ExecOpen, StreamFrame, StreamOpen, TerminalSize } from "../../../proto/gen/streams.ts";
+import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { FRAME_BYTES_MAX } from "../../../proto/rpc/stream-frames.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { awaitsPorts } from "../../../proto/model/routes/closed-ports.ts";
 import type { Store } from "../../store/store.ts";
@@ -32,7 +34,6 @@ export interface ExecDeps {
 }
 
 const ENV_MAX = 1_024;
-const FRAME_BYTES_MAX = 65_536;
 
 /** The first frame opens the session. Frames then flow both ways until the agent sends an exit or error frame. */
 export async function* exec(
@@ -41,10 +42,34 @@ export async function* exec(
   { signal }: CallContext,
 ): AsyncGenerator<StreamFrame, void, undefined> {
   const frames = requests[Symbol.asyncIterator]();
+  const open = checkOpen(await readOpen(frames, "exec", signal));
+  yield* enterTask(deps, { open, input: checkedInput(frames) }, signal);
+}
+
+export async function readOpen(
+  frames: AsyncIterator<StreamFrame>,
+  command: string,
+  signal: AbortSignal,
+): Promise<StreamOpen> {
   const first = await abortable(frames.next(), signal);
   if (first.done === true || first.value.frame?.$case !== "open")
-    throw fieldError("open", "the first frame of exec must open a task");
-  const open = checkOpen(first.value.frame.value);
+    throw fieldError("open", `the first frame of ${command} must open a task`);
+  return first.value.frame.value;
+}
+
+interface Entry {
+  readonly open: StreamOpen;
+  readonly input: AsyncIterable<StreamFrame>;
+  /** Set if older nodes do not serve the stream. */
+  readonly needs?: { readonly what: string; readonly level: number };
+}
+
+/** Every stream into a running task goes through these checks. */
+export function enterTask(
+  deps: ExecDeps,
+  { input, needs, open }: Entry,
+  signal: AbortSignal,
+): AsyncIterable<StreamFrame> {
   const task = findTask(deps.store.view(), open.taskId);
   deps.admitExec?.(task, open);
   const name = taskName(task);
@@ -53,11 +78,13 @@ export async function* exec(
   const node = deps.store.view().nodes.get(task.nodeId);
   if (node === undefined) throw unavailable(`the node of task ${name} was removed from the cluster`);
   if (isDown(node)) throw unavailable(`node ${nodeName(node)}, which runs task ${name}, is down`);
-  yield* deps.streams.connect(
-    { nodeId: node.id, nodeName: nodeName(node) },
-    { open: { ...open, taskId: task.id }, input: checkedInput(frames) },
-    signal,
-  );
+  const version = node.description.engineVersion;
+  if (needs !== undefined && version !== "" && levelOfVersion(version) < needs.level)
+    throw preconditionError(
+      `${needs.what} needs tsswarm ${firstReleaseOfLevel(needs.level)} or later on node ${nodeName(node)}, which runs ${version}: upgrade it first`,
+    );
+  const target = { nodeId: node.id, nodeName: nodeName(node) };
+  return deps.streams.connect(target, { open: { ...open, taskId: task.id }, input }, signal);
 }
 
 function checkOpen(open: StreamOpen): StreamOpen {
@@ -81,6 +108,10 @@ function checkOpen(open: StreamOpen): StreamOpen {
       throw fieldError("open.volumes", "volumes are listed with the ListClusterVolumes call");
     case "api":
       throw fieldError("open.api", "a node's API is reached with the DialNode call");
+    case "forward":
+      throw fieldError("open.forward", "ports are reached with the PortForward call");
+    case "copy":
+      throw fieldError("open.copy", "files are copied with the CopyFiles call");
     case undefined:
       throw fieldError("open", "the first frame must specify exec or attach");
   }

@@ -16,7 +16,8 @@ import { type PlanDeps, planService } from "../../control/plan/plan.ts";
 import { findFile } from "../../control/secrets/stored.ts";
 import { fileKindName } from "../../control/secrets/validate.ts";
 import { findService } from "../../control/services/services.ts";
-import { exec } from "../../control/streams/exec.ts";
+import { copyFiles, portForward } from "../../control/streams/copy-forward.ts";
+import { type ExecDeps, exec } from "../../control/streams/exec.ts";
 import { logs } from "../../control/streams/logs.ts";
 import { cancelOperation } from "../../control/volumes/cancel.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -55,6 +56,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     return { ...response, warnings: [...result.warnings, ...response.warnings] };
   };
   const admitPlan: PlanDeps["admitPlan"] = (tx) => checkWrites(tx, user, tx.eventsSince(0));
+  const entering: ExecDeps = { ...deps, admitExec: (task, open) => checkExec(new Review(view, user), task, open) };
   return {
     ...intercept(ControlService, () => {
       throw unrestrictedCall(user);
@@ -99,8 +101,9 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
 
     logs: (request, context) => logs({ ...deps, logAccess: logAccess(view, user) }, request, context),
     capsules: (request, context) => ownCapsules({ deps, user }, request, context),
-    exec: (frames, context) =>
-      exec({ ...deps, admitExec: (task, open) => checkExec(new Review(view, user), task, open) }, frames, context),
+    exec: (frames, context) => exec(entering, frames, context),
+    portForward: (frames, context) => portForward(entering, frames, context),
+    copyFiles: (frames, context) => copyFiles(entering, frames, context),
   };
 }
 

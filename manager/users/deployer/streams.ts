@@ -1,8 +1,8 @@
-// A deployer's access to running and finished tasks: exec, logs and capsules.
+// A deployer's access to running and finished tasks: exec, cp, port-forward, logs and capsules.
 
 import type { CapsulesMessage, CapsulesRequest } from "../../../proto/gen/control.ts";
-import { NodeRole } from "../../../proto/gen/specs.ts";
-import type { StreamOpen } from "../../../proto/gen/streams.ts";
+import { Mount_Type, NodeRole } from "../../../proto/gen/specs.ts";
+import { CopyOpen_Action, type StreamOpen } from "../../../proto/gen/streams.ts";
 import { type NormalizedTask, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
@@ -22,10 +22,25 @@ export function checkExec(review: Review, task: NormalizedTask, { kind }: Stream
   requireStack(user, stackOf({ labels }));
   checkTaskAccess(review, { ...normalizeServiceSpec(undefined), name: task.serviceName, labels, task: task.spec });
   if (kind?.$case === "exec" && kind.value.privileged) review.adminOnly("--privileged");
+  if (kind?.$case === "copy" && kind.value.action === CopyOpen_Action.WRITE) checkTmpfs(review, task);
   const node = view.nodes.get(task.nodeId);
   if (user.spec.limits.excludeManagers && node?.spec.role === NodeRole.MANAGER)
     review.reject("it runs on a manager, and the user is excluded from managers");
   review.finish(`enter task ${taskName(task)}`);
+}
+
+/** The kernel charges a file in a tmpfs to its writer, which for `cp` is the daemon and not the task. */
+function checkTmpfs(review: Review, { spec: { container, limits } }: NormalizedTask): void {
+  if (review.user.spec.limits.memoryBytes === undefined) return;
+  let bytes = container.shmBytes;
+  for (const { tmpfsOptions, tmpfsSizeBytes, type } of container.mounts) {
+    const isSized = tmpfsSizeBytes > 0 && !tmpfsOptions.some((option) => /^(size|nr_blocks)=/.test(option));
+    if (type === Mount_Type.TMPFS) bytes += isSized ? tmpfsSizeBytes : Infinity;
+  }
+  if (bytes > limits.memoryBytes)
+    review.reject(
+      'its tmpfs mounts can hold more than its memory limit: give them a smaller size, or copy with "exec -i"',
+    );
 }
 
 export function logAccess(view: ReadTx, user: NormalizedUser): LogAccess {

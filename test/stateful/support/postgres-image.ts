@@ -39,7 +39,7 @@ export const IMAGE_CHANGES: readonly string[] = [
   "STOPSIGNAL SIGINT",
 ];
 
-export type ClientProgram = "psql" | "pg_amcheck" | "pgbench";
+export type ClientProgram = "psql" | "pg_amcheck" | "pg_dump" | "pgbench";
 
 /** The path of a client program on this machine. */
 export function clientProgram(name: ClientProgram): string {

@@ -1,4 +1,4 @@
-// `tsswarm cp`: copies files between a container and the host, or a tar archive on stdin or stdout.
+// `tsswarm cp`: copies files between a container or task and the host, or a tar archive on stdin or stdout.
 
 import { existsSync, lstatSync, mkdirSync, realpathSync } from "node:fs";
 import { dirname, posix, resolve } from "node:path";
@@ -8,6 +8,8 @@ import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import { type Context, warn, writeAll } from "../../context.ts";
 import { linuxPath } from "../../../client/host-files.ts";
 import { pack } from "../../../client/pack.ts";
+import { type RemoteFiles, findFiles } from "../../../client/operations/task/files.ts";
+import { releaseInput } from "../../terminal.ts";
 import { type CopySide, denotesDirectory, inContainer, targetOf } from "./target.ts";
 
 interface CopyFlags {
@@ -18,18 +20,16 @@ interface CopyFlags {
 
 interface Copy extends CopyFlags {
   readonly container: string;
+  readonly files: RemoteFiles;
   readonly inside: string;
   readonly outside: string;
   readonly counted: (archive: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
 }
 
-/** The directory bit of Go's file modes, which the API uses. */
-const DIRECTORY_BIT = 2 ** 31;
-
 export function addCp(command: Command, context: Context): void {
   command
-    .argument("<SRC>", "CONTAINER:PATH, a host path, or - to read a tar archive from STDIN")
-    .argument("<DEST>", "CONTAINER:PATH, a host path, or - to write a tar archive to STDOUT")
+    .argument("<SRC>", "CONTAINER:PATH, TASK:PATH, a host path, or - to read a tar archive from STDIN")
+    .argument("<DEST>", "CONTAINER:PATH, TASK:PATH, a host path, or - to write a tar archive to STDOUT")
     .option("-a, --archive", "Preserve file owners and groups")
     .option("-L, --follow-link", "Follow SRC if it is a symbolic link")
     .option("-q, --quiet", "Do not print the copied size")
@@ -39,7 +39,7 @@ export function addCp(command: Command, context: Context): void {
       const [, container, inside = ""] = source ?? target ?? [];
       if (container === undefined) throw invalid("must specify at least one container source");
       if ([from, to, inside].includes("")) throw invalid("source and destination cannot be empty");
-      await (await context.containers()).inspect(container);
+      const files = await findFiles(context, container);
       let sizeBytes = 0;
       const counted: Copy["counted"] = async function* (archive) {
         for await (const piece of archive) {
@@ -47,8 +47,15 @@ export function addCp(command: Command, context: Context): void {
           yield piece;
         }
       };
-      const copy = { ...flags, container, inside, counted, outside: linuxPath(source === null ? from : to) };
-      await (source === null ? copyIn : copyOut)(context, copy);
+      const copy = { ...flags, container, files, inside, counted, outside: linuxPath(source === null ? from : to) };
+      // A closed pipe ends the process at once, and must not look like a complete copy.
+      context.exit(1);
+      try {
+        await (source === null ? copyIn : copyOut)(context, copy);
+      } finally {
+        if (from === "-") releaseInput(context);
+      }
+      context.exit(0);
       if (flags.quiet !== true && to !== "-" && context.stdout.isTTY === true)
         warn(context, `Successfully copied ${printDecimalBytes(sizeBytes)} to ${to}`);
     });
@@ -56,10 +63,9 @@ export function addCp(command: Command, context: Context): void {
 
 async function copyOut(context: Context, copy: Copy): Promise<void> {
   const { container, inside, outside } = copy;
-  const from = await containerSide(context, copy, copy.followLink ?? denotesDirectory(inside));
+  const from = await containerSide(copy, copy.followLink ?? denotesDirectory(inside));
   if (from.kind === "absent") throw notFound(`Could not find the file ${inside} in container ${container}`);
-  const containers = await context.containers();
-  const read = (path: string): Promise<AsyncIterable<Buffer>> => containers.readArchive(container, path);
+  const { read } = copy.files;
   if (outside === "-") {
     for await (const piece of await read(copy.followLink === true ? from.path : inside))
       await writeAll(context.stdout, piece);
@@ -79,10 +85,9 @@ async function copyOut(context: Context, copy: Copy): Promise<void> {
 
 async function copyIn(context: Context, copy: Copy): Promise<void> {
   const { container, inside, outside } = copy;
-  const to = await containerSide(context, copy, true);
-  const containers = await context.containers();
+  const to = await containerSide(copy, true);
   const put = (path: string, archive: AsyncIterable<Uint8Array>): Promise<void> =>
-    containers.writeArchive(container, { path, archive: copy.counted(archive), keepOwners: copy.archive === true });
+    copy.files.write({ path, archive: copy.counted(archive), keepOwners: copy.archive === true });
   if (outside === "-") {
     if (to.kind !== "folder") throw invalid(`destination "${container}:${inside}" must be a directory`);
     return put(to.path, context.stdin);
@@ -107,13 +112,13 @@ function hostSide(typed: string, follows: boolean): CopySide {
   return { typed, path, kind: found.isDirectory() ? "folder" : "other", isHost: true };
 }
 
-async function containerSide(context: Context, copy: Copy, follows: boolean): Promise<CopySide> {
+async function containerSide(copy: Copy, follows: boolean): Promise<CopySide> {
   const [typed, path] = [copy.inside, posix.resolve("/", copy.inside)];
   try {
-    const { mode, linkTarget } = await (await context.containers()).statPath(copy.container, path);
-    if (!follows || linkTarget === "") return { typed, path, kind: mode >= DIRECTORY_BIT ? "folder" : "other" };
+    const { isDirectory, linkTarget } = await copy.files.stat(path);
+    if (!follows || linkTarget === "") return { typed, path, kind: isDirectory ? "folder" : "other" };
     return {
-      ...(await containerSide(context, { ...copy, inside: posix.resolve(posix.dirname(path), linkTarget) }, false)),
+      ...(await containerSide({ ...copy, inside: posix.resolve(posix.dirname(path), linkTarget) }, false)),
       typed,
     };
   } catch (error) {

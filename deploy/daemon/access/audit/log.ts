@@ -50,6 +50,11 @@ export class AuditLog {
     return this.#write(this.#execs, caller, { action, target, detail: program ?? "" });
   }
 
+  /** Records another kind of access to a task. Never rejects. */
+  access(caller: Caller, action: Action): Promise<void> {
+    return this.#write(this.#execs, caller, action);
+  }
+
   /** Never rejects. */
   async denial(caller: Caller, call: string, reason: string): Promise<void> {
     const minute = Math.floor(this.#options.clock.monotonicMs() / MINUTE_MS);

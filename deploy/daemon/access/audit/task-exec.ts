@@ -1,7 +1,7 @@
-// Records an exec or attach in a task before the request reaches the leader.
+// Records an exec, attach, copy or port forward in a task before the request reaches the leader.
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
-import type { StreamFrame } from "../../../../proto/gen/streams.ts";
+import { CopyOpen_Action, type StreamFrame, type StreamOpen } from "../../../../proto/gen/streams.ts";
 import { normalizeTask } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
@@ -28,7 +28,16 @@ export function auditedExec(
     isFirst = false;
     if (frame?.$case !== "open") return;
     const { kind, taskId } = frame.value;
-    const program = kind?.$case === "exec" ? (kind.value.args[0] ?? "") : undefined;
-    await audit.exec(context.caller, `task ${await nameOf(taskId)}`, program);
+    const entry = entryOf(kind);
+    if (entry !== undefined) await audit.access(context.caller, { ...entry, target: `task ${await nameOf(taskId)}` });
   });
+}
+
+function entryOf(kind: StreamOpen["kind"]): { readonly action: string; readonly detail: string } | undefined {
+  if (kind?.$case === "exec") return { action: "exec", detail: kind.value.args[0] ?? "" };
+  if (kind?.$case === "forward") return { action: "port-forward", detail: kind.value.ports.join(", ") };
+  if (kind?.$case !== "copy") return { action: "attach", detail: "" };
+  const { action, path } = kind.value;
+  if (action === CopyOpen_Action.STAT) return undefined;
+  return { action: "cp", detail: `${action === CopyOpen_Action.READ ? "from" : "to"} ${path}` };
 }

@@ -1,12 +1,8 @@
-// A new connection to this node's Docker API as a pair of byte streams, and those bytes as stream frames.
+// A new connection to this node's Docker API as a pair of byte streams.
 
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { socketPair } from "../../../../native/index.ts";
-import { inChunks } from "../../../../proto/base/bytes.ts";
-import type { StreamFrame } from "../../../../proto/gen/streams.ts";
-
-const FRAME_BYTES_MAX = 65_536;
 
 /**
  * Yields the server's output until it closes the connection. The end of `input` half-closes the connection. A kernel
@@ -39,13 +35,4 @@ export async function* connectToApi(
 async function feed(socket: Socket, input: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
   for await (const piece of input) if (!socket.write(piece)) await once(socket, "drain", { signal });
   socket.end();
-}
-
-export async function* toFrames(
-  $case: "stdin" | "stdout",
-  pieces: AsyncIterable<Uint8Array>,
-): AsyncGenerator<StreamFrame> {
-  for await (const piece of pieces) {
-    for (const chunk of inChunks(piece, FRAME_BYTES_MAX)) yield { frame: { $case, value: chunk } };
-  }
 }

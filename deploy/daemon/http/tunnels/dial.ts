@@ -3,11 +3,12 @@
 import { abortable } from "../../../../proto/base/abort.ts";
 import { SwarmError, hasReason, unavailable } from "../../../../proto/base/errors.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
+import { toFrames } from "../../../../proto/rpc/stream-frames.ts";
 import type { Backend, Route } from "../route.ts";
 import { HttpError } from "../server/errors.ts";
 import type { ApiRequest } from "../server/request.ts";
 import { type BodyChunks, prefetchFirst } from "../server/response.ts";
-import { connectToApi, toFrames } from "./connection.ts";
+import { connectToApi } from "./connection.ts";
 
 type Talk = (input: AsyncIterable<Uint8Array>) => BodyChunks;
 

@@ -187,5 +187,6 @@ test("every file that waits through follow.ts has a row", () => {
       /\b(follow|poll|retry|watch)\b[^;]*\} from "[^"]*\/follow\.ts"/.test(text.replace(/^\/\/.*/gm, "")),
     )
     .map(({ path }) => path.replace(/^deploy\/(client\/operations\/)?|\.ts$/g, ""));
-  assert.deepEqual(users.sort(), ROWS.flatMap(([, , ...files]) => files).sort());
+  // port-forward runs until Ctrl-C, so port-forward.test.ts covers its outages.
+  assert.deepEqual(users.sort(), [...ROWS.flatMap(([, , ...files]) => files), "task/forwarder"].sort());
 });

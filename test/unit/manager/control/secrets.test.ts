@@ -177,6 +177,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   watch: { kinds: [], serviceId: "", includePresent: true },
   logs: { serviceRef: "", taskRefs: ["task"], follow: false, tail: 1, sinceMs: 0, stdout: true, stderr: true },
   exec: (async function* () {})(),
+  portForward: (async function* () {})(),
+  copyFiles: (async function* () {})(),
 };
 
 /** Collects a call's entire output: its response, its stream's messages until it blocks, or its error. */

@@ -4,8 +4,14 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { CapsulesRequest, LogsRequest } from "../../../../../proto/gen/control.ts";
-import { NodeRole } from "../../../../../proto/gen/specs.ts";
-import { Capsule, ExecOpen, type StreamFrame, type StreamOpen } from "../../../../../proto/gen/streams.ts";
+import { Mount, Mount_Type, NetworkAttachmentConfig, NodeRole } from "../../../../../proto/gen/specs.ts";
+import {
+  Capsule,
+  CopyOpen_Action,
+  ExecOpen,
+  type StreamFrame,
+  type StreamOpen,
+} from "../../../../../proto/gen/streams.ts";
 import { offerCapsule } from "../../../../../proto/model/monitoring/capsules.ts";
 import { lineRecord, lineSeries, listingRecord, listingSeries } from "../../../../../proto/model/redis/logs.ts";
 import { MemorySink } from "../../../../support/agent/memory-sink.ts";
@@ -55,6 +61,53 @@ test("exec and attach need a task that the user could have started", async () =>
   await assertDenied(enter("shop_web", exec), /runs on a manager/);
   assert.deepEqual(contacted, ["shop_web", "shop_web", "shop_backup"]);
 });
+
+const COPY = { $case: "copy", value: { action: CopyOpen_Action.WRITE, path: "/", keepOwners: false } } as const;
+const FORWARD = { $case: "forward", value: { ports: [80], user: "" } } as const;
+
+for (const [call, kind] of [
+  ["copyFiles", COPY],
+  ["portForward", FORWARD],
+] as const)
+  test(`${call} has the checks of exec, and needs an upgraded node`, async () => {
+    const { bench, contacted } = await open();
+    const enter = (name: string, rpc: typeof call | "exec" = call): Promise<unknown> => {
+      const frame = { $case: "open", value: { taskId: taskOf(bench, name), kind } };
+      return Array.fromAsync(bench.ci[rpc](Readable.from([{ frame }]), LOCAL));
+    };
+    const setNodes = (engineVersion: string, role: NodeRole = NodeRole.WORKER): void => {
+      for (const id of ["n1", "n2", "n3"])
+        bench.fake.changeNode(id, (node) => ({
+          ...node,
+          spec: { ...node.spec, role },
+          description: { ...node.description, engineVersion },
+        }));
+    };
+    await bench.createAsAdmin(
+      service({}, { networks: [NetworkAttachmentConfig.create({ target: "host" })] }, { name: "shop_host" }),
+    );
+    await bench.create(
+      service({ mounts: [Mount.create({ type: Mount_Type.TMPFS, target: "/t" })] }, {}, { name: "shop_tmp" }),
+    );
+    bench.fake.settle();
+    setNodes("0.3.0");
+    await assert.rejects(enter("shop_web"), /needs tsswarm 0.4.0 or later on node .*, which runs 0.3.0/);
+    setNodes("0.4.0");
+    await assert.rejects(enter("shop_web", "exec"), { code: "InvalidArgument" });
+    await assertDenied(enter("bank_db"), /no access to stack bank/);
+    await assertDenied(enter("shop_backup"), /bind=\/srv/);
+    await assertDenied(enter("shop_host"), /network=host/);
+    await enter("shop_tmp");
+    bench.limit({ memoryBytes: 2 ** 30 });
+    await enter("shop_web");
+    if (kind === COPY) await assertDenied(enter("shop_tmp"), /tmpfs mounts can hold more than its memory limit/);
+    bench.limit({ requireUserns: true });
+    await assertDenied(enter("shop_web"), /it has no user namespace/);
+    setNodes("0.4.0", NodeRole.MANAGER);
+    bench.limit({ excludeManagers: true });
+    await assertDenied(enter("shop_web"), /runs on a manager/);
+    assert.deepEqual(contacted, ["shop_tmp", "shop_web"]);
+  });
 
 test("logs come only from the user's stacks, also from Redis under a name that was reused", async () => {
   const { bench, contacted, redis } = await open();
