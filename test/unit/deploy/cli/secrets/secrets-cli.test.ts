@@ -68,7 +68,7 @@ test("a reference is the same whether it comes from the flag or from Docker's JS
       `/a,b=${round}`,
     ];
     const reference = parseFileReference(`Source=db,"target=${target}",uid=${uid},mode=0${mode.toString(8)}`);
-    assert.deepEqual(reference, { id: "", name: "db", version: 0, target, uid, gid: "", mode });
+    assert.deepEqual(reference, { id: "", name: "db", version: 0, target, uid, gid: "", mode, env: undefined });
     assert.deepEqual(readReferences(Fields.of({ Configs: referencesJson([reference], "Config") }), "Config"), [
       reference,
     ]);
