@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openLaptop } from "./support/laptop.ts";
 import { openTestLab } from "./support/test-lab.ts";
 import { eventually } from "./support/timeouts.ts";
@@ -29,6 +30,13 @@ test("port-forward reaches every address of the task, half-closes, and reports a
   assert.equal(await dev.ok("busybox nc 127.0.0.1 84 < in/data"), await dev.ok("sha256sum < in/data"));
   assert.match((await dev.run("curl -sS 127.0.0.1:85")).stderr, /reset by peer/);
   await forward.until(/nothing in the task listens on port 85/);
+});
+
+test("root forwards to a named task through a follower's socket", async (t) => {
+  const root = dev.start(`tsswarm -H unix://${labNodePaths(lab.lab.name, "m2").socket} port-forward shop_web.1 0:84`);
+  t.after(() => root.child.kill());
+  const [, port] = await root.until(/Forwarding 127.0.0.1:(\d+) /);
+  assert.equal(await dev.ok(`busybox nc 127.0.0.1 ${port} < in/data`), await dev.ok("sha256sum < in/data"));
 });
 
 test("200 connections are open at once, and exec and logs still work", async (t) => {
@@ -82,6 +90,12 @@ async function startUpload(): Promise<ReturnType<typeof dev.start>> {
   await new Promise((resolve) => upload.child.stdin.on("error", resolve).write(archive().subarray(0, 4e6), resolve));
   return upload;
 }
+
+test("Ctrl-C fails a copy", async () => {
+  const upload = await startUpload();
+  upload.child.kill("SIGINT");
+  assert.equal(await upload.exited, 130);
+});
 
 test("new connections follow a replaced task, and a copy into the old one fails", async () => {
   const [old, upload] = [await taskId(), await startUpload()];

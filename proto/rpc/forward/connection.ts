@@ -49,21 +49,27 @@ export class Connection {
     if (this.signal.aborted) return;
     switch (event?.$case) {
       case "connected":
-        return this.#connected.raise();
+        this.#connected.raise();
+        return;
       case "data":
         if (this.#receivableBytes <= 0) throw invalid("a forwarded connection exceeded its window");
         this.#receivableBytes -= event.value.length + OVERHEAD_BYTES;
         // A view would retain the whole buffer that the frame arrived in.
-        return this.#inbox.put(new Uint8Array(event.value), this.signal);
+        await this.#inbox.put(new Uint8Array(event.value), this.signal);
+        return;
       case "consumed":
         this.#sendableBytes += event.value;
-        return this.#consumed.raise();
+        this.#consumed.raise();
+        return;
       case "end":
-        return this.#inbox.end();
+        this.#inbox.end();
+        return;
       case "done":
-        return this.#done.raise();
+        this.#done.raise();
+        return;
       case "reset":
-        return this.abort(new SwarmError(event.value.code as ErrorCode, event.value.message));
+        this.abort(new SwarmError(event.value.code as ErrorCode, event.value.message));
+        return;
       case "connect":
       case undefined:
         throw invalid("unexpected frame on a forwarded connection");

@@ -71,7 +71,10 @@ export class Forwarder {
         const stream = this.#stream;
         let failure: unknown = this.#noTask();
         try {
-          if (stream !== undefined) return await stream.forward(socket, port);
+          if (stream !== undefined) {
+            await stream.forward(socket, port);
+            return;
+          }
         } catch (error) {
           failure = error;
         }

@@ -58,7 +58,8 @@ async function cp(words: readonly string[], members: readonly string[] = []): Pr
     },
   };
   const command = new Command();
-  windows.addCp(command, { containers: () => Promise.resolve(containers), stdout: {} } as unknown as Context);
+  const client = { containers: () => Promise.resolve(containers), isLimitedUser: () => Promise.resolve(false) };
+  windows.addCp(command, { ...client, stdout: {}, exit: () => undefined } as unknown as Context);
   await command.parseAsync(words, { from: "user" });
   return received;
 }
