@@ -59,6 +59,7 @@ import { neededAmong } from "./store/image-needs.ts";
 import type { Store } from "./store/store.ts";
 import { DashboardRoute } from "./routing/dashboard-route.ts";
 import { UserDirectory } from "./users/directory.ts";
+import { pauseExpiriesAsLeader } from "./backup/pause-expiries.ts";
 
 export class Manager implements GroupManager {
   readonly nodeId: string;
@@ -82,6 +83,8 @@ export class Manager implements GroupManager {
   readonly #leadership: LeaderLocator;
   readonly #services: ManagerServices;
   readonly #removed: AbortController = new AbortController();
+  /** Its log may lack the cluster's last changes. */
+  #wasForced = false;
 
   private constructor(options: GroupManagerOptions, deps: OpenState) {
     const { log, network, store } = deps;
@@ -149,7 +152,9 @@ export class Manager implements GroupManager {
    */
   static async forceNewCluster(options: GroupManagerOptions, signal: AbortSignal): Promise<Manager> {
     const storage = await openForcedStorage(options, signal);
-    return Manager.#openOn(storage, { options, contacts: [] }, signal);
+    const manager = await Manager.#openOn(storage, { options, contacts: [] }, signal);
+    manager.#wasForced = true;
+    return manager;
   }
 
   /**
@@ -246,6 +251,7 @@ export class Manager implements GroupManager {
     const self = { log: this.#log, membership: this.#services.membership, caller: this.#self };
     const group = new Group(signal);
     group.spawn((stop) => this.#log.run(stop));
+    if (this.#wasForced) group.spawn((stop) => pauseExpiriesAsLeader({ ...deps, clock }, stop));
     group.spawn((stop) => this.#historyStore.run(() => segmentSources(this.#log, this.#peers), stop));
     group.spawn((stop) =>
       runLeaderTerms(
@@ -256,6 +262,7 @@ export class Manager implements GroupManager {
           acme: outside(clock, this.#options.acmeHttp),
           repositories: this.#options.repositories,
           imageExporter: this.#options.imageExporter,
+          audit: this.#options.audit,
           advertiseAddr,
           redis,
           clock,

@@ -31,6 +31,7 @@ import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
 import type { DashboardRoute } from "./routing/dashboard-route.ts";
 import type { UserDirectory } from "./users/directory.ts";
+import type { Audit } from "./leader/expiry-audit.ts";
 
 export interface GroupManagerOptions {
   /** The daemon's state directory. The manager uses `manager/` in it. */
@@ -54,6 +55,7 @@ export interface GroupManagerOptions {
   /** If unset, backup destinations cannot be used. */
   readonly repositories?: Repositories | undefined;
   readonly imageExporter?: ImageExporter | undefined;
+  readonly audit?: Audit | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

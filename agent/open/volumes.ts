@@ -20,7 +20,10 @@ export interface VolumeComponents {
   readonly volumePlugins: VolumePlugins;
 }
 
-type ContainerAccess = Pick<Parameters<typeof jobHandlers>[0], "containers" | "fetchSeed" | "runTestCommand">;
+type ContainerAccess = Pick<
+  Parameters<typeof jobHandlers>[0],
+  "containers" | "fetchSeed" | "removeImages" | "runTestCommand"
+>;
 
 export function createVolumes(options: SubsystemOptions, events: EventBus, access: ContainerAccess): VolumeComponents {
   const { clock, isMember, random, runDir, signal, stateDir } = options;

@@ -1,4 +1,4 @@
-// The handler of the job that deletes a stack's volume from this node.
+// The handlers of the jobs that delete a stack's volumes and images from this node.
 
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -9,6 +9,9 @@ import { isExternal } from "./backends.ts";
 import type { LocalVolumes } from "./local.ts";
 import type { VolumeRecord } from "./record.ts";
 import type { JobHandler } from "./types.ts";
+import type { BuiltImage } from "../../proto/gen/volume-jobs.ts";
+
+export type RemoveImages = (images: readonly BuiltImage[], signal: AbortSignal) => Promise<void>;
 
 const RETRY_MS = 500;
 
@@ -30,6 +33,15 @@ export function removeHandler({ clock, volumes }: Readonly<{ clock: Clock; volum
       } catch (error) {
         if (!isSwarmError(error, "NotFound")) throw error;
       }
+      return {};
+    },
+  };
+}
+
+export function removeImagesHandler(remove: RemoveImages): JobHandler {
+  return {
+    async run({ job: { work }, signal }) {
+      if (work?.$case === "removeImages") await remove(work.value.images, signal);
       return {};
     },
   };

@@ -146,6 +146,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   up: [
     ["Deploy the project in this directory", "tsswarm up"],
     ["Preview the changes", "tsswarm up --plan"],
+    ["Deploy a pull request for three days", "tsswarm up -p pr-123 --expires 3d"],
     ["Deploy a second instance with its own settings", "tsswarm up -p staging --env-file staging.env"],
   ],
   "stack deploy": [

@@ -17,12 +17,14 @@ import { DiskPressure } from "./host/disk-pressure.ts";
 import { claimStorage } from "./host/storage.ts";
 import type { DaemonOptions } from "./settings/options.ts";
 import { registryOptions } from "./settings/registry-settings.ts";
+import type { AuditLog } from "./access/audit/log.ts";
 
 /** A credential helper may have to query an external password store. */
 const CREDENTIAL_HELPER_MS = 10_000;
 
 export interface DaemonContext {
   readonly options: DaemonOptions;
+  readonly audit: AuditLog;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

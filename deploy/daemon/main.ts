@@ -69,7 +69,8 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
   const imagePort = await chooseImagePort(options, { isStateKnown, hasDockerd: isInstalled("dockerd", process.env) });
   await claimSocket(options.socket, "--socket");
   const supervisor = takeSupervisor(process.env, process.pid);
-  const context = { options: { ...options, imagePort }, clock: systemClock, random: systemRandom, logger };
+  const audit = new AuditLog({ stateDir: options.stateDir, clock: systemClock, logger: logger.child("access") });
+  const context = { options: { ...options, imagePort }, audit, clock: systemClock, random: systemRandom, logger };
   logger.info("starting", { version: VERSION, pid: process.pid, state: options.stateDir });
   // A daemon that `tsswarm system shutdown` starts only stops the containers, and serves no API.
   const isShutdown = process.env[SHUTDOWN_VARIABLE] === "1";
@@ -134,8 +135,7 @@ interface Daemon extends DaemonContext {
 
 /** Serves both local APIs until the signal aborts. */
 async function serveApis(daemon: Daemon, signal: AbortSignal): Promise<void> {
-  const { api, components, logger, node, options, supervisor } = daemon;
-  const audit = new AuditLog({ stateDir: options.stateDir, clock: systemClock, logger: logger.child("access") });
+  const { api, audit, components, logger, node, options, supervisor } = daemon;
   const gate = new Gate({
     control: controlHandlers(node),
     local: localHandlers(node, components, audit),

@@ -27,6 +27,7 @@ import { ROLE_NAMES } from "../../proto/model/users/user.ts";
 import { restoreTestStatusOf } from "../../proto/model/volume/restore-test.ts";
 import { type Note, noteOf } from "../../proto/model/note.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
+import { expiryStatusOf, printLifetime } from "../../proto/model/service/expiry.ts";
 
 /** Undefined and empty values are omitted. */
 export type Attributes = Readonly<Record<string, string | number | Note | undefined>>;
@@ -168,6 +169,11 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     about: { name: stack, number, operation: isRemoval ? "remove" : "deploy" },
     facts: { state: enumValueName(Deployment_State, state) },
     details: { reason: noteOf(reason, why) },
+  }),
+  expiration: (expiry) => ({
+    type: "expiry",
+    about: { name: expiry.stack, stack: expiry.stack, lifetime: printLifetime(expiry.lifetimeMs) },
+    facts: { state: expiryStatusOf(expiry), renewals: expiry.renewals },
   }),
   deploymentStep: ({ action, deploymentId, kind, message, name, state, why }, find) => ({
     type: "step",

@@ -11,6 +11,7 @@ import { changedFields } from "./changed-fields.ts";
 import { type Attributes, type Find, OUTLINES, onNode } from "./attributes.ts";
 import { owningStack } from "./owning-stack.ts";
 import { updateTransition } from "./update-event.ts";
+import { expiryStatusOf } from "../../proto/model/service/expiry.ts";
 
 const VALUE_LENGTH_MAX = 1_000;
 
@@ -37,7 +38,7 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
     });
   }
   for (const change of changes) {
-    if (isHidden(change) || isJobProgress(change) || isReplicaRefresh(change)) continue;
+    if (isHidden(change) || isJobProgress(change) || isReplicaRefresh(change) || isCountdown(change)) continue;
     const draft = draftOf(change, find);
     const stack = owningStack(view, { $case: change.kind, value: change.object } as never);
     drafts.push(stack === undefined ? draft : { ...draft, attributes: { ...draft.attributes, stack } });
@@ -61,6 +62,11 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
 function isJobProgress({ action, kind, object, old }: StoreEvent): boolean {
   if (kind !== "volumeJob" || action !== "update") return false;
   return old?.status.state === object.status.state && old.status.error === object.status.error;
+}
+
+function isCountdown({ action, kind, object, old }: StoreEvent): boolean {
+  if (kind !== "expiration" || action !== "update" || old === undefined) return false;
+  return old.renewals === object.renewals && expiryStatusOf(old) === expiryStatusOf(object);
 }
 
 function isReplicaRefresh({ action, kind, object, old }: StoreEvent): boolean {

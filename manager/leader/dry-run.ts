@@ -86,7 +86,9 @@ class Simulation {
     this.#serviceIds = serviceIds;
     this.#now = clock.now();
     // A backup schedule always has a next run, so the simulation would never come to rest.
-    this.#passes = leaderPasses(() => newId(random)).filter(({ name }) => !["backups", "restore tests"].includes(name));
+    this.#passes = leaderPasses(() => newId(random)).filter(
+      ({ name }) => !["backups", "restore tests", "expiry", "expired data"].includes(name),
+    );
     this.#runner = new PassRunner({ passes: this.#passes, logger, strict: true });
   }
 

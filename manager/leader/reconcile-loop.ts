@@ -53,6 +53,8 @@ import { NeedsPass } from "../volumes/placement/needs-pass.ts";
 import { ReplicaPass } from "../volumes/replicas/replica-pass.ts";
 import { MovePass } from "../volumes/moves/pass.ts";
 import { RecoveryPass } from "../volumes/recovery/pass.ts";
+import { DeletionPass } from "../stacks/expiry/deletion-pass.ts";
+import { ExpiryPass } from "../stacks/expiry/pass.ts";
 
 export interface PassDeps extends RollbackDeps {
   /** Without it, traffic canaries see no requests. */
@@ -103,6 +105,8 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new RebalancePass(newTaskId),
     new AllocatePass(newTaskId),
     new SchedulePass(),
+    new ExpiryPass(newTaskId),
+    new DeletionPass(newTaskId),
     new PrunePass(),
     new PruneJoinTokensPass(),
     new ReapPass(),

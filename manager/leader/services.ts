@@ -53,6 +53,7 @@ import { RoleManager } from "../membership/role-manager.ts";
 import type { Store } from "../store/store.ts";
 import { authorizeControl } from "../users/authorize-control.ts";
 import type { AdmissionDeps } from "../users/images/admit.ts";
+import { type Audit, auditExpiries } from "./expiry-audit.ts";
 
 export interface LeaderServicesOptions {
   readonly term: number;
@@ -66,6 +67,7 @@ export interface LeaderServicesOptions {
   readonly verifyImage?: AdmissionDeps["verifyImage"];
   readonly repositories?: Repositories | undefined;
   readonly imageExporter?: ImageExporter | undefined;
+  readonly audit?: Audit | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -212,6 +214,7 @@ export class LeaderServices {
   async run(): Promise<void> {
     const { clock, log, logger, random, store } = this.#options;
     const group = new Group(this.signal);
+    const stopAuditing = auditExpiries(store, this.#options.audit);
     const joining = this.#joining;
     const roles = new RoleManager({ store, log, clock, random, joining, logger: logger.child("roles") });
     group.spawn((stop) => recordElection({ clock, store }, { nodeId: log.self.nodeId, term: this.term }, stop));
@@ -250,6 +253,7 @@ export class LeaderServices {
     try {
       await group.join();
     } finally {
+      stopAuditing();
       this.end(unavailable("the manager is stopping"));
     }
   }

@@ -18,6 +18,7 @@ import { isTerminatedOrLost } from "../orchestrator/slots.ts";
 import { liveService } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { type Turn, attempt, updateDeployment, updateStep, write } from "./turn.ts";
+import { hasExpired } from "../../proto/model/service/expiry.ts";
 
 const FAILURES_NAMED_MAX = 10;
 
@@ -38,7 +39,8 @@ export function advanceRemoval(turn: Turn): void {
   for (const step of services) if (step.state === StepState.WAITING) removeService(turn, step, StepState.DONE);
   if (!turn.isOverdue && !services.every((step) => hasStopped(turn.tx, step))) return;
   for (const step of steps) if (step.kind !== StepKind.SERVICE && step.state === StepState.WAITING) release(turn, step);
-  finish(turn, DeploymentState.COMPLETE);
+  // The expiry pass finishes its removals, once the data is gone too.
+  if (!turn.tx.expirations.byStack(turn.deployment.stack).some(hasExpired)) finish(turn, DeploymentState.COMPLETE);
 }
 
 export function removeService(turn: Turn, step: NormalizedStep, state: StepState): void {
@@ -80,7 +82,7 @@ export function finish(turn: Turn, state: DeploymentState): void {
     updateDeployment(turn, { ...deployment, state });
     return;
   }
-  const subcommand = state === DeploymentState.COMPLETE ? "remove" : "roll back";
+  const subcommand = state === DeploymentState.ROLLED_BACK ? "roll back" : "remove";
   const lines = failed
     .slice(0, FAILURES_NAMED_MAX)
     .map((step) => compose(`failed to ${subcommand} ${stepTitle(step)}: `, noteOf(step.message, step.why)));

@@ -39,7 +39,7 @@ export function currentStep({ tx }: Turn, step: NormalizedStep): NormalizedStep 
 }
 
 /** Runs `action` atomically. If it does not fit, undoes it and throws TransactionFull. */
-export function write({ tx, limit }: Turn, action: () => void): void {
+export function write({ tx, limit }: Pick<Turn, "limit" | "tx">, action: () => void): void {
   const isFirst = tx.changeCount === 0;
   tx.nested(() => {
     action();

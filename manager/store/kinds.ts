@@ -58,7 +58,7 @@ import {
   normalizeService,
   normalizeTask,
 } from "../../proto/model/objects.ts";
-import { Deployment, DeploymentStep } from "../../proto/gen/stacks.ts";
+import { Deployment, DeploymentStep, StackExpiry } from "../../proto/gen/stacks.ts";
 import { type NormalizedStep, type NormalizedDeployment, withMeta } from "../../proto/model/service/stack.ts";
 import { Alert, Webhook, WebhookMessage } from "../../proto/gen/alerts.ts";
 import type {
@@ -72,6 +72,7 @@ import { type KindDescriptor, type KindName, by } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
 import { isTemplate } from "../../proto/model/task/template.ts";
+import type { NormalizedExpiry } from "../../proto/model/service/expiry.ts";
 
 export const ANY_TEMPLATE = "{{";
 
@@ -167,6 +168,7 @@ interface Types {
     readonly object: NormalizedStep;
     readonly lookups: { readonly byDeployment: string; readonly byObject: string; readonly byFollowed: string };
   };
+  readonly expiration: { readonly object: NormalizedExpiry; readonly lookups: { readonly byStack: string } };
   readonly userCa: { readonly object: NormalizedUserCa; readonly lookups: unknown };
   readonly user: { readonly object: NormalizedUser; readonly lookups: { readonly byName: string } };
   readonly webhook: { readonly object: NormalizedWebhook; readonly lookups: unknown };
@@ -399,6 +401,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
         requestedKey: (name) => name,
       },
     },
+    secrets: {},
+  },
+  expiration: {
+    message: StackExpiry,
+    normalize: withMeta,
+    lookups: { byStack: by(({ stack }) => stack) },
     secrets: {},
   },
   redisSetting: {

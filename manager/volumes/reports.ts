@@ -84,8 +84,9 @@ function storeReport(
           path: report.directory.path.slice(0, PATH_LENGTH_MAX),
           content: report.directory.content.slice(0, HASH_LENGTH_MAX),
         };
+  const isOther = report.removed || (copy.expiryId !== undefined && report.createdAtMs !== copy.createdAtMs);
   const after = report.present
-    ? withConflict(tx, node, present(report.removed ? blank(copy) : copy, { ...report, stack, directory }))
+    ? withConflict(tx, node, present(isOther ? blank(copy) : copy, { ...report, stack, directory }))
     : absent(copy, report);
   const next =
     after !== undefined && report.present ? withReportedOrigin({ before: copy, after }, report, tx.atMs) : after;
@@ -99,7 +100,7 @@ function storeReport(
 function blank(copy: NormalizedVolumeCopy): NormalizedVolumeCopy {
   // The staged copy of a pending activation does not depend on the volume that it replaces.
   if (awaitsStagedCopy(copy)) return { ...copy, disk: undefined };
-  const epochs = { disk: undefined, activation: undefined, retirement: undefined };
+  const epochs = { disk: undefined, activation: undefined, retirement: undefined, expiryId: undefined };
   return { ...copy, ...epochs, homeOf: [], needs: [], hasData: false, stale: false, missing: false, inConflict: false };
 }
 

@@ -12,6 +12,7 @@ import { NEWER_VALUES } from "./service/newer-values.ts";
 import { HOST_GATEWAY } from "./task/host-name.ts";
 import { LEVEL } from "./levels.ts";
 import { RECOVERY } from "./recovery.ts";
+import { STACK_EXPIRY } from "./service/expiry.ts";
 
 /** Older nodes use the image's name. */
 export const IMAGE_DIGEST: Feature = {
@@ -404,6 +405,7 @@ export const FEATURES: readonly Feature[] = [
   GATEWAY_HOSTS,
   REDIS_LOGS,
   STACKS,
+  STACK_EXPIRY,
   NEARLY_FULL,
   SHUTTING_DOWN,
   WEBHOOKS,

@@ -4,12 +4,14 @@
 import type { ControlService, UpdateClusterRequest, UpdateServiceRequest } from "../gen/control.ts";
 import type { LocalService } from "../gen/local.ts";
 import type { SetRedisRequest } from "../gen/redis.ts";
-import type { DeployStackRequest } from "../gen/stacks.ts";
+import type { DeployStackRequest, StackRequest } from "../gen/stacks.ts";
 
 export type CallName = keyof ControlService | keyof LocalService;
 
 /** The kind of an object, and the parts of it that a request sets. */
 type Stored = readonly [kind: string, parts: { readonly spec?: object | undefined } & Record<string, unknown>];
+
+const EXPIRY: Stored = ["expiration", {}];
 
 const one =
   (kind: string) =>
@@ -28,7 +30,9 @@ export const REQUEST_OBJECTS: Readonly<Partial<Record<CallName, (request: never)
   createService: service,
   updateService: service,
   planService: service,
-  deployStack: ({ part }: DeployStackRequest) => [
+  removeStack: ({ expire }: StackRequest) => (expire === true ? [EXPIRY] : []),
+  deployStack: ({ options, part }: DeployStackRequest) => [
+    ...((options?.expiresMs ?? 0) > 0 ? [EXPIRY] : []),
     ...(part?.services ?? []).flatMap(service),
     ...(part?.networks ?? []).map((spec): Stored => ["network", { spec }]),
   ],

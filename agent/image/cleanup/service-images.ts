@@ -111,7 +111,7 @@ async function isPulled(image: StoredImage, registries: RegistryCheck, signal: A
   return false;
 }
 
-function heldImage({ id, roots, tags }: StoredImage): HeldImage {
+export function heldImage({ id, roots, tags }: StoredImage): HeldImage {
   return { id, tags, digests: roots.flatMap(({ manifests }) => manifests.map(({ digest }) => digest)) };
 }
 

@@ -61,6 +61,8 @@ import type { FoundImage, HistoryLine, Pruned, PruneOptions, PullRequest, StoreU
 import { bytesOf, type MakeRoom } from "../transfer/fetch-image.ts";
 import { usageOf } from "../cleanup/usage.ts";
 import { ProjectFileStore } from "./project-files.ts";
+import { removeExpiredImages } from "../cleanup/expired.ts";
+import type { BuiltImage } from "../../../proto/gen/volume-jobs.ts";
 
 export interface ImageStoreOptions extends Pick<ImageStorageOptions, "keptLayers" | "storage"> {
   /** `<state>/images`. Only this store writes there. */
@@ -348,6 +350,11 @@ export class ImageStore {
       freedBytes: Math.max(0, before.sizeBytes - after.sizeBytes),
       kept: [...kept.values()],
     };
+  }
+
+  removeExpired(built: readonly BuiltImage[], signal: AbortSignal): Promise<void> {
+    const { inUse, named = () => [], needed = () => Promise.resolve([]) } = this.#options;
+    return removeExpiredImages({ inUse, named, needed, storage: this.#storage }, built, signal);
   }
 
   async #removeSpareTags(used: readonly StoredImage[], signal: AbortSignal): Promise<readonly string[]> {

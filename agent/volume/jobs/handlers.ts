@@ -11,6 +11,7 @@ import type { Writer } from "../rsync/freeze.ts";
 import type { Restic } from "../restic/restic.ts";
 import type { FetchSeed } from "../seed.ts";
 import type { JobHandler, RunTestCommand } from "../types.ts";
+import type { RemoveImages } from "../remove-job.ts";
 
 export interface JobDeps {
   readonly volumes: LocalVolumes;
@@ -18,6 +19,7 @@ export interface JobDeps {
   readonly restic: () => Promise<Restic>;
   readonly runTestCommand: RunTestCommand;
   readonly fetchSeed: FetchSeed;
+  readonly removeImages: RemoveImages;
   readonly stateDir: string;
   readonly runDir: string;
   readonly clock: Clock;
@@ -38,6 +40,7 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
   retire: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).retire,
   reserve: async ({ volumes }) => (await import("../reserve-job.ts")).reserveHandler(volumes),
   remove: async (deps) => (await import("../remove-job.ts")).removeHandler(deps),
+  removeImages: async (deps) => (await import("../remove-job.ts")).removeImagesHandler(deps.removeImages),
   sizedCopy: async ({ volumes }) => (await import("../btrfs/jobs.ts")).copyHandler(await volumes.sized()),
   replicate: async ({ volumes }) => (await import("../btrfs/jobs.ts")).replicateHandler(await volumes.sized()),
   resize: async ({ volumes }) => (await import("../btrfs/jobs.ts")).resizeHandler(await volumes.sized()),

@@ -2,12 +2,13 @@
 
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
-import { parseDuration } from "../../../proto/base/units.ts";
+import { parseDuration, NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
 import { ALLOWANCES } from "../../../proto/model/service/privileges.ts";
 import type { Context } from "../context.ts";
 import { BUILD_PRIVILEGES } from "../../client/operations/stack/consent.ts";
 import type { DeployFlags } from "./deploy.ts";
 import { addComposeFile, addFileOptions, sourceOf } from "./files.ts";
+import { LIFETIME_MS } from "../../../proto/model/service/expiry.ts";
 
 const RESOLVE_MODES: readonly string[] = ["always", "changed", "never"];
 
@@ -25,6 +26,12 @@ export function addDeploy(noun: Command, context: Context): void {
 export function addDeployOptions(command: Command): Command {
   return command
     .option("-d, --detach", "Exit immediately instead of waiting for the stack services to converge")
+    .option(
+      "--expires <duration>",
+      'Remove the stack with its volumes and images this long after its last deploy (s|m|h|d, or "never")',
+      lifetimeOf,
+    )
+    .option("--force-expiry", "Allow --expires for an existing stack, which schedules its data for deletion")
     .option("--no-rollback", "Do not roll back the stack if the deploy fails")
     .option("--plan", "Show the steps of the deploy in order, without applying them")
     .option("-q, --quiet", "Suppress progress output")
@@ -59,4 +66,10 @@ function timeoutOf(text: string): number {
   const ms = Math.round(parseDuration(text));
   if (ms < 1_000) throw invalid("it must be at least 1s");
   return ms;
+}
+
+function lifetimeOf(text: string): number {
+  const ms = Math.round((durationNs(text, "compose") ?? 0) / NS_PER_MS);
+  if (text === "never" || (ms >= LIFETIME_MS.min && ms <= LIFETIME_MS.max)) return ms;
+  throw invalid('it must be a duration from 1s to 365d, such as 3d or 12h, or "never"');
 }

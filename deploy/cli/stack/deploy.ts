@@ -15,12 +15,13 @@ export interface DeployFlags
     FileOptions,
     Pick<
       StackDeployRequest,
-      "detach" | "prune" | "pull" | "replace" | "resolveImage" | "rollback" | "withRegistryAuth"
+      "detach" | "forceExpiry" | "prune" | "pull" | "replace" | "resolveImage" | "rollback" | "withRegistryAuth"
     > {
   readonly build?: boolean;
   readonly plan?: boolean;
   readonly quiet?: boolean;
-  /** In milliseconds. */
+  /** In milliseconds, as is the next. */
+  readonly expires?: number;
   readonly timeout?: number;
   readonly yes?: boolean;
   readonly exitCode?: boolean;
@@ -38,7 +39,9 @@ export async function deploy(context: Context, source: StackDeployRequest, flags
 export async function showDifferences(context: Context, source: StackDeployRequest, flags: DeployFlags): Promise<void> {
   const request = requestOf(context, source, { ...flags, plan: true });
   await showDeployment(context, async (on) => {
-    const changes = (await planStack(context, request, on)).steps.filter(({ action }) => action !== Action.KEEP);
+    // A renewal is no difference.
+    const { steps } = await planStack(context, request, (event) => (event.kind === "expiry" ? undefined : on(event)));
+    const changes = steps.filter(({ action }) => action !== Action.KEEP);
     for (const line of planLines(changes.map((step) => ({ ...step, after: [] })))) print(context, sanitizeText(line));
     if (changes.length > 0 && flags.exitCode === true) context.exit(2);
   });
@@ -52,6 +55,7 @@ function requestOf(context: Context, source: StackDeployRequest, flags: DeployFl
     ...source,
     confirm: async (question) => (flags.yes === true ? warn(context, question) : ask(context, question)),
     timeoutMs: flags.timeout,
+    expiresMs: flags.expires,
     credentialEnv: context.env,
     build: flags.build === true ? build : undefined,
   };

@@ -10,18 +10,36 @@ import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 import { printServices } from "../service/ls.ts";
 import { FILTER_VALUES_MAX, type TaskListOptions, printTasks } from "../service/tasks.ts";
+import { listExpiries } from "../../client/operations/stack/expiry.ts";
+import { expiryStatusOf, printLifetime } from "../../../proto/model/service/expiry.ts";
+import { printTimestamp } from "../../../proto/base/timestamp.ts";
+import type { StackExpiry } from "../../../proto/gen/stacks.ts";
 
 const COLUMNS: Columns = [
   ["NAME", "Name"],
   ["SERVICES", "Services"],
 ];
+const EXPIRY_COLUMNS: Columns = [...COLUMNS, ["LIFETIME", "Lifetime"], ["EXPIRES", "Expires"]];
 
-export async function listStacks(context: Context, options: ListOptions): Promise<void> {
+export async function listStacks(
+  context: Context,
+  options: ListOptions & { readonly expiring?: boolean },
+): Promise<void> {
   const services = await labelled(context, STACK_LABEL);
   const stacks = Map.groupBy(services, ({ service }) => service?.spec?.labels[STACK_LABEL] ?? "");
-  const rows = [...stacks].map(([name, { length }]) => ({ Name: name, Services: String(length) }));
+  const listed =
+    options.expiring === true
+      ? (await listExpiries(context)).map(expiryRow)
+      : [...stacks.keys()].map((Name) => ({ Name }));
+  const rows = listed.map((row) => ({ ...row, Services: String(stacks.get(row.Name)?.length ?? 0) }));
   rows.sort((a, b) => a.Name.localeCompare(b.Name, "en", { numeric: true }));
-  printList(context, { rows, columns: COLUMNS, id: "Name" }, options);
+  printList(context, { rows, columns: options.expiring === true ? EXPIRY_COLUMNS : COLUMNS, id: "Name" }, options);
+}
+
+function expiryRow(expiry: StackExpiry): Readonly<Record<"Expires" | "Lifetime" | "Name", string>> {
+  const status = expiryStatusOf(expiry);
+  const Expires = status === "scheduled" ? printTimestamp(expiry.expiresAtMs) : status;
+  return { Name: expiry.stack, Lifetime: status === "paused" ? "" : printLifetime(expiry.lifetimeMs), Expires };
 }
 
 export async function listStackServices(context: Context, stack: string, options: TaskListOptions): Promise<void> {

@@ -6,7 +6,7 @@ import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import type { OnProgress } from "../../client/operation.ts";
 import type { ImageKept } from "../../client/operations/service/images.ts";
 import { progressLines } from "../../client/operations/stack/report.ts";
-import { cancelDeploy, removeStack } from "../../client/operations/stack/stop.ts";
+import { cancelDeploy, removeStack, type StackRemoval } from "../../client/operations/stack/stop.ts";
 import { type StackEvent, waitForStack } from "../../client/operations/stack/wait.ts";
 import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
@@ -34,11 +34,15 @@ export async function showDeployment(
   }
 }
 
-export async function remove(context: Context, names: readonly string[], detach = false): Promise<void> {
+export async function remove(
+  context: Context,
+  names: readonly string[],
+  { detach, expire }: Omit<StackRemoval, "name">,
+): Promise<void> {
   // An unknown context is not an error of one stack.
   await context.control();
   await forEachRef(context, names, (name) =>
-    showDeployment(context, (on) => removeStack(context, { name, detach }, on)),
+    showDeployment(context, (on) => removeStack(context, { name, detach, expire }, on)),
   );
 }
 

@@ -16,8 +16,11 @@ export function addStack(command: Command, context: Context): void {
     .command("ls")
     .alias("list")
     .description("List stacks")
+    .option("--expiring", "List the stacks that have an expiry, and when they expire")
     .option("--format <string>", FORMAT_HELP)
-    .action(async (options: { format?: string }) => (await import("./lists.ts")).listStacks(context, options));
+    .action(async (options: { expiring?: boolean; format?: string }) =>
+      (await import("./lists.ts")).listStacks(context, options),
+    );
 
   command
     .command("ps")
@@ -50,7 +53,16 @@ export function addStack(command: Command, context: Context): void {
     .option("-d, --detach", "Do not wait for stack removal")
     .argument("<stack...>")
     .action(async (stacks: readonly string[], options: { detach?: boolean }) =>
-      (await import("./progress.ts")).remove(context, stacks, options.detach),
+      (await import("./progress.ts")).remove(context, stacks, options),
+    );
+
+  command
+    .command("expire")
+    .description("Remove stacks that have an expiry now, with their volumes and images")
+    .option("-d, --detach", "Do not wait for stack removal")
+    .argument("<stack...>")
+    .action(async (stacks: readonly string[], options: { detach?: boolean }) =>
+      (await import("./progress.ts")).remove(context, stacks, { ...options, expire: true }),
     );
 
   command

@@ -41,14 +41,15 @@ export function addUp(command: Command, context: Context): void {
 
 export function addDown(command: Command, context: Context): void {
   addUnsupportedFlags(command, {
-    "-v, --volumes": 'find them with "volume ls --cluster", and remove each with "volume rm"',
+    "-v, --volumes":
+      'find them with "volume ls --cluster", and remove each with "volume rm"; for a preview, use "stack expire"',
   });
   addFileOptions(addProjectOptions(command), [])
     .option("-d, --detach", "Do not wait for stack removal")
     .addOption(new Option("--remove-orphans", "Remove all of the stack's services, which is the default").hideHelp())
     .action(async (flags: ProjectFlags) => {
       const name = flags.projectName ?? (await projectOf(context, flags)).name;
-      await (await import("./progress.ts")).remove(context, [name], flags.detach);
+      await (await import("./progress.ts")).remove(context, [name], flags);
     });
 }
 

@@ -150,6 +150,7 @@ export function managerOptions(
     redis: options.components.redis,
     repositories: options.components.repositories,
     imageExporter: options.components.images,
+    audit: (entry) => void options.audit.onBehalf(entry),
     verifyImage: (rights, query, signal) => options.components.restrictImages(rights).verify(query, signal),
     clock,
     random,

@@ -39,6 +39,7 @@ import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 import { resolveReferences } from "./references.ts";
 import { checkUnlistedSidecars, sidecarsOf } from "./sidecars.ts";
 import { checkNotSwitched } from "./data-changes.ts";
+import { renewForService } from "../stack/expiry.ts";
 
 export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;
@@ -84,6 +85,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
     checkNotRenamed(tx, spec);
     checkUnlistedSidecars(tx, { spec });
     checkNotSwitched(tx, { spec });
+    renewForService(tx, spec);
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
     tx.services.create(addRevision(tx, normalizeService(Service.create({ id, spec, specVersion: 1 })), revision));
     const service = findService(tx, id);

@@ -44,6 +44,7 @@ import { checkAgainstAutoscaler, checkedScaling, trialStatus, withTrialTask } fr
 import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 import { checkUnlistedSidecars } from "./sidecars.ts";
 import { changedMounts, checkNotSwitched } from "./data-changes.ts";
+import { renewForService } from "../stack/expiry.ts";
 
 const CANARY_MAX = 100_000;
 
@@ -98,6 +99,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     const after = changedService(tx, before, { ...change, spec, canary, splitsTraffic });
     const changed = withRequestedCanary(tx, { before, after }, request);
     if (canary > 0 || splitsTraffic) checkCanaryBase(tx, changed);
+    renewForService(tx, spec);
     addServiceCredentials(tx, changed, logins);
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: change.action };
     if (!hasSameSettings(changed.spec, before.spec)) tx.services.update(addRevision(tx, changed, revision));

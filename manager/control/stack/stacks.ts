@@ -22,7 +22,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";
 import { receiveStack } from "../../../proto/rpc/stack-messages.ts";
 import { isNotApplied } from "../../store/not-applied.ts";
-import type { ReadTx } from "../../store/tx.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { without, writesOf } from "../../volumes/shared-data.ts";
 import { authorOf } from "../author.ts";
 import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
@@ -38,6 +38,10 @@ import { planStack } from "./plan.ts";
 import { nextDeployment, submitDeployment } from "./submit.ts";
 import { checkVolumeDrivers } from "./volume-drivers.ts";
 import { findDeployment } from "./watch.ts";
+import { type Requester, expireNow, expiryOf, putExpiry } from "./expiry.ts";
+import { plannedExpiry } from "./plan-expiry.ts";
+import { STACK_EXPIRY, hasExpired } from "../../../proto/model/service/expiry.ts";
+import { limitedUser } from "../../../proto/model/users/permissions.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
   /** Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it. */
@@ -78,6 +82,9 @@ export async function* deployStack(
     if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
   };
   const specs = stack.services.map(({ spec }) => labelled(normalizeServiceSpec(spec), stack.name));
+  const deploy = { ...info, options, specs };
+  const hadExpiry = expiryOf(real, stack.name) !== undefined;
+  const expiry = plannedExpiry(real, deploy, deps.clock.now());
   let changes: readonly string[] = [];
   if (dryRun) {
     if (options.requireIdle === true) checkIdle(real, stack.name);
@@ -87,23 +94,30 @@ export async function* deployStack(
     // The draft accepts features that the real store rejects until all managers are upgraded.
     if (draft.rejected.size === 0)
       for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
+    if (expiry !== undefined) deps.store.dryRun((tx) => tx.require(STACK_EXPIRY));
   } else if (deploymentOf(real, info) === undefined) {
     checkIdle(real, stack.name);
     await plan();
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
-    await submitDeployment(deps.store, (tx) => {
-      checkIdle(tx, stack.name);
-      deps.admitStack?.(tx, draft);
-      checkConfirmed(dataChanges(tx, stack.name, specs), options.dataChanges);
-      for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
-      return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
-    }).catch(leaveToCaller);
+    const accept = (tx: WriteTx): void => putExpiry(tx, stack.name, plannedExpiry(tx, deploy, tx.atMs));
+    await submitDeployment(
+      deps.store,
+      (tx) => {
+        checkIdle(tx, stack.name);
+        deps.admitStack?.(tx, draft);
+        checkConfirmed(dataChanges(tx, stack.name, specs), options.dataChanges);
+        for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
+        return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
+      },
+      accept,
+    ).catch(leaveToCaller);
   }
   yield {
     steps: [],
     obstacles: draft.obstacles?.slice(0, WARNINGS_MAX) ?? [],
     warnings: [...changes, ...draft.warnings].slice(0, WARNINGS_MAX),
     ...(changes.length > 0 && { dataChanges: summaryOf(changes) }),
+    ...((hadExpiry || expiry !== undefined) && { expiresMs: expiry?.lifetimeMs ?? 0 }),
   };
   if (dryRun)
     for (const steps of batchesOf(plannedSteps(draft), PlannedStep)) yield { steps, warnings: [], obstacles: [] };
@@ -116,13 +130,15 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
   const { author, id, stack } = info;
   if (deploymentOf(store.view(), info) === undefined)
     await submitDeployment(store, (tx) => {
+      if (request.expire === true) expireNow(tx, info);
+      const keepsData = !hasExpired(expiryOf(tx, stack));
       const members = membersOf(tx, stack);
       const other = deploymentOf(tx, { stack, requestId: "" });
       if (other !== undefined && !hasEnded(other))
         tx.deployments.update(withFailure(other, coded(because("stack-removed"), `${author} is removing the stack`)));
-      else if (members.length === 0) throw notFound(`nothing found in stack: ${stack}`);
+      else if (members.length === 0 && keepsData) throw notFound(`nothing found in stack: ${stack}`);
       const steps = members.map((member, at) => {
-        const spec = tx.services.get(member.objectId)?.spec;
+        const spec = keepsData ? tx.services.get(member.objectId)?.spec : undefined;
         return { step: newStep(id, at, { ...member, action: Action.REMOVE, specBefore: spec && dataRecordOf(spec) }) };
       });
       return { deployment: nextDeployment(tx, { ...info, isRemoval: true }), steps };
@@ -152,10 +168,11 @@ function deploymentMetadata(
   { leaderId, random, store }: StackDeps,
   { stack, requestId }: StackRequest,
   context: CallContext,
-): Pick<Deployment, "id" | "stack" | "requestId" | "author"> {
+): Pick<Deployment, "id" | "requestId"> & Requester {
   checkText({ path: "request_id", value: requestId }, 64);
   const id = newId(random);
-  return { id, stack, requestId: requestId || id, author: authorOf(store.view(), context, leaderId) };
+  const byDeployer = limitedUser(context) !== undefined;
+  return { id, stack, byDeployer, requestId: requestId || id, author: authorOf(store.view(), context, leaderId) };
 }
 
 function checkIdle(view: ReadTx, stack: string): void {

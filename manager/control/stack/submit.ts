@@ -9,6 +9,8 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { withDeploymentState, newestDeployment } from "./deployments.ts";
 import type { DraftStep } from "./draft.ts";
 
+type Accept = ((tx: WriteTx) => void) | undefined;
+
 const OBJECTS_AT_ONCE = 100;
 /** Timeout between two of its transactions. */
 const STORING_MS = 60_000;
@@ -21,29 +23,37 @@ export function nextDeployment(
   return withMeta(Deployment.create({ ...info, number: (newestDeployment(view, info.stack)?.number ?? 0) + 1 }));
 }
 
-/** `begin` runs in the first transaction. Throws FailedPrecondition if another deployment of the stack intervenes. */
+/**
+ * `begin` runs in the first transaction, and `accept` in the last, before the deployment counts. Throws
+ * FailedPrecondition if another deployment of the stack intervenes.
+ */
 export async function submitDeployment(
   store: Store,
   begin: (tx: WriteTx) => { readonly deployment: NormalizedDeployment; readonly steps: readonly DraftStep[] },
+  accept?: Accept,
 ): Promise<void> {
   const first = await store.update((tx) => {
     const { deployment, steps } = begin(tx);
     if ((newestDeployment(tx, deployment.stack)?.number ?? 0) >= deployment.number) throw overtaken(deployment);
     tx.deployments.create(deployment);
-    return { deployment, rest: writeSome(tx, deployment, steps) };
+    return { deployment, rest: writeSome(tx, { deployment, accept }, steps) };
   });
   const { deployment } = first;
   let { rest } = first;
   const goOn = (tx: WriteTx): readonly DraftStep[] => {
     const newest = newestDeployment(tx, deployment.stack);
     if (newest?.id !== deployment.id || newest.deadlineAtMs <= tx.atMs) throw overtaken(deployment);
-    return writeSome(tx, deployment, rest);
+    return writeSome(tx, { deployment, accept }, rest);
   };
   while (rest.length > 0) rest = await store.update(goOn);
 }
 
 /** Writes at least one step and returns the rest. */
-function writeSome(tx: WriteTx, deployment: NormalizedDeployment, steps: readonly DraftStep[]): readonly DraftStep[] {
+function writeSome(
+  tx: WriteTx,
+  { accept, deployment }: { readonly deployment: NormalizedDeployment; readonly accept: Accept },
+  steps: readonly DraftStep[],
+): readonly DraftStep[] {
   let count = 0;
   for (const { step, content } of steps) {
     if (count > 0 && !tx.fits(OBJECTS_AT_ONCE, content === undefined ? [step] : [step, content])) break;
@@ -51,6 +61,7 @@ function writeSome(tx: WriteTx, deployment: NormalizedDeployment, steps: readonl
     if (content !== undefined) tx.fileVersions.create(content);
     count += 1;
   }
+  if (count === steps.length) accept?.(tx);
   const state = deployment.isRemoval ? DeploymentState.REMOVING : DeploymentState.DEPLOYING;
   const storing = { ...deployment, deadlineAtMs: tx.atMs + STORING_MS };
   tx.deployments.update(count < steps.length ? storing : withDeploymentState(deployment, state, tx.atMs));

@@ -68,6 +68,7 @@ function checkEvent(review: Review, event: StoreEvent): void {
       checkFile(review, { noun: event.kind, before: event.old, after: isRemoved ? undefined : event.object });
       break;
     case "deployment":
+    case "expiration":
       requireStack(user, event.object.stack);
       break;
     case "deploymentStep":

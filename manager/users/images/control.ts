@@ -3,10 +3,10 @@
 import { childSignal } from "../../../proto/base/abort.ts";
 import type { RegistryLogins } from "../../../proto/gen/stacks.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
-import { familiarReference, parseImageReference } from "../../../proto/model/image/reference.ts";
+import { familiarReference, parseImageReference, tagOfImage } from "../../../proto/model/image/reference.ts";
 import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { imageDenied } from "../../../proto/model/users/images.ts";
+import { imageDenied, isOwnTag } from "../../../proto/model/users/images.ts";
 import { denied, ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
@@ -84,7 +84,11 @@ export function admitImages(
         lookups.abort();
         lookups.release();
       });
-      for await (const response of control.deployStack(stackMessages({ ...stack, services }, options), context))
+      // An expiry removes these, so they must be tags that the user could remove.
+      const own = new Set(deps.managerTags?.().flatMap(({ tag }) => (isOwnTag(user, tag) ? tag.tag : [])));
+      const builtImages = options.builtImages.filter((name) => own.has(tagOfImage(name) ?? ""));
+      const messages = stackMessages({ ...stack, services }, { ...options, builtImages });
+      for await (const response of control.deployStack(messages, context))
         yield { ...response, obstacles: [...denials.splice(0), ...response.obstacles] };
     },
 

@@ -18,12 +18,12 @@ type Event = Pick<ClusterEvent, "type" | "action" | "attributes" | "shownReason"
 const words = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/));
 
 const CLUSTER_TYPES = words(`cluster leader node network secret config version volume_copy service revision update task
-  autoscale stack step`);
+  autoscale stack step expiry`);
 
 /** Each may also appear with ".id", ".old" or ".new". */
 const CLUSTER_ATTRIBUTES = words(`name by changed stack service node secret config term number version image replicas
   state desiredstate updatestate health cause restarts exitCode signal oomKilled availability role desiredrole disk home
-  kind operation maintenance`);
+  kind operation maintenance lifetime renewals`);
 
 /** A container's other attributes are labels, which include those of its image. */
 const CONTAINER_ATTRIBUTES = words(`name by node image exitCode signal execID execDuration ${STACK_LABEL}

@@ -4,7 +4,7 @@ import type { Autolock } from "../../../proto/gen/autolock.ts";
 import type { NodeCertificate, RootRotation } from "../../../proto/gen/ca-rotation.ts";
 import type * as Objects from "../../../proto/gen/objects.ts";
 import type { TunnelSupport } from "../../../proto/gen/tunnel.ts";
-import type { Deployment, DeploymentStep } from "../../../proto/gen/stacks.ts";
+import type { Deployment, DeploymentStep, StackExpiry } from "../../../proto/gen/stacks.ts";
 import type { VolumeActivation, VolumeCopy, VolumeDisk, VolumeRetirement } from "../../../proto/gen/volumes.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { type Mask, maskOf, omitted } from "./mask.ts";
@@ -100,6 +100,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
     "nodeId",
     "hostname",
     "homeOf",
+    "expiryId",
     "stack",
     "hasData",
     "stale",
@@ -149,4 +150,12 @@ export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
     maintenance: omitted,
     backups: omitted,
   },
+);
+
+export const expiry: Mask<StackExpiry> = maskOf<StackExpiry>()(
+  [
+    ...(["id", "stack", "state", "author", "byDeployer", "lifetimeMs", "remainingMs", "expiresAtMs"] as const),
+    ...(["renewals", "deploymentId", "lifetimeBeforeMs", "sinceMs", "externalVolumes"] as const),
+  ],
+  { meta, images: () => [] },
 );

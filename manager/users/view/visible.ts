@@ -50,6 +50,7 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   deployment: (object, { user }) => (ownsStack(user, object.stack) ? object : objects.deployment(object)),
   deploymentStep: (object, { user, view }) =>
     ownsStack(user, view.deployments.get(object.deploymentId)?.stack) ? object : objects.step(object),
+  expiration: objects.expiry,
   fileVersion: ADMINS_ONLY,
   attachment: ADMINS_ONLY,
   registryCredential: ADMINS_ONLY,

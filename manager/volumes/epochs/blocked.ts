@@ -13,6 +13,8 @@ import { activationErrorOf } from "./jobs.ts";
 
 /** Returns undefined if tasks may use the copy. Otherwise it needs an operator, unless it `awaitsOperation`. */
 export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
+  if (copy.expiryId !== undefined)
+    return `it is waiting for ${hostOf(tx, copy)} to delete the expired volume ${copy.name}`;
   if (copy.disk === undefined && copy.activation === undefined && copy.retirement === undefined) return undefined;
   if (awaitsOperation(tx, copy))
     return awaitsActivation(copy)
@@ -31,8 +33,9 @@ export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | und
   return `volume ${name} has the same epoch on ${host} and ${hostOf(tx, twin)}`;
 }
 
-/** Whether the copy is blocked by an activation or a move that needs no operator. */
+/** Whether the copy is blocked by an activation, a move or a deletion that needs no operator. */
 export function awaitsOperation(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
+  if (copy.expiryId !== undefined) return true;
   if (awaitsActivation(copy)) return whyNotActivated(tx, copy) === undefined;
   return diskStateOf(copy) === VolumeDisk_State.SEALED && operationOn(tx, copy.name)?.kind === "move";
 }

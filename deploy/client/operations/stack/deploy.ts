@@ -17,8 +17,9 @@ import { deployedSchedules } from "./deployed.ts";
 import { type PrepareRequest, type PreparedStack, type StackOptions, prepareStack } from "./prepare.ts";
 import { sendStack } from "./send.ts";
 import { type StackEvent, type StackResult, type StackTarget, followDeployment } from "./wait.ts";
+import { type ExpiryEvent, type ExpiryOptions, checkedExpiry, reportExpiry } from "./expiry.ts";
 
-export interface StackDeployRequest extends StackTarget, StackOptions {
+export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOptions {
   /** Default: 10 minutes, and longer for rolling updates. */
   readonly timeoutMs?: number | undefined;
   /** False leaves a failed deploy as it is. */
@@ -31,12 +32,15 @@ export interface StackDeployRequest extends StackTarget, StackOptions {
 export async function planStack(
   client: OperationClient,
   request: StackDeployRequest,
-  onProgress: OnProgress<ImageKept | FilesStored>,
+  onProgress: OnProgress<ImageKept | FilesStored | ExpiryEvent>,
 ): Promise<{ readonly steps: readonly PlannedStep[] }> {
+  const expiry = await checkedExpiry(client, request);
   const { logins, replacements = [], spec } = await prepare(client, { ...request, plan: true }, onProgress);
-  const { steps } = await sendStack(client, spec, { logins, prune: request.prune === true, dryRun: true }, onProgress);
+  const options = { ...expiry, logins, prune: request.prune === true, dryRun: true };
+  const response = await sendStack(client, spec, options, onProgress);
+  reportExpiry(onProgress, request.name, response);
   reportWarnings(onProgress, replacements.map(replacementText));
-  return { steps };
+  return { steps: response.steps };
 }
 
 /** Resolves when the services run and their routes are served. Throws with the reason "deployment-failed". */
@@ -46,7 +50,9 @@ export async function deployStack(
   onProgress: OnProgress<StackEvent | ImageKept>,
 ): Promise<StackResult> {
   const { name, detach = false, prune = false, rollback = true, timeoutMs = 0 } = request;
-  const { logins, replacements = [], spec, unchecked } = await prepare(client, { ...request, plan: false }, onProgress);
+  const expiry = await checkedExpiry(client, request);
+  const prepared = await prepare(client, { ...request, plan: false }, onProgress);
+  const { builtImages = [], logins, replacements = [], spec, unchecked } = prepared;
   const specs = spec.services.map((service) => normalizeServiceSpec(service.spec));
   // A detached caller is gone by the time that a rollback ends a schedule.
   const before = detach ? specs.flatMap(backupSchedulesOf) : [];
@@ -59,10 +65,10 @@ export async function deployStack(
     await sendStack(client, spec, { logins, prune, dryRun: true, requireIdle: true }, () => undefined);
   // This comes first, because the services may not start with the old files.
   for (const replacement of replacements) await replaceVolume(client, replacement, onProgress);
-  const options = { requestId, dataChanges, prune, timeoutMs, logins, noRollback: !rollback };
-  await sendStack(client, spec, options, onProgress).catch(async (error: unknown) => {
+  const options = { ...expiry, builtImages, requestId, dataChanges, prune, timeoutMs, logins, noRollback: !rollback };
+  const response = await sendStack(client, spec, options, onProgress).catch(async (error: unknown) => {
     if (!hasReason(error, "data-changes")) throw error;
-    await sendStack(
+    return sendStack(
       client,
       spec,
       { ...options, dataChanges: await confirmDataChanges(client, { spec, logins }, request) },
@@ -70,6 +76,7 @@ export async function deployStack(
     );
   });
   onProgress({ kind: "accepted" });
+  reportExpiry(onProgress, name, response);
   for (const warning of new Set(scheduleWarnings({ before, after })))
     onProgress({ kind: "warning", message: `if this deploy is rolled back, ${warning}` });
   const routed = specs.filter((each) => routesOf(each).length > 0).map((each) => each.name);

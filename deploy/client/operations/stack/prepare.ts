@@ -34,6 +34,7 @@ export type PrepareRequest = StackOptions & { readonly name: string; readonly pl
 export interface PreparedStack extends Pick<DeployOptions, "logins"> {
   readonly spec: StackSpec;
   readonly unchecked: readonly string[];
+  readonly builtImages?: readonly string[];
   readonly replacements?: readonly Replacement[];
 }
 
@@ -59,11 +60,12 @@ export async function prepareStack(
   const pinned = new Map(loaded.builds.map(({ image }) => [image, built?.get(image) ?? UNPINNED]));
   const deployed = request.resolveImage === "never" ? [] : await deployedServices(client, stack.name);
   const options = { ...request, withRegistryAuth: !request.plan && request.withRegistryAuth };
-  return pinImages(
+  const prepared = await pinImages(
     client,
     { ...options, stack, deployed, pinOf: ({ task }) => pinned.get(task.container.image) },
     onProgress,
   );
+  return { ...prepared, builtImages: [...(built?.keys() ?? [])] };
 }
 
 export async function pinImages(

@@ -5,6 +5,8 @@ import type { DeploymentStep, PlannedStep } from "../../../../proto/gen/stacks.t
 import { Action, StepKind, StepState, isRemoval, stepTitle } from "../../../../proto/model/service/stack.ts";
 import type { StackEvent } from "./wait.ts";
 import { progressLines as routeLines } from "../service/progress/lines.ts";
+import type { ExpiryEvent } from "./expiry.ts";
+import { printLifetime } from "../../../../proto/model/service/expiry.ts";
 
 /** With `quiet`, only the actions on objects have lines. */
 export function progressLines(
@@ -14,10 +16,16 @@ export function progressLines(
   if (event.kind === "step-planned") return actionLines(event.step);
   if (event.kind === "step") return stepLines(event.step, { before: event.before, quiet });
   if (quiet || event.kind === "accepted") return [];
+  if (event.kind === "expiry") return [expiryLine(event)];
   if (event.kind === "files-stored") return [`Sent ${event.path} (${printBytes(event.bytes)})`];
   if (event.kind === "rolling-back") return [`Failed: ${event.deployment.reason}`];
   if (event.kind === "deployed") return [`Stack ${event.name} is ${event.changed ? "deployed" : "up to date"}`];
   return routeLines(event);
+}
+
+function expiryLine({ expiresMs, name }: ExpiryEvent): string {
+  if (expiresMs === 0) return `Stack ${name} does not expire after this deploy`;
+  return `Stack ${name} expires ${printLifetime(expiresMs)} after this deploy, with its volumes and images`;
 }
 
 /** Describes the step's action. Returns nothing for an unchanged object. */

@@ -10,17 +10,22 @@ import { deployedSchedules } from "./deployed.ts";
 import { retry } from "../../follow.ts";
 import { type StackEvent, type StackTarget, deploymentError, followDeployment, watchSteps } from "./wait.ts";
 
-/** Keeps the stack's volumes. A missing stack causes only a warning. */
+export interface StackRemoval extends StackTarget {
+  /** Also deletes the volumes and images. The stack must have an expiry. */
+  readonly expire?: boolean | undefined;
+}
+
+/** A missing stack causes only a warning. */
 export async function removeStack(
   client: OperationClient,
-  { name, detach }: StackTarget,
+  { name, detach, expire }: StackRemoval,
   onProgress: OnProgress<StackEvent>,
 ): Promise<void> {
   const control = await client.control();
   const requestId = newId(systemRandom);
   const before = await deployedSchedules(client, name);
   try {
-    await retry(client, () => control.removeStack({ stack: name, requestId }, { signal: client.signal }));
+    await retry(client, () => control.removeStack({ stack: name, requestId, expire }, { signal: client.signal }));
   } catch (error) {
     if (!isSwarmError(error, "NotFound")) throw error;
     onProgress({ kind: "warning", message: `Nothing found in stack: ${name}` });

@@ -11,6 +11,7 @@ import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/m
 import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
 import type { FilesStored } from "../up/types.ts";
+import type { ExpiryEvent } from "./expiry.ts";
 
 const OUTPUT_LINES = 10;
 const NAMES_MAX = 5;
@@ -29,6 +30,7 @@ export type StackEvent =
   | { readonly kind: "rolling-back"; readonly deployment: Deployment }
   | { readonly kind: "deployed"; readonly name: string; readonly changed: boolean }
   | FilesStored
+  | ExpiryEvent
   | RouteProgress;
 
 export interface StackResult extends DeploymentProgress {
@@ -68,6 +70,7 @@ export async function followDeployment(
     await reportOutput(client, deployment.failedTaskId, onProgress);
     throw deploymentError(client, deployment, warnings);
   }
+  if (deployment.isRemoval && deployment.reason !== "") onProgress({ kind: "warning", message: deployment.reason });
   if (deployment.isRemoval) return result;
   const routed =
     request.routed ?? (await deployedServices(client, name)).flatMap(({ spec }) => (spec.routes ? spec.name : []));

@@ -48,7 +48,8 @@ export async function prepareUp(
     );
   const built = request.plan || builds.length === 0 ? undefined : await request.build?.(builds);
   const prepared = await complete(client, { ...request, project: { ...project, built } }, onProgress);
-  return { ...prepared, replacements: binds?.replaced.map((volume) => replacementOf(prepared.spec, volume)) ?? [] };
+  const replacements = binds?.replaced.map((volume) => replacementOf(prepared.spec, volume)) ?? [];
+  return { ...prepared, replacements, builtImages: [...(built?.keys() ?? [])] };
 }
 
 async function checkManagers(client: OperationClient): Promise<void> {

@@ -1,0 +1,97 @@
+// Keeps a job for each copy that an expiry has marked, however long its node is down, and releases a copy that has come
+// into use again. It runs after the scheduler, so no node gets a task together with the job that deletes its volume.
+
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
+import { isReplica } from "../../../proto/model/volume/replica-health.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../../pass.ts";
+import type { StoreEvent } from "../../store/events.ts";
+import { isOnDownNode } from "../../store/lookups.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { isHome } from "../../volumes/copies.ts";
+import { createJob, hasFailed, isFinished } from "../../volumes/jobs.ts";
+import { VolumeNames, currentAndPreviousMounts } from "../../volumes/names.ts";
+import { WakeTimes } from "../../wake-times.ts";
+
+const RETRY_MS = 30_000;
+
+export class DeletionPass implements Pass {
+  readonly name = "expired data";
+  readonly #newId: NewId;
+  /** All keys are volume names, or "" for images. */
+  readonly #dirty = new Set<string>();
+  readonly #wakes = new WakeTimes();
+  /** The IDs of the nodes with marked copies. */
+  readonly #marked = new Map<string, readonly string[]>();
+
+  constructor(newId: NewId) {
+    this.#newId = newId;
+  }
+
+  observe({ kind, object }: StoreEvent): void {
+    if (kind === "volume" && (object.expiryId !== undefined || this.#marked.has(object.name)))
+      this.#dirty.add(object.name);
+    else if (kind === "volumeJob" && isOwn(object)) this.#dirty.add(object.volume);
+    else if (kind === "node" || kind === "task")
+      for (const [name, nodeIds] of this.#marked)
+        if (nodeIds.includes(kind === "node" ? object.id : object.nodeId)) this.#dirty.add(name);
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    this.#wakes.moveDue(now, this.#dirty);
+    return visit(tx, this.#dirty, (name) => this.#volume(tx, name, { now, limit })) ? this.#wakes.next() : now;
+  }
+
+  #volume(tx: WriteTx, name: string, { limit, now }: Run): StepResult {
+    const markedCopies = (): NormalizedVolumeCopy[] =>
+      tx.volumes.byName(name).filter(({ expiryId }) => expiryId !== undefined);
+    const jobs = tx.volumeJobs.byVolume(name).filter(isOwn);
+    const hasContainer = jobs.some((job) => hasFailed(job) && job.status.why?.code === "volume-in-use");
+    for (const copy of markedCopies()) {
+      if (!tx.fits(limit, [copy])) return "full";
+      if (hasContainer || isUsedAgain(tx, copy)) tx.volumes.update({ ...copy, expiryId: undefined });
+      else if (copy.missing || !copy.reported) tx.volumes.remove(copy.id);
+    }
+    const copies = markedCopies();
+    if (copies.length === 0) this.#marked.delete(name);
+    else
+      this.#marked.set(
+        name,
+        copies.map(({ nodeId }) => nodeId),
+      );
+    for (const job of jobs) {
+      const isObsolete = name === "" ? isFinished(job) : !copies.some(({ nodeId }) => nodeId === job.nodeId);
+      if (!tx.fits(limit, [job])) return "full";
+      if (isObsolete || (isFinished(job) && now >= job.status.changedAtMs + RETRY_MS)) tx.volumeJobs.remove(job.id);
+      else if (isFinished(job)) this.#wakes.set(name, now + RETRY_MS);
+    }
+    // Replicas go last, because a standalone container may turn out to use the volume.
+    const holdsReplicas = copies.some((copy) => !isReplica(copy) && !isOnDownNode(tx, copy));
+    for (const copy of copies) {
+      const { createdAtMs, expiryId: ownerId = "", nodeId, stack = "" } = copy;
+      const isWaiting = isOnDownNode(tx, copy) || (holdsReplicas && isReplica(copy));
+      if (isWaiting || jobs.some((job) => job.nodeId === nodeId)) continue;
+      if (!tx.fits(limit, [copy])) return "full";
+      const work = { $case: "remove", value: { stack, createdAtMs, waits: true } } as const;
+      createJob(tx, { id: this.#newId(), ownerId, volume: name, nodeId, work });
+    }
+    return copies.length + jobs.length;
+  }
+}
+
+function isOwn({ work }: VolumeJob): boolean {
+  return work?.$case === "removeImages" || (work?.$case === "remove" && work.value.waits);
+}
+
+/** The scheduler keeps tasks off a marked copy, unless its name depends on the node. */
+function isUsedAgain(tx: ReadTx, copy: NormalizedVolumeCopy): boolean {
+  const node = tx.nodes.get(copy.nodeId);
+  if (isHome(copy) || copy.activation !== undefined || node === undefined) return true;
+  const services = new VolumeNames(tx, currentAndPreviousMounts).on(node)(copy.name);
+  return tx.tasks
+    .byNode(node.id)
+    .filter(({ desiredState, status }) => wantsToRun(desiredState) && status.state >= TaskState.ASSIGNED)
+    .some(({ serviceName }) => services.includes(serviceName));
+}
