@@ -35,6 +35,8 @@ export class NodeCopies {
     return [...this.#copies.values()].map((copy) => ({
       name: copy.name,
       createdAtMs: copy.createdAtMs,
+      // Only the volumes of previews have a label.
+      stack: /^pr\d+(?=_)/.exec(copy.name)?.[0],
       disk: { ...diskOf(copy), ...sizedOptions(copy.options), replicatedAtMs: copyOf(copy).replicatedAtMs ?? 0 },
       present: true,
       hasData: true,
@@ -85,6 +87,7 @@ export class NodeCopies {
       const copy = this.#newCopy({ name: volume, options, dataId: stagedId, lastWrite: stagedId });
       if (work.$case === "restore") this.staged.set(stagedId, { copy });
     } else if (work?.$case === "activate") this.#activate(volume, work.value);
+    else if (work?.$case === "remove") this.remove(volume);
     else if (work?.$case === "retire") this.#retire(volume, work.value);
     else if (work?.$case === "copy") this.#copy(this.#pull(job, work.value), work.value);
     else if (work?.$case === "replicate") this.#replicate(this.#pull(job, { ...work.value, final: false }));

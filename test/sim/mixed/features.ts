@@ -11,10 +11,11 @@ import { moves } from "./moves.ts";
 import { remedies } from "./remedies.ts";
 import { updates } from "./updates.ts";
 import { upkeep } from "./upkeep.ts";
+import { previews } from "./previews.ts";
 
 export function createFeatures(world: World): readonly Feature[] {
   const features: readonly Feature[] = [
-    ...[drains, moves, failovers, links, backups, updates, upkeep].map((create) => create(world)),
+    ...[drains, moves, failovers, links, backups, updates, upkeep, previews].map((create) => create(world)),
     ...controlFeatures(world, (view) => {
       for (const { restored } of features) restored?.(view);
     }),

@@ -81,6 +81,10 @@ const REQUESTS: Record<string, Call[]> = {
   "--on-volume-unavailable": [...service({ onVolumeUnavailable: 1 }), ...cluster({ onVolumeUnavailable: 1 })],
   "a volume plugin": mount({ volumeDriver: "rclone" }),
   "a volume for a project's directory": [...mount({ volumeSeed: {} }), ...mount({ volumeCreateSubpath: true })],
+  "an expiring stack": [
+    ["deployStack", { options: { expiresMs: 1_000 } }],
+    ["removeStack", { expire: true }],
+  ],
   "a restore test": schedule({ test: {} }),
   "an SFTP destination": calls([...DESTINATION_CALLS, "fetchClusterState"], { repository: { ssh: {} } }),
   "moving, replicating or restoring a volume": [["updateNode", { spec: { drainMovesVolumes: true } }]],
