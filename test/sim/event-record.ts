@@ -10,6 +10,7 @@ import { type StoreChange, StoreChange_Action, StoreChanges } from "../../proto/
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import { taskStateName } from "../../proto/model/task/state.ts";
+import { expiryStatusOf } from "../../proto/model/service/expiry.ts";
 
 /** The actions other than update. */
 const VERBS: Readonly<Record<string, number>> = {
@@ -72,7 +73,7 @@ export class EventRecord {
     if (lines.length > 0) this.#entries.set(index, { atMs, author, lines: lines.join("; ") });
   }
 
-  /** Issuers, the credentials of services and the progress of jobs and replicas cause no events. */
+  /** Issuers, the credentials of services and the progress of jobs, replicas and expiries cause no events. */
   #isSilent({ action, object }: StoreChange): boolean {
     if (object?.$case === "registryCredential") {
       const { deploymentId, id, serviceId } = object.value;
@@ -81,6 +82,7 @@ export class EventRecord {
     }
     let outline: string;
     if (object?.$case === "volumeJob") outline = `${object.value.status?.state} ${object.value.status?.error}`;
+    else if (object?.$case === "expiration") outline = `${object.value.renewals} ${expiryStatusOf(object.value)}`;
     else if (object?.$case === "volume") {
       const { disk } = object.value;
       const refreshed = disk && { ...disk, replicatedAtMs: Math.sign(disk.replicatedAtMs) };
@@ -90,7 +92,7 @@ export class EventRecord {
     } else return object?.$case === "issuer";
     const isSame = this.#outlines.get(object.value.id) === outline;
     this.#outlines.set(object.value.id, outline);
-    const hasProgress = object.$case === "volumeJob" || (object.value.disk?.replicatedAtMs ?? 0) > 0;
+    const hasProgress = object.$case !== "volume" || (object.value.disk?.replicatedAtMs ?? 0) > 0;
     return isSame && hasProgress && action === StoreChange_Action.UPDATE;
   }
 

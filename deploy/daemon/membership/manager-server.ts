@@ -150,7 +150,7 @@ export function managerOptions(
     redis: options.components.redis,
     repositories: options.components.repositories,
     imageExporter: options.components.images,
-    audit: (entry) => void options.audit.onBehalf(entry),
+    audit: ({ user, ...entry }) => void options.audit.access({ kind: "local", user }, entry),
     verifyImage: (rights, query, signal) => options.components.restrictImages(rights).verify(query, signal),
     clock,
     random,

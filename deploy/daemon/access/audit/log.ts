@@ -67,11 +67,6 @@ export class AuditLog {
     await this.#write(this.#denials, caller, { action: "denied", target: call, detail });
   }
 
-  /** For what the leader does at a user's earlier request. Never rejects. */
-  onBehalf({ user, ...action }: Action & Pick<AuditEntry, "user">): Promise<void> {
-    return this.#write(this.#execs, { kind: "local", user }, action);
-  }
-
   async *read({ filters, sinceMs, untilMs }: ReadAuditRequest): AsyncGenerator<ReadAuditResponse> {
     const matches = compileFilters(filters, FILTERS);
     const found = [...(await this.#execs.read()), ...(await this.#denials.read())]

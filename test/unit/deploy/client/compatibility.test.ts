@@ -168,6 +168,7 @@ const OWN_CALLS: Record<string, string> = {
 
 /** No client's request asks for these: a manager or an agent that supports them chooses to store them. */
 const NOT_REQUESTED = [
+  "removing a volume from another node",
   "storing registry credentials per service",
   "a certificate for a route",
   "a standalone container on a cluster network",
