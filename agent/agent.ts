@@ -98,6 +98,7 @@ export interface AgentOptions {
   readonly logger: Logger;
   /** For the node's description. */
   readonly rejoinHash?: string | undefined;
+  readonly memoryUsedPercent?: () => number;
   /** Called whenever a manager sends this node's object (role, availability). */
   readonly onNode?: (node: NormalizedNode, trust: NodeTrust | undefined) => void;
 }
@@ -355,6 +356,7 @@ export class Agent {
             registerTimeoutMs: sessionId === "" ? registerTimeoutMs : REPLY_TIMEOUT_MS,
             describe: async () => ({ ...(await executor.describe()), rejoinHash: this.#options.rejoinHash }),
             isDiskNearlyFull: executor.isDiskNearlyFull,
+            memoryUsedPercent: this.#options.memoryUsedPercent,
             worker: this.#worker,
             reporter: this.#reporter,
             shutdown: this.#shutdown,

@@ -52,6 +52,7 @@ export interface SessionOptions {
   readonly describe: () => Promise<NodeDescription>;
   /** Cheap enough to poll often. If absent, disk pressure is noticed with the rest of the description. */
   readonly isDiskNearlyFull?: (() => Promise<boolean>) | undefined;
+  readonly memoryUsedPercent?: (() => number) | undefined;
   readonly worker: Pick<TaskSupervisor, "assign" | "tasks">;
   readonly reporter: StatusReporter;
   readonly shutdown: Pick<ShutdownNotice, "given" | "answered">;
@@ -187,7 +188,8 @@ async function sendHeartbeats(options: SessionOptions, sessionId: string, signal
   let timeoutMs = REPLY_TIMEOUT_MS;
   for (;;) {
     const paths = options.networks?.follower.pathReport?.();
-    const response = await options.client.heartbeat({ sessionId, paths }, { signal, timeoutMs });
+    const request = { sessionId, paths, memoryUsedPercent: options.memoryUsedPercent?.() };
+    const response = await options.client.heartbeat(request, { signal, timeoutMs });
     const paceMs = Math.min(HEARTBEAT_MS_MAX, Math.max(HEARTBEAT_MS_MIN, response.periodMs));
     timeoutMs = Math.min(REPLY_TIMEOUT_MS, Math.max(HEARTBEAT_TIMEOUT_MS_MIN, paceMs * 2));
     options.onHeartbeat({ ...response, periodMs: paceMs });

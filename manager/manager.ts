@@ -257,6 +257,7 @@ export class Manager implements GroupManager {
       runLeaderTerms(
         {
           ...deps,
+          queryTag: this.#options.queryTag,
           verifyImage: this.#options.verifyImage,
           alerts: this.alerts,
           acme: outside(clock, this.#options.acmeHttp),

@@ -27,6 +27,7 @@ import type { Repositories } from "../proto/model/volume/repository.ts";
 import type { BackupRepository } from "../proto/gen/backup-specs.ts";
 import type { MissingImage } from "../proto/gen/backups.ts";
 import type { Recovery } from "../proto/gen/recovery.ts";
+import type { QueryTag } from "../proto/model/image/tag-query.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
 import type { DashboardRoute } from "./routing/dashboard-route.ts";
@@ -52,6 +53,7 @@ export interface GroupManagerOptions {
   readonly acmeHttp?: AcmeHttp | undefined;
   /** If unset, deployers cannot run images from registries. */
   readonly verifyImage?: VerifyImage | undefined;
+  readonly queryTag?: QueryTag | undefined;
   /** If unset, backup destinations cannot be used. */
   readonly repositories?: Repositories | undefined;
   readonly imageExporter?: ImageExporter | undefined;

@@ -9,6 +9,7 @@ import { ClusterCredentials } from "../cluster-credentials.ts";
 import { type ClusterNeedsOptions, clusterNeeds } from "../image/cleanup/cluster-needs.ts";
 import { ImageStore, type ImageStoreOptions } from "../image/store/image-store.ts";
 import { ImageLookup, type ImageLookupOptions } from "../image/lookup/lookup.ts";
+import { TagChecker } from "../image/lookup/tag-checker.ts";
 import { ImagePeers } from "../image/peers/peers.ts";
 import { ImageProvider } from "../image/provide.ts";
 import { registryOrigin } from "../image/transfer/registry-access.ts";
@@ -21,6 +22,7 @@ import type { SubsystemOptions } from "./options.ts";
 export interface ImageComponents {
   readonly images: ImageStore;
   readonly lookup: ImageLookup;
+  readonly tagChecker: TagChecker;
   /** The images and registries as a deployer may use them. */
   readonly restrictImages: (rights: ImageRights) => RestrictedImages;
   readonly transfers: Transfers;
@@ -96,6 +98,7 @@ export function createImages(options: SubsystemOptions, { tasks, ...uses }: Imag
   return {
     images,
     lookup,
+    tagChecker: new TagChecker(registries.options, hostCredentials),
     peers,
     logins,
     loginsFor,

@@ -58,6 +58,12 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => (await import("./user/user.ts")).addUser,
   },
   {
+    name: "alert",
+    group: MANAGEMENT,
+    description: "Show the cluster's alerts",
+    load: async () => (await import("./system/alert.ts")).addAlert,
+  },
+  {
     name: "capsule",
     group: MANAGEMENT,
     description: "Inspect the records of exited tasks",

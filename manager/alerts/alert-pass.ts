@@ -2,19 +2,16 @@
 // updates and restart tasks, so a failure and its alert are committed together.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import { Alert } from "../../proto/gen/alerts.ts";
 import { withMeta } from "../../proto/model/service/stack.ts";
-import { redactReason } from "../../proto/model/monitoring/redact-reason.ts";
 import { type NewId, type Pass, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { WakeTimes } from "../wake-times.ts";
-import { CHECKS, type Check, affectedObjects } from "./detect.ts";
+import { CHECKS, type Check, affectedObjects, alertReason, allSubjects } from "./detect.ts";
 
 /** A condition that recurs within this time belongs to the same incident. */
 const RESOLVE_DELAY_MS = 60_000;
-const REASON_LENGTH_MAX = 1_000;
 
 export class AlertPass implements Pass {
   readonly name = "alerts";
@@ -55,13 +52,7 @@ export class AlertPass implements Pass {
   }
 
   #markAll(view: ReadTx): void {
-    for (const { id } of view.nodes.all()) this.#mark({ type: "node", id });
-    for (const { id } of view.services.all()) this.#mark({ type: "service", id });
-    for (const { id } of view.certificates.all()) this.#mark({ type: "certificate", id });
-    for (const { id } of view.backupDestinations.all()) this.#mark({ type: "destination", id });
-    for (const { stack } of view.deployments.all()) this.#mark({ type: "stack", id: stack });
-    for (const { id } of view.backupStates.all()) this.#mark({ type: "backup", id });
-    for (const { name } of view.volumes.all()) this.#mark({ type: "volume", id: name });
+    for (const [type, ids] of Object.entries(allSubjects(view))) for (const id of ids) this.#mark({ type, id });
     for (const alert of view.alerts.all()) this.#mark({ type: alert.objectType, id: alert.objectId });
   }
 
@@ -96,7 +87,7 @@ export class AlertPass implements Pass {
     if (everyMs !== undefined) this.#wakes.set(key, now + everyMs);
     const { objectName, occurrence = "" } = finding;
     if (stored?.occurrence === occurrence) return !stored.resolved || write({ resolved: false });
-    const reason = sanitizeLine(redactReason(finding.reason)).slice(0, REASON_LENGTH_MAX).toWellFormed();
+    const reason = alertReason(finding.reason);
     return write({ objectName, occurrence, reason, announced: false, resolved: false });
   }
 }

@@ -6,6 +6,7 @@ import {
   crashLoop,
   deployFailed,
   diskFull,
+  memoryFull,
   nodeDown,
   suggestsCrashLoop,
   updateFailed,
@@ -21,12 +22,16 @@ import {
   nextReplicaTrouble,
   replicaTrouble,
   restoreTestFailed,
+  volumeFull,
 } from "../../proto/model/monitoring/volume-conditions.ts";
 import type { AlertEvent } from "../../proto/model/monitoring/webhook.ts";
 import { overdueAtMs } from "../../proto/model/volume/backup-health.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
+import { sanitizeLine } from "../../proto/base/sanitize.ts";
+import { redactReason } from "../../proto/model/monitoring/redact-reason.ts";
 import { certificateTrouble, nextTrouble } from "../certificates/health.ts";
 import { deploymentOf } from "../control/stack/deployments.ts";
+import { imageOutdated } from "../images/outdated/findings.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -35,6 +40,8 @@ import { conflictText, conflictsOf } from "../volumes/epochs/conflicts.ts";
 import { lostHomes } from "../volumes/remedies/lost-homes.ts";
 import { choices } from "../volumes/remedies/options.ts";
 import { adviceText } from "../volumes/remedies/remedies.ts";
+
+const REASON_LENGTH_MAX = 1_000;
 
 export interface Check {
   readonly event: AlertEvent;
@@ -50,6 +57,9 @@ export interface Check {
 export const CHECKS: readonly Check[] = [
   { event: "node-down", objectType: "node", find: nodeDownWithHomes },
   { event: "disk", objectType: "node", find: (view, id) => diskFull(view.nodes.get(id)) },
+  { event: "memory", objectType: "node", find: (view, id) => memoryFull(view.nodes.get(id)) },
+  { event: "volume-full", objectType: "volume", find: (view, name) => volumeFull(view.volumes.byName(name)) },
+  { event: "image-outdated", objectType: "service", find: imageOutdated },
   {
     event: "crash-loop",
     objectType: "service",
@@ -132,14 +142,39 @@ interface Subject {
   readonly id: string;
 }
 
+/** The IDs of the objects that the checks apply to, by type. */
+export function allSubjects(view: ReadTx): Readonly<Record<Check["objectType"], ReadonlySet<string>>> {
+  const ids = (objects: readonly { readonly id: string }[]): ReadonlySet<string> =>
+    new Set(objects.map(({ id }) => id));
+  return {
+    node: ids(view.nodes.all()),
+    service: ids(view.services.all()),
+    certificate: ids(view.certificates.all()),
+    destination: ids(view.backupDestinations.all()),
+    stack: new Set(view.deployments.all().map(({ stack }) => stack)),
+    backup: ids(view.backupStates.all()),
+    volume: new Set([
+      ...view.volumes.all().map(({ name }) => name),
+      ...view.restoreTests.all().map(({ volume }) => volume),
+    ]),
+  };
+}
+
+/** A finding's reason as it may leave the cluster. */
+export function alertReason(reason: string): string {
+  return sanitizeLine(redactReason(reason)).slice(0, REASON_LENGTH_MAX).toWellFormed();
+}
+
 /** Returns the objects that must be rechecked after a change. */
-export function affectedObjects({ kind, object }: StoreEvent): readonly Subject[] {
+export function affectedObjects({ kind, object, old }: StoreEvent): readonly Subject[] {
   const volume = (id: string): Subject => ({ type: "volume", id });
   if (kind === "node" || kind === "certificate") return [{ type: kind, id: object.id }];
   if (kind === "service") {
     const sized = object.spec.task.container.mounts.filter((mount) => sizedOptionsOf(mount) !== undefined);
     return [{ type: kind, id: object.id }, ...sized.map(({ source }) => volume(source))];
   }
+  if (kind === "imageCheck")
+    return [...object.images, ...(old?.images ?? [])].map(({ serviceId }) => ({ type: "service", id: serviceId }));
   if (kind === "backupDestination") return [{ type: "destination", id: object.id }];
   if (kind === "deployment") return [{ type: "stack", id: object.stack }];
   if (kind === "task") return suggestsCrashLoop(object) ? [{ type: "service", id: object.serviceId }] : [];

@@ -27,6 +27,9 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
   "crash-loop": { firing: "is in a crash loop", resolved: "is no longer in a crash loop" },
   "node-down": { firing: "is down", resolved: "is no longer down" },
   disk: { firing: "is nearly out of disk space", resolved: "is no longer low on disk space" },
+  memory: { firing: "is nearly out of memory", resolved: "is no longer low on memory" },
+  "volume-full": { firing: "is nearly full", resolved: "is no longer nearly full" },
+  "image-outdated": { firing: "has an outdated image", resolved: "is no longer reported as outdated" },
   "update-failed": { firing: "failed to update", resolved: "no longer has a failed update" },
   certificate: { firing: "needs attention", resolved: "no longer needs attention" },
   "backup-damaged": { firing: "did not pass its check", resolved: "no longer has a failed check" },
@@ -40,6 +43,10 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
   "volume-conflict": { firing: "has conflicting copies", resolved: "no longer has conflicting copies" },
   "no-quorum": { firing: "cannot reach a quorum of managers", resolved: "has a quorum of managers again" },
 };
+
+export function firingPhrase(event: string): string {
+  return PHRASES[event]?.firing ?? event;
+}
 
 export function messageBody(view: ReadTx, { alerts, atMs, event, status }: AlertNotification): string {
   const lines = alerts.slice(0, LINES_MAX).map(({ objectName, objectType, reason }) => {

@@ -1,5 +1,6 @@
 // Assembles the handlers into the cluster API. Reads use the last committed state, and writes resolve once durable.
 
+import { defined } from "../../proto/base/assert.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import type { RecordSink } from "../../proto/model/redis/sink.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
@@ -75,6 +76,8 @@ export interface ControlDeps
     BackupDeps,
     SendImageDeps,
     CredentialDeps {
+  /** These are built on the control layer, so the leader supplies them. */
+  readonly checks?: Pick<ClusterControl, "listAlerts" | "checkImages">;
   readonly beforeDemotion?: BeforeDemotion;
   /** Absent if no node reports its images. */
   readonly replicateFiles?: (request: ReplicateFilesRequest, signal: AbortSignal) => Promise<boolean>;
@@ -117,6 +120,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     rotateUserCa: (_request, context) => rotateUserCa(deps, context),
     removeUser: ({ ref }) => removeUser(store, ref),
 
+    listAlerts: (request, context) => defined(deps.checks, "the checks").listAlerts(request, context),
     setWebhook: (request, context) => setWebhook(deps, request, context),
     listWebhooks: asHandler((_request, context) => listWebhooks(store.view(), context)),
     testWebhook: ({ ref }, { signal }) => testWebhook(deps, ref, signal),
@@ -157,6 +161,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
 
     createService: (request, context) => createService(deps, request, context),
     listServices: paged((request) => listServices(store.view(), request)),
+    checkImages: (request, context) => defined(deps.checks, "the checks").checkImages(request, context),
     getService: asHandler(({ ref }) => findService(store.view(), ref)),
     updateService: (request, context) => updateService(deps, request, context),
     removeService: (request) => removeService(deps, request),

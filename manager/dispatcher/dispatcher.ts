@@ -50,6 +50,7 @@ import { taskFiles } from "./task-files.ts";
 import { type PeerEndpoints, VolumeJobSet, nodesAffectedBy } from "./volume-jobs/job-set.ts";
 import { failOrphanedJobs, jobReports } from "./volume-jobs/job-writes.ts";
 import { neededVolumes, reportVolumes } from "./volume-reports.ts";
+import { MemoryPressure } from "./memory-pressure.ts";
 
 const WINDOW_MS = 100;
 /** Number of batches that go immediately after an idle period. */
@@ -101,11 +102,12 @@ export class Dispatcher {
     this.#life = new NodeLiveness({
       ...options,
       writer: this.#writer,
-      isHere: (nodeId) => this.#sessions.get(nodeId) !== undefined,
+      isHere: (nodeId) => this.hasSession(nodeId),
       onVerdict: (nodeId, isGone) => this.#networks?.noteHost(nodeId, isGone),
       onUnresponsive: (nodeId) =>
         this.#sessions.end(nodeId, unavailable(`heartbeat of node ${nodeId} timed out; register again`)),
     });
+    const memory = new MemoryPressure(clock);
     const fallback = new FallbackRouters({
       clock,
       view: () => store.view(),
@@ -114,9 +116,13 @@ export class Dispatcher {
     });
     this.handlers = {
       session: (request, context) => this.#session(request, context),
-      heartbeat: async ({ paths, sessionId }, { caller }) => {
+      heartbeat: async ({ memoryUsedPercent, paths, sessionId }, { caller }) => {
         const session = this.#sessions.current(caller, sessionId);
         this.#paths.take(session, paths);
+        // A heartbeat must not wait for a commit, and the next one repeats a write that failed.
+        void this.#writer
+          .write(memory.take(session, this.#sessions.node(session.nodeId), memoryUsedPercent))
+          .catch(() => undefined);
         const periodMs = await this.#restoreReports.beat(session, this.#life.beat(session.nodeId));
         return { periodMs, allowsJsonLogs: store.supports(LOG_CONFIG), isFallbackRouter: fallback.has(session.nodeId) };
       },
@@ -364,6 +370,10 @@ export class Dispatcher {
 
   tunnelOf(nodeId: string): Pick<NodeTunnel, "support" | "entry" | "applied" | "error"> {
     return { ...this.#feed().tunnelOf(nodeId), support: this.#sessions.get(nodeId)?.tunnel };
+  }
+
+  hasSession(nodeId: string): boolean {
+    return this.#sessions.get(nodeId) !== undefined;
   }
 
   /** Returns the address at which other nodes reach the caller. */

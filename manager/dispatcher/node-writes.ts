@@ -72,6 +72,10 @@ export function nodeLeft(nodeId: string, stale: () => boolean): Write {
   });
 }
 
+export function nodeMemory(nodeId: string, memoryNearlyFull: true | undefined): Write {
+  return onNode(nodeId, (node) => (node.memoryNearlyFull === memoryNearlyFull ? node : { ...node, memoryNearlyFull }));
+}
+
 export function nodeLocked(nodeId: string, isLocked: boolean): Write {
   return onNode(nodeId, (node) => withLock(node, isLocked));
 }

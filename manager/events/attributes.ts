@@ -217,6 +217,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     about: { name: event, [objectType]: objectName, [`${objectType}.id`]: objectId, reason },
     facts: { state: resolved ? "resolved" : announced ? "firing" : "pending" },
   }),
+  imageCheck: () => ({ type: "image_check", about: {} }),
   webhookMessage: ({ webhookId }, find) => ({ type: "delivery", about: { name: find("webhook", webhookId)?.origin } }),
   registryCredential: ({ spec }) => ({ type: "login", about: { name: spec.registry } }),
 };

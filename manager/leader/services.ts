@@ -15,6 +15,7 @@ import type { Repositories } from "../../proto/model/volume/repository.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { isRehearsal } from "../../proto/model/recovery.ts";
 import type { Alerts } from "../alerts/alerts.ts";
+import { checkHandlers } from "../alerts/handlers.ts";
 import { Advisor } from "../autoscale/advisor.ts";
 import { nodeCaHandlers } from "../ca/handlers.ts";
 import { driveRotations, prepareRotation } from "../ca/rotation.ts";
@@ -41,6 +42,7 @@ import { RepositoryActivity } from "../control/backups/maintenance/activity.ts";
 import { Autoscaler } from "./autoscaler.ts";
 import { BackupWorker } from "./backup-worker.ts";
 import { replicateFiles, awaitFileCopies } from "../images/project-files.ts";
+import { type DailyCheckDeps, checkImagesDaily } from "../images/outdated/daily.ts";
 import type { TransferDeps } from "../images/transfer.ts";
 import { ImageCopier } from "./image-copier.ts";
 import { ImageNamer } from "./image-namer.ts";
@@ -65,6 +67,7 @@ export interface LeaderServicesOptions {
   readonly alerts?: Alerts | undefined;
   readonly acme?: ReturnType<typeof outside> | undefined;
   readonly verifyImage?: AdmissionDeps["verifyImage"];
+  readonly queryTag?: DailyCheckDeps["queryTag"];
   readonly repositories?: Repositories | undefined;
   readonly imageExporter?: ImageExporter | undefined;
   readonly audit?: Audit | undefined;
@@ -90,6 +93,7 @@ export class LeaderServices {
   readonly #options: LeaderServicesOptions;
   readonly #leader: ReconcileLoop;
   readonly #transfers: TransferDeps;
+  readonly #imageChecks: DailyCheckDeps;
   readonly #imageNamer: ImageNamer;
   readonly #imageCopier: ImageCopier;
   readonly #repositoryActivity = new RepositoryActivity();
@@ -152,6 +156,7 @@ export class LeaderServices {
       routers: this.dispatcher.routerReports,
       wakePasses: () => this.#leader.wake(),
     });
+    this.#imageChecks = { ...options, managerTags: () => this.imageSources.locations.managerTags() };
     const beforeDemotion: BeforeDemotion = (nodeId, signal) => awaitFileCopies(this.#transfers, nodeId, signal);
     const deps: ControlDeps & AdmissionDeps = {
       store: signing,
@@ -178,6 +183,7 @@ export class LeaderServices {
       replicateFiles: (request, signal) => replicateFiles(this.#transfers, request, signal),
       beforeDemotion,
       managerTags: () => this.imageSources.locations.managerTags(),
+      checks: checkHandlers({ ...this.#imageChecks, hasSession: (nodeId) => this.dispatcher.hasSession(nodeId) }),
       verifyImage: options.verifyImage,
       whyImageIsLost,
       userAuthority: new UserAuthority({ clock, random }),
@@ -249,6 +255,7 @@ export class LeaderServices {
       group.spawn((stop) => backups.run(stop));
     }
     if (redis !== undefined) group.spawn((stop) => shipEvents({ redis, history, store, clock, random, logger }, stop));
+    group.spawn((stop) => checkImagesDaily(this.#imageChecks, stop));
     group.spawn(async (stop) => this.#options.alerts?.lead(stop));
     try {
       await group.join();

@@ -60,6 +60,8 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getTask",
   "listRegistryLogins",
   "listWebhooks",
+  "listAlerts",
+  "checkImages",
   "listUsers",
   "getUser",
   "getCurrentUser",

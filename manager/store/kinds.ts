@@ -60,9 +60,10 @@ import {
 } from "../../proto/model/objects.ts";
 import { Deployment, DeploymentStep, StackExpiry } from "../../proto/gen/stacks.ts";
 import { type NormalizedStep, type NormalizedDeployment, withMeta } from "../../proto/model/service/stack.ts";
-import { Alert, Webhook, WebhookMessage } from "../../proto/gen/alerts.ts";
+import { Alert, ImageCheck, Webhook, WebhookMessage } from "../../proto/gen/alerts.ts";
 import type {
   NormalizedAlert,
+  NormalizedImageCheck,
   NormalizedWebhook,
   NormalizedWebhookMessage,
 } from "../../proto/model/monitoring/webhook.ts";
@@ -172,6 +173,7 @@ interface Types {
   readonly userCa: { readonly object: NormalizedUserCa; readonly lookups: unknown };
   readonly user: { readonly object: NormalizedUser; readonly lookups: { readonly byName: string } };
   readonly webhook: { readonly object: NormalizedWebhook; readonly lookups: unknown };
+  readonly imageCheck: { readonly object: NormalizedImageCheck; readonly lookups: unknown };
   readonly alert: { readonly object: NormalizedAlert; readonly lookups: { readonly byObject: string } };
   readonly webhookMessage: {
     readonly object: NormalizedWebhookMessage;
@@ -429,6 +431,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: {},
     secrets: { url: "never shown", secret: "never shown" },
   },
+  imageCheck: { message: ImageCheck, normalize: withMeta, lookups: {}, secrets: {} },
   alert: { message: Alert, normalize: withMeta, lookups: { byObject: by(({ objectId }) => objectId) }, secrets: {} },
   webhookMessage: {
     message: WebhookMessage,

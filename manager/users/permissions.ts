@@ -76,6 +76,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   setRouteMaintenance: ["deploy", "route maintenance", "routes"],
   listRevisions: "view",
   listRoutes: "view",
+  listAlerts: "view",
+  checkImages: "view",
   getRouteCa: "view",
   deployStack: ["deploy", "stack deploy", "stacks"],
   removeStack: ["deploy", "stack rm", "stacks"],

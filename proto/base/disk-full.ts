@@ -21,3 +21,17 @@ export function wrapDiskFullError(error: unknown, dir: string): unknown {
     { cause: error, reason: because("no-space") },
   );
 }
+
+/** A file system counts as nearly full until its usage drops below this, which prevents flapping. */
+const RECOVERED_PERCENT = 85;
+
+/** From statfs(2). */
+export type DiskCounts = Readonly<Record<"bavail" | "bfree" | "blocks" | "ffree" | "files", number>>;
+
+/** Considers both space and inodes. */
+export function isNearlyFull({ bavail, bfree, blocks, ffree, files }: DiskCounts, wasNearlyFull: boolean): boolean {
+  // Computes space as df does. A file system without an inode limit reports 0 of 0.
+  const space = (100 * (blocks - bfree)) / Math.max(1, blocks - bfree + bavail);
+  const usedPercent = Math.max(space, (100 * (files - ffree)) / Math.max(1, files));
+  return usedPercent >= (wasNearlyFull ? RECOVERED_PERCENT : NEARLY_FULL_PERCENT);
+}

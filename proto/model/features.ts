@@ -385,6 +385,21 @@ const REASONS: Feature = {
   otherwise: "store",
 };
 
+/** An older manager may drop them, because nodes report them to each new leader. */
+const USAGE_ALERTS: Feature = {
+  level: 4,
+  what: "an alert for memory or a volume's space",
+  fields: ["Node.memoryNearlyFull?", "Volume.disk.nearlyFull?"],
+  otherwise: "store",
+};
+
+const IMAGE_CHECK: Feature = {
+  level: 4,
+  what: "--image-check",
+  fields: ["Cluster.spec.imageCheck?", "ImageCheck"],
+  otherwise: "refuse",
+};
+
 const NEWER_VALUE_FEATURES: readonly Feature[] = Object.entries(NEWER_VALUES).map(([what, uses]) => ({
   level: 3,
   what,
@@ -409,6 +424,8 @@ export const FEATURES: readonly Feature[] = [
   NEARLY_FULL,
   SHUTTING_DOWN,
   WEBHOOKS,
+  USAGE_ALERTS,
+  IMAGE_CHECK,
   JOIN_TOKENS,
   ...CA_FEATURES,
   USERS,

@@ -1,9 +1,9 @@
-// The stored form of a cluster's labels, Raft settings and autolock switch. Defaults are not stored, because Docker
+// The stored form of a cluster's labels, Raft settings and switches. Defaults are not stored, because Docker
 // clients send back what they read, and that must not raise the format level.
 
 import { type ClusterSpec, RaftSettings } from "../gen/specs.ts";
 
-type Settings = Pick<ClusterSpec, "autolock" | "labels" | "raft">;
+type Settings = Pick<ClusterSpec, "autolock" | "imageCheck" | "labels" | "raft">;
 
 /** The values that managers use, whatever is stored. */
 export const RAFT_DEFAULTS: { readonly [K in keyof RaftSettings]-?: number } = {
@@ -23,6 +23,7 @@ export function storedSettings(after: Settings, before: Settings = {}): Settings
   const changed = RAFT_FIELDS.filter((field) => (raft?.[field] ?? RAFT_DEFAULTS[field]) !== RAFT_DEFAULTS[field]);
   return {
     autolock: (after.autolock ?? before.autolock) === true ? true : undefined,
+    imageCheck: (after.imageCheck ?? before.imageCheck) === true ? true : undefined,
     labels: Object.keys(labels?.values ?? {}).length > 0 ? labels : undefined,
     raft:
       changed.length > 0

@@ -16,7 +16,7 @@ const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, g
   listVolumeOperations,
   listClusterVolumes, listNetworks, getNetwork, listServices, getService, listRevisions, watchDeployment, listTasks,
   getTask, listBackupStates, listBackupSummaries, listRoutes, getRouteCa, why, stats, listFiles, getFile, watch, createDashboardLink,
-  getTunnel, GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events,
+  listAlerts, checkImages, getTunnel, GET /_ping, HEAD /_ping, GET /version, GET /info, GET /events,
   GET /networks, GET /networks/, GET /networks/{ref}, GET /secrets, GET /secrets/{ref}, GET /configs,
   GET /configs/{ref}, GET /swarm, GET /nodes, GET /nodes/{ref}, GET /services, GET /services/{ref}, GET /tasks,
   GET /tasks/{ref}, POST /tsswarm/rpc`);

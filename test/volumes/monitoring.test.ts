@@ -10,6 +10,7 @@ import { openViewer } from "../cluster/dashboard/support/viewer.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { DOCUMENTED, valuesOf } from "../support/docs/metrics.ts";
+import { untilPasses } from "../support/time/until-passes.ts";
 
 const lab = await openTestLab({ name: "vmon", workers: 1, metrics: true });
 const WRITER = [
@@ -69,4 +70,17 @@ test("the leader exports the documented metrics", async () => {
   );
   assert.deepEqual(valuesOf(text, "tsswarm_volume_moves", "complete"), [1]);
   assert.deepEqual(valuesOf(text, "tsswarm_backup_failed", "rows"), [1]);
+});
+
+test("a full volume has an alert until space is freed", async () => {
+  const full = (): Promise<string> => lab.run("alert", "ls", "-q", "--filter", "event=volume-full");
+  const write = (script: string): Promise<string> =>
+    lab.run("run", "--rm", "-v", "small:/data", DEMO, "sh", "-c", script);
+  await lab.run("volume", "create", "-o", "size=128m", "small");
+  assert.equal(await full(), "");
+  await write("cat /dev/zero >/data/f; true");
+  await untilPasses(async () => assert.equal((await full()).trim(), "volume-full/small"));
+  // btrfs frees space one commit after a deletion.
+  await write(": >/data/f; sync; rm /data/f; sync");
+  await untilPasses(async () => assert.equal(await full(), ""));
 });

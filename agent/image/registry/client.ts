@@ -44,6 +44,8 @@ export interface RegistryClientOptions {
    * server at the node's own addresses. Otherwise that server needs a valid certificate.
    */
   readonly isForAdmins?: boolean;
+  /** Attempts per request, if not the default. */
+  readonly tries?: number;
   readonly strict?: Strict;
   /** Defaults to the host's. */
   readonly resolve?: Resolver;

@@ -3,11 +3,11 @@
 // incomplete or only needed for now). Invariant: nothing leaves tmp/ before it is complete, and nothing is deleted
 // outside it.
 
-import { mkdir, readdir, rename } from "node:fs/promises";
+import { mkdir, readdir, rename, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { VolumeTool } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { isDiskFull } from "../../../proto/base/disk-full.ts";
+import { isDiskFull, isNearlyFull } from "../../../proto/base/disk-full.ts";
 import { errorText, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
@@ -48,6 +48,7 @@ export class Pool {
   #device: string | undefined;
   /** The size that was last asked for, which includes room that a replica has borrowed, but no reserve. */
   #wantedBytes = 0;
+  #isNearlyFull = false;
 
   constructor(dir: string, name: string, deps: PoolDeps) {
     this.#name = name;
@@ -171,6 +172,15 @@ export class Pool {
 
   move({ from, to }: { readonly from: string; readonly to: string }): Promise<void> {
     return this.withReserve(() => rename(from, to), AbortSignal.timeout(CLEAN_MS_MAX));
+  }
+
+  /** Snapshots count as used, and btrfs reports no available space once its metadata is exhausted. */
+  async isNearlyFull(): Promise<boolean> {
+    // The volume may be removed meanwhile, and one broken volume must not fail the node's whole report.
+    const counts = await statfs(this.root).catch(() => undefined);
+    if (counts !== undefined && this.#device !== undefined)
+      this.#isNearlyFull = isNearlyFull(counts, this.#isNearlyFull);
+    return this.#isNearlyFull;
   }
 
   hasLive(): Promise<boolean> {

@@ -105,9 +105,14 @@ export class SizedVolumes implements VolumeBackend {
     return !((await isEmpty(data).catch(() => false)) && (await isMountPoint(data)));
   }
 
-  describe({ record }: StoredVolume): Promise<Partial<VolumeDisk>> {
+  async describe({ path, record }: StoredVolume): Promise<Partial<VolumeDisk>> {
     const { replicatedAtMs = 0, state } = copyOf(record);
-    return Promise.try(() => ({ ...optionsOf(record), replicatedAtMs: state === "replica" ? replicatedAtMs : 0 }));
+    const nearlyFull = !isSpare(record) && (await this.#pools.get(path)?.isNearlyFull()) === true;
+    return {
+      ...optionsOf(record),
+      replicatedAtMs: state === "replica" ? replicatedAtMs : 0,
+      ...(nearlyFull && { nearlyFull }),
+    };
   }
 
   /** Mounts the file system of a volume, whose lock must be held, or of a staged copy. */

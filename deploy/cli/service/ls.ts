@@ -30,18 +30,20 @@ export async function listServices(context: Context, options: ListOptions): Prom
 }
 
 export function printServices(context: Context, services: readonly ServiceWithCounts[], options: ListOptions): void {
-  const rows: Row[] = services.flatMap(({ service, ...counts }) => {
-    if (service === undefined) return [];
-    const { id, spec } = normalizeService(service);
-    return {
-      ID: id.slice(0, SHORT_ID),
-      Name: spec.name,
-      Mode: modeOf(spec).replace("-", " "),
-      Replicas: replicasText(spec, counts),
-      Image: shortImageName(spec.task.container),
-      Ports: effectivePorts(service).map(portText).join(","),
-    };
-  });
+  const rows = services.map(serviceRow).filter((row) => row !== undefined);
   rows.sort((a, b) => ((a["Name"] ?? "") < (b["Name"] ?? "") ? -1 : 1));
   printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
+}
+
+export function serviceRow({ service, ...counts }: ServiceWithCounts): Row | undefined {
+  if (service === undefined) return undefined;
+  const { id, spec } = normalizeService(service);
+  return {
+    ID: id.slice(0, SHORT_ID),
+    Name: spec.name,
+    Mode: modeOf(spec).replace("-", " "),
+    Replicas: replicasText(spec, counts),
+    Image: shortImageName(spec.task.container),
+    Ports: effectivePorts(service).map(portText).join(","),
+  };
 }

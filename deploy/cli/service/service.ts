@@ -1,6 +1,6 @@
 // Registers the subcommands of `tsswarm service`.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { Filter } from "../../../proto/gen/control.ts";
 import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
@@ -24,6 +24,7 @@ import { MODE_FLAG, MODE_HELP } from "./flags/mode.ts";
 import { addListFlags } from "./flags/list-flags.ts";
 import { type LogsFlags, showLogs } from "./logs.ts";
 import { listServices } from "./ls.ts";
+import { listOutdated } from "./outdated.ts";
 import { addDetachFlag } from "./options.ts";
 import { PLAN_HELP } from "./plan.ts";
 import { addRebalance } from "./rebalance.ts";
@@ -77,7 +78,12 @@ export function addService(command: Command, context: Context, words?: readonly 
     .addOption(filterOption("id, label, mode, name"))
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display IDs")
-    .action((options: Parameters<typeof listServices>[1]) => listServices(context, options));
+    .addOption(
+      new Option("--outdated", "Only list services whose image tag now points to another digest").conflicts("at"),
+    )
+    .action((options: Parameters<typeof listServices>[1] & { readonly outdated?: true }) =>
+      (options.outdated === true ? listOutdated : listServices)(context, options),
+    );
 
   command
     .command("ps")

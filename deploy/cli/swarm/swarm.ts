@@ -8,7 +8,7 @@ import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { warnAfterForcedInit } from "../user/unconfirmed.ts";
 import { type Context, print, warn } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
-import { collect, validatedBy } from "../options.ts";
+import { addSwitch, collect, validatedBy } from "../options.ts";
 import { addAcmeUpdateFlags, changeAcme, readAcme } from "./acme.ts";
 import { LONG_TIMEOUT_MS } from "../../../proto/rpc/limits.ts";
 import { addAutolockCommands, reportAutolock, unlockKeyText } from "./autolock.ts";
@@ -150,6 +150,7 @@ export function addSwarm(command: Command, context: Context): void {
   addTunnelKey(command, context);
 
   const update = addAcmeUpdateFlags(addSettings(command.command("update").description("Update the swarm")));
+  addSwitch(update, { flag: "--image-check", help: "Check daily for outdated images, and raise an alert for them" });
   addRedisFlags(addPoolUpdateFlags(addClusterRouteFlags(update)))
     .option(
       "--task-history-bytes <bytes>",

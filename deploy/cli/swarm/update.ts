@@ -69,6 +69,7 @@ export interface SwarmUpdateOptions
     DefaultLogOptions,
     EncryptionOptions {
   readonly autolock?: boolean;
+  readonly imageCheck?: boolean;
   readonly certExpiry?: string;
   readonly dispatcherHeartbeat?: string;
   readonly taskHistoryLimit?: string;
@@ -90,8 +91,10 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
     defaultLog: defaultLogOf(options) ?? spec.defaultLog,
     router: changedRouter(spec.router, options),
     raft: changedRaft(spec.raft, options),
-    // An older leader rejects the field, even if it is false.
+    // An older leader rejects these fields, even if they are false.
     autolock: options.autolock === false && spec.autolock !== true ? undefined : (options.autolock ?? spec.autolock),
+    imageCheck:
+      options.imageCheck === false && spec.imageCheck !== true ? undefined : (options.imageCheck ?? spec.imageCheck),
     ...(certExpiry === undefined ? {} : { nodeCertExpiryMs: parseDuration(certExpiry) }),
     ...(dispatcherHeartbeat === undefined ? {} : { heartbeatPeriodMs: parseDuration(dispatcherHeartbeat) }),
     ...(taskHistoryLimit === undefined ? {} : { taskHistoryLimit: historyLimit(taskHistoryLimit) }),

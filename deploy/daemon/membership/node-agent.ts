@@ -2,6 +2,7 @@
 // after `connect`, so a locked manager keeps it through the unlock.
 
 import { hostname } from "node:os";
+import { freemem, totalmem } from "node:os";
 import { join } from "node:path";
 import {
   Agent,
@@ -76,6 +77,8 @@ export class NodeAgent {
       dir,
       managers,
       rejoinHash: hash,
+      // freemem() is MemAvailable, which includes the page cache.
+      memoryUsedPercent: () => Math.max(0, Math.floor(100 * (1 - freemem() / totalmem()))),
       mayDial: this.#connected.promise,
       dial: (address) => {
         if (this.#link === undefined) throw unavailable("this node is locked");

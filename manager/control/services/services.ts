@@ -96,10 +96,14 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
 }
 
 export function* listServices(view: ReadTx, { filters }: ListRequest): Generator<ListServicesResponse> {
-  const services = liveServices(view).filter(compileFilters(filters, FILTERS));
-  services.sort((a, b) => compareText(a.spec.name, b.spec.name));
+  const services = matchingServices(view, filters);
   const counted = Iterator.from(services).map((service) => serviceWithCounts(view, service));
   for (const page of paginate(counted, ServiceWithCounts)) yield { services: [...page] };
+}
+
+export function matchingServices(view: ReadTx, filters: ListRequest["filters"]): readonly NormalizedService[] {
+  const services = liveServices(view).filter(compileFilters(filters, FILTERS));
+  return services.sort((a, b) => compareText(a.spec.name, b.spec.name));
 }
 
 /** Lists the newest revision first. */

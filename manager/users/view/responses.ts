@@ -23,6 +23,7 @@ import { findService } from "../../control/services/services.ts";
 import { reasonFor } from "../../control/why/reason.ts";
 import { reasonOf } from "../../control/why/why.ts";
 import type { Kind } from "../../store/kinds.ts";
+import { checkedImages, listedAlerts } from "./alerts.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { file, network, node, tunnelSupport } from "./objects.ts";
 import { listedBackupSummaries } from "./restore-tests.ts";
@@ -97,6 +98,8 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
     maskOf<Control.ListRevisionsResponse>()([], { revisions: each(visible("revision", reader)) }),
   listRoutes: ({ user, view }) =>
     listedRoutes(({ serviceId }) => owns(user, view.services.get(serviceId)?.spec.labels)),
+  listAlerts: listedAlerts,
+  checkImages: checkedImages,
   getRouteCa: () => maskOf<GetRouteCaResponse>()(["certPem"], {}),
   watchDeployment: (reader) =>
     maskOf<DeploymentProgress>()(["warnings"], {

@@ -133,7 +133,7 @@ export const clusterSpec: Mask<Specs.ClusterSpec> = maskOf<Specs.ClusterSpec>()(
       "networkIsolation",
       "autolock",
     ] as const),
-    ...(["encryptDataPath", "tunnelPort"] as const),
+    ...(["encryptDataPath", "tunnelPort", "imageCheck"] as const),
   ],
   {
     addressPools,

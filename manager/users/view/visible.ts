@@ -58,6 +58,7 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   webhook: ADMINS_ONLY,
   webhookMessage: ADMINS_ONLY,
   alert: ADMINS_ONLY,
+  imageCheck: ADMINS_ONLY,
   user: ADMINS_ONLY,
   userCa: ADMINS_ONLY,
   joinToken: ADMINS_ONLY,

@@ -54,6 +54,14 @@ export function diskFull(node: NormalizedNode | undefined): Finding {
   return node?.description.diskNearlyFull === true ? { objectName: nodeName(node), reason: "" } : "well";
 }
 
+export function memoryFull(node: NormalizedNode | undefined): Finding {
+  if (node?.memoryNearlyFull !== true || hasLeftCluster(node.status)) return "well";
+  return {
+    objectName: nodeName(node),
+    reason: 'its memory is nearly full; run "tsswarm stats" there to see what uses it',
+  };
+}
+
 export function crashLoop(
   service: NormalizedService | undefined,
   tasks: readonly NormalizedTask[],

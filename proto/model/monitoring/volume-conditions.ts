@@ -68,6 +68,17 @@ function backupName({ destinationName, volume }: BackupState): string {
   return `${volume === "" ? "cluster state" : volume} to ${destinationName}`;
 }
 
+/** Takes the copies of one volume. */
+export function volumeFull(copies: readonly VolumeCopy[]): Finding {
+  const full = copies.filter(
+    ({ disk, missing, retirement, stale }) =>
+      disk?.nearlyFull === true && !missing && !stale && retirement === undefined,
+  );
+  if (full[0] === undefined) return "well";
+  const hosts = full.map(({ hostname }) => hostname).join(", ");
+  return { objectName: full[0].name, reason: `raise its size option, or delete data from it on ${hosts}` };
+}
+
 export function replicaTrouble(volume: NamedVolume, now: UnixMs): Finding {
   const unwell = replicaHealth(volume, now).filter(({ state }) => state !== "ok");
   const found = unwell.find((health) => troubleAtMs(volume, health) <= now);

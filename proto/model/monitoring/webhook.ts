@@ -1,11 +1,12 @@
 // Validates webhooks, for the CLI and managers. Errors never include a URL or a secret.
 
 import { SwarmError } from "../../base/errors.ts";
-import type { Alert, SetWebhookRequest, Webhook, WebhookMessage } from "../../gen/alerts.ts";
+import type { Alert, ImageCheck, SetWebhookRequest, Webhook, WebhookMessage } from "../../gen/alerts.ts";
 import type { Meta } from "../../gen/objects.ts";
 
 export type NormalizedWebhook = Webhook & { readonly meta: Meta };
 export type NormalizedAlert = Alert & { readonly meta: Meta };
+export type NormalizedImageCheck = ImageCheck & { readonly meta: Meta };
 export type NormalizedWebhookMessage = WebhookMessage & { readonly meta: Meta };
 
 export const ALERT_EVENTS = [
@@ -24,6 +25,9 @@ export const ALERT_EVENTS = [
   "volume-conflict",
   "move-failed",
   "restore-test-failed",
+  "memory",
+  "volume-full",
+  "image-outdated",
 ] as const;
 export type AlertEvent = (typeof ALERT_EVENTS)[number];
 

@@ -1,5 +1,5 @@
-// The node's audit log. Execs and denials have separate files, and each user's denials are rate-limited, so that a
-// flood of denials cannot push out other entries.
+// The node's audit log. Execs, reads and denials have separate files, and each user's denials are rate-limited, so that
+// a flood of denials cannot push out other entries.
 
 import { join } from "node:path";
 import type { Clock } from "../../../../proto/base/clock.ts";
@@ -34,6 +34,7 @@ export class AuditLog {
   readonly #options: AuditLogOptions;
   readonly #execs: AuditFile;
   readonly #denials: AuditFile;
+  readonly #reads: AuditFile;
   /** By user, in the current minute. */
   readonly #denialCounts = new Map<string, number>();
   #minute = 0;
@@ -41,6 +42,7 @@ export class AuditLog {
   constructor(options: AuditLogOptions) {
     this.#options = options;
     this.#execs = new AuditFile(join(options.stateDir, "audit", "execs.jsonl"), FILE_BYTES_MAX);
+    this.#reads = new AuditFile(join(options.stateDir, "audit", "reads.jsonl"), FILE_BYTES_MAX);
     this.#denials = new AuditFile(join(options.stateDir, "audit", "denials.jsonl"), FILE_BYTES_MAX);
   }
 
@@ -53,6 +55,11 @@ export class AuditLog {
   /** Records another kind of access to a task. Never rejects. */
   access(caller: Caller, action: Action): Promise<void> {
     return this.#write(this.#execs, caller, action);
+  }
+
+  /** Never rejects. */
+  listing(caller: Caller, target: string): Promise<void> {
+    return this.#write(this.#reads, caller, { action: "list", target, detail: "" });
   }
 
   /** Never rejects. */
@@ -69,7 +76,7 @@ export class AuditLog {
 
   async *read({ filters, sinceMs, untilMs }: ReadAuditRequest): AsyncGenerator<ReadAuditResponse> {
     const matches = compileFilters(filters, FILTERS);
-    const found = [...(await this.#execs.read()), ...(await this.#denials.read())]
+    const found = [...(await this.#execs.read()), ...(await this.#denials.read()), ...(await this.#reads.read())]
       .filter((entry) => entry.atMs >= sinceMs && (untilMs === 0 || entry.atMs <= untilMs) && matches(entry))
       .sort((a, b) => a.atMs - b.atMs);
     for (const entries of paginate(found, AuditEntry)) yield { entries };

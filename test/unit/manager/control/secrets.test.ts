@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterControl } from "../../../../manager/control/cluster-control.ts";
+import { checkHandlers } from "../../../../manager/alerts/handlers.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import { KINDS, KIND_NAMES, type Kind } from "../../../../manager/store/kinds.ts";
 import type { Writes } from "../../../../manager/store/tx.ts";
@@ -147,6 +148,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   listRevisions: { ref: "service" },
   listRoutes: { serviceIds: [] },
   getRouteCa: {},
+  listAlerts: {},
+  checkImages: { filters: [] },
   setRouteMaintenance: { ref: "shop.example.com", enabled: true },
   retryCertificate: { host: "shop.example.com" },
   deployStack: (async function* () {})(),
@@ -212,6 +215,7 @@ for (const caller of [OPERATOR, WORKER]) {
       store,
       clock,
       random: seededRandom(3),
+      checks: checkHandlers({ store, clock }),
       members: () => [],
       playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,

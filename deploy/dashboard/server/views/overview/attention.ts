@@ -6,6 +6,7 @@ import {
   crashLoop,
   deployFailed,
   diskFull,
+  memoryFull,
   nodeDown,
   updateFailed,
 } from "../../../../../proto/model/monitoring/conditions.ts";
@@ -16,6 +17,7 @@ import {
   backupScheduleEnded,
   backupSeriesLeft,
   restoreTestFailed,
+  volumeFull,
 } from "../../../../../proto/model/monitoring/volume-conditions.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import type { Deployment } from "../../../../../proto/gen/stacks.ts";
@@ -46,6 +48,8 @@ const TONES = {
   "Backup overdue": "warning",
   "Replica outdated or missing": "warning",
   "Disk nearly full": "warning",
+  "Volume nearly full": "warning",
+  "Low on memory": "warning",
   "Cannot be scheduled": "warning",
   "Deploy rolled back": "warning",
   "Update rolled back": "warning",
@@ -80,6 +84,8 @@ export function attentionOf(snapshot: Snapshot, nowMs: number): Attention {
 function* nodeProblems(node: NormalizedNode): Generator<Problem> {
   const [down, full, path] = [nodeDown(node), diskFull(node), ["nodes", node.id]];
   if (typeof down === "object") yield { label: "Node down", subject: down.objectName, reason: down.reason, path };
+  const low = memoryFull(node);
+  if (typeof low === "object") yield { label: "Low on memory", subject: low.objectName, reason: low.reason, path };
   if (typeof full === "object")
     yield {
       label: "Disk nearly full",
@@ -176,6 +182,7 @@ function* volumeProblems(snapshot: Snapshot, nowMs: number): Generator<Problem> 
   const named = Map.groupBy(activeServices(snapshot), ({ spec }) => spec.name);
   const jobs = Map.groupBy(volumeJobs.values(), ({ volume }) => volume);
   for (const [name, copies] of Map.groupBy(volumes.values(), (copy) => copy.name)) {
+    yield* problem("Volume nearly full", volumeFull(copies));
     const users = copies.flatMap(({ homeOf }) => homeOf).flatMap((each) => named.get(each) ?? []);
     yield* problem(
       "Replica outdated or missing",

@@ -82,7 +82,12 @@ export function markedDaemon(marked: MarkedCluster): MarkedDaemon {
     version: () => Promise.resolve(VersionResponse.create()),
   };
   const shared = { components: markedComponents(marked), manager: () => manager };
-  const gate = new Gate({ ...shared, control, local, audit: { denial: catchUp } } as unknown as GateDeps);
+  const gate = new Gate({
+    ...shared,
+    control,
+    local,
+    audit: { denial: catchUp, listing: catchUp },
+  } as unknown as GateDeps);
   const backend = {
     ...shared,
     gate,

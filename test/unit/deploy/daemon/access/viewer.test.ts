@@ -50,6 +50,8 @@ const CONTROL: Readonly<Record<string, readonly object[]>> = {
   listRevisions: [WEB],
   listRoutes: [{ serviceIds: [] }],
   getRouteCa: [{}],
+  listAlerts: [{}],
+  checkImages: [ALL],
   watchDeployment: [{ stack: "shop", requestId: "" }],
   listTasks: [ALL],
   getTask: [{ ref: failed.id }],
