@@ -19,7 +19,7 @@ export function directoryVolumes({ backupAccess }: BackupDeps, view: ReadTx, sta
   const copies = view.volumes.all().filter((copy) => copy.stack === stack && copy.directory !== undefined);
   return [...new Set(copies.map(({ name }) => name))].sort().flatMap((name) => {
     const current = currentCopies(view, name);
-    if (current.length === 0 || (stackOf !== undefined && stackOf(name) !== stack)) return [];
+    if (current.length === 0 || (stackOf !== undefined && stackOf(name, stack) !== stack)) return [];
     // A copy that is being activated has not been reported yet, so the one that it replaces stands in.
     const candidates = current.some(({ activation }) => activation) ? [...current, ...copies] : current;
     const directory = candidates.find((copy) => copy.name === name && copies.includes(copy))?.directory;

@@ -57,7 +57,7 @@ export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMet
     maintainBackupDestination: (request, { signal }) => maintainDestination(deps, request, signal),
     setBackupSchedule: (request) => store.update((tx) => setSchedule(tx, request)),
     dismissBackupAlerts: (request) => dismissAlerts(deps, request),
-    startBackup: (request) => startBackup(deps, request),
+    startBackup: (request, { signal }) => startBackup(deps, request, signal),
     listBackupStates: (request, { signal }) =>
       yieldBetweenPages(listBackupStates(store.view(), request), { clock, signal }),
     listBackups: (request, { signal }) => listBackups(deps, request, signal),
@@ -103,9 +103,14 @@ function dismissAlerts(
 }
 
 /** Starts a backup now. The backup pass does the rest, so it continues under a new leader and without the caller. */
-function startBackup(deps: BackupDeps, request: StartBackupRequest): Promise<StartBackupResponse> {
+async function startBackup(
+  deps: BackupDeps,
+  request: StartBackupRequest,
+  signal: AbortSignal,
+): Promise<StartBackupResponse> {
   const { nodeRef, volume } = request;
   const isAdmin = deps.backupAccess === undefined;
+  const checkQuota = await deps.backupAccess?.admitBackup(signal);
   return deps.store.update((tx) => {
     const stack = deps.backupAccess?.requireVolume(tx, volume) ?? "";
     if (volume !== "") checkVolumeName(volume);
@@ -122,6 +127,7 @@ function startBackup(deps: BackupDeps, request: StartBackupRequest): Promise<Sta
       tx.backupStates.all().filter(({ manual }) => manual !== undefined).length >= UNSCHEDULED_MAX
     )
       throw exhausted("too many volumes are being backed up by hand: try again later");
+    checkQuota?.(tx);
     const idle = stored ?? newState({ id: newId(deps.random), destinationName: destination.name, volume });
     const manual = { nodeId: nodeRef === "" ? "" : findNode(tx, nodeRef).id, stack };
     const state = started({ ...idle, destinationId: destination.id }, tx.atMs, manual);

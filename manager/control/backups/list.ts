@@ -55,7 +55,7 @@ export async function findBackups(
   return {
     backups: listings
       .flatMap(({ backups }) => backups)
-      .filter((backup) => stackOf === undefined || stackOf(backup.volume) === backup.stack)
+      .filter((backup) => stackOf === undefined || stackOf(backup.volume, backup.stack) === backup.stack)
       .sort((a, b) => b.createdAtMs - a.createdAtMs),
     warnings: listings.flatMap(({ warnings }) => warnings),
     errors: listings.flatMap(({ errors }) => errors),

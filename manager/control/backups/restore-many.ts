@@ -75,7 +75,11 @@ function beginGroup(
 ): readonly VolumeRestoreStart[] {
   const { backups, group, overwrite, stop } = selection;
   const groupId = group.length > 1 ? newId(random) : "";
-  const access = { limits: backupAccess?.limits, authorize: backupAccess?.requireRestore };
+  const access = {
+    limits: backupAccess?.limits,
+    restoreOptions: backupAccess?.restoreOptions,
+    authorize: backupAccess?.requireRestore,
+  };
   const begin = (volume: string): VolumeRestoreStart => {
     // The name comes from the repository.
     checkVolumeName(volume);

@@ -36,6 +36,7 @@ export async function restoreVolume(
       node: request.nodeRef === "" ? undefined : findNode(tx, request.nodeRef),
       newId: () => newId(deps.random),
       limits: deps.backupAccess?.limits,
+      restoreOptions: deps.backupAccess?.restoreOptions,
       authorize: deps.backupAccess?.requireRestore,
     }),
   );

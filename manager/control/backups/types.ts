@@ -2,11 +2,13 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import type { MaintenanceRequest } from "../../../proto/gen/backup-maintenance.ts";
 import type { RestoreTestRun } from "../../../proto/gen/restore-tests.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
-import type { Repositories } from "../../../proto/model/volume/repository.ts";
+import type { Repositories, StoredBackup } from "../../../proto/model/volume/repository.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import type { NewRestore } from "../../volumes/backups/begin-restore.ts";
 import type { Replacement } from "../../volumes/backups/restores.ts";
 import type { TestPlan } from "../../volumes/restore-tests/plan.ts";
 import type { RepositoryActivity } from "./maintenance/activity.ts";
@@ -26,8 +28,14 @@ export interface BackupDeps {
 export interface BackupAccess {
   /** Restricts the nodes on which the caller may put data. */
   readonly limits: NodeNeeds;
-  /** Returns a function that maps a volume's name to the caller's stack that it belongs to, or to undefined. */
-  readonly stacksOf: (view: ReadTx) => (volume: string) => string | undefined;
+  readonly restoreOptions: NewRestore["restoreOptions"];
+  /** If the caller has a limit, returns a function that throws PermissionDenied unless another backup fits. */
+  readonly admitBackup: (signal: AbortSignal) => Promise<((view: ReadTx) => void) | undefined>;
+  /** Both throw PermissionDenied. `isOwn` says that this destination made the backup. */
+  readonly requireMaintenance: (request: MaintenanceRequest) => void;
+  readonly requireRemoval: (backup: StoredBackup & { readonly isOwn: boolean }) => void;
+  /** Returns a function that maps a volume's name and label to the caller's stack, or to undefined. */
+  readonly stacksOf: (view: ReadTx) => (volume: string, label: string) => string | undefined;
   /** Returns the volume's stack. Throws PermissionDenied unless it is the caller's. */
   readonly requireVolume: (view: ReadTx, volume: string) => string;
   /** Throws PermissionDenied unless the caller may run the test's command. */

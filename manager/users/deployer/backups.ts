@@ -2,29 +2,36 @@
 // volume's name, so each job also names the stack that the node must find in the volume's label.
 
 import type { RestoreTestRun } from "../../../proto/gen/restore-tests.ts";
-import { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { requirePermission } from "../../../proto/model/users/calls.ts";
+import { needsOfUser } from "../../../proto/model/users/needs.ts";
 import { denied, ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import { backupHandlers } from "../../control/backups/handlers.ts";
 import type { BackupAccess, BackupDeps } from "../../control/backups/types.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { abandonedCopy } from "../../volumes/backups/restores.ts";
+import { isByDeployer } from "../../volumes/backups/series.ts";
 import { hostOf } from "../../volumes/copies.ts";
 import type { TestPlan } from "../../volumes/restore-tests/plan.ts";
 import { checkTaskAccess } from "./changes.ts";
-import { NOT_ON_MANAGERS, checkLimitSettings } from "./limits.ts";
+import { checkLimitSettings } from "./limits.ts";
 import { StackNames } from "./names.ts";
+import { admitBackup } from "./quotas/backups.ts";
+import { restoreOptions } from "./quotas/volumes.ts";
 import { Review, stackOf } from "./review.ts";
 
 const OWN_METHODS = [
   "cancelRestoreTest",
   "cancelVolumeRestore",
   "dismissBackupAlerts",
+  "listBackupDestinations",
   "listBackups",
   "listDirectoryVolumes",
+  "maintainBackupDestination",
   "replaceVolume",
   "restoreVolume",
   "restoreVolumes",
@@ -37,31 +44,44 @@ type OwnHandlers = Pick<ClusterControl, (typeof OWN_METHODS)[number]>;
 
 /** `deps.store` is unguarded, because these handlers check the user in each transaction. */
 export function ownBackups(deps: BackupDeps, user: NormalizedUser): OwnHandlers {
-  const handlers = backupHandlers({ ...deps, backupAccess: accessOf(user) });
+  const handlers = backupHandlers({ ...deps, backupAccess: accessOf(deps, user) });
   return Object.fromEntries(OWN_METHODS.map((name) => [name, handlers[name]])) as OwnHandlers;
 }
 
-function accessOf(user: NormalizedUser): BackupAccess {
-  const requireVolume = (view: ReadTx, volume: string): string => {
-    const stack = new StackNames(view, user).stackOf(volume);
+function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
+  const requireVolume = (view: ReadTx, volume: string, label?: string): string => {
+    const reported = view.volumes.byName(volume).find((copy) => ownsStack(user, copy.stack))?.stack;
+    const stack = new StackNames(view, user).stackOf(volume, reported ?? label);
     if (stack !== undefined) return stack;
     const subject = volume === "" ? "the cluster's state" : "a volume outside their stacks";
     throw denied(user, `has no access to the backups of ${subject}: that requires the admin role`);
   };
-  const { excludeManagers, requireUserns } = user.spec.limits;
-  const constraints = excludeManagers ? [NOT_ON_MANAGERS] : [];
   return {
-    limits: { ...NodeNeeds.create(), constraints, userNamespaces: requireUserns },
+    limits: needsOfUser(user),
+    restoreOptions: (view, restore, mount) =>
+      user.spec.limits.volumeBytes === undefined ? undefined : restoreOptions(new Review(view, user), restore, mount),
+    admitBackup: (signal) => admitBackup(deps, user, signal),
     stacksOf: (view) => {
       const names = new StackNames(view, user);
-      return (volume) => names.stackOf(volume);
+      return (volume, label) => names.stackOf(volume, label);
     },
     requireVolume,
     requireTest: (view, plan) => checkTest(new Review(view, user), plan),
+    requireMaintenance: ({ action }) => {
+      if (action?.$case !== "remove")
+        requirePermission(user, ["admin", `volume destination ${action?.$case ?? "check"}`, "backups"]);
+    },
+    requireRemoval: (backup) => {
+      if (backup.isOwn && ownsStack(user, backup.stack) && isByDeployer(backup)) return;
+      throw denied(
+        user,
+        `may remove only the manual backups that a deployer made of their volumes: removing ${shortBackupId(backup.id)} requires the admin role`,
+      );
+    },
     requireTestRun: (run) => checkTestRun(user, run),
     requireRestore: (view, restore) => {
       const { services, stack, volume } = restore;
-      if (requireVolume(view, volume) !== stack)
+      if (requireVolume(view, volume, stack) !== stack)
         throw denied(
           user,
           `may not restore a backup of stack ${stack} into another stack: that requires the admin role`,

@@ -6,13 +6,14 @@ import { type Mount, Mount_Type, type ServiceSpec } from "../../../proto/gen/spe
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
+import { NOT_ON_MANAGERS } from "../../../proto/model/users/needs.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { serviceKeyOf } from "../../../proto/model/network/discovery.ts";
 import { earlierVolumeMounts } from "../../control/services/mounts.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { NOT_ON_MANAGERS, avoidsManagers } from "./limits.ts";
+import { avoidsManagers } from "./limits.ts";
 import { stackOfVolume } from "./mount-rules.ts";
 import { StackNames } from "./names.ts";
 import { dnsNamesOn } from "./network-rules.ts";

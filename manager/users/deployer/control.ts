@@ -8,6 +8,7 @@ import type { NormalizedService, NormalizedVolumeCopy } from "../../../proto/mod
 import { unrestrictedCall } from "../../../proto/model/users/calls.ts";
 import { denied, ownsStack, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { intercept } from "../../../proto/rpc/intercept.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
 import { type ControlDeps, createControl } from "../../control/create-control.ts";
@@ -26,6 +27,7 @@ import { growthsOf } from "../../volumes/replicas/growth.ts";
 import { ownBackups } from "./backups.ts";
 import { confine } from "./confine.ts";
 import { checkWrites, guardedStore } from "./guard.ts";
+import { admitSchedules } from "./quotas/backups.ts";
 import { type Labelled, Review, stackOf } from "./review.ts";
 import { deployOwnStack } from "./stack.ts";
 import { checkExec, logAccess, ownCapsules } from "./streams.ts";
@@ -49,9 +51,11 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
   };
   const confined = async <Response extends { readonly warnings: readonly string[] }>(
     { before, spec }: { readonly spec: ServiceSpec | undefined; readonly before?: NormalizedService | undefined },
+    { signal }: CallContext,
     handle: (spec: ServiceSpec | undefined) => Promise<Response>,
   ): Promise<Response> => {
     const result = confine(spec, { view, user, before: before?.spec });
+    await admitSchedules({ deps, user }, [result.spec], signal);
     const response = await handle(result.spec);
     return { ...response, warnings: [...result.warnings, ...response.warnings] };
   };
@@ -62,17 +66,17 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
       throw unrestrictedCall(user);
     }),
     createService: (request, context) =>
-      confined(request, (spec) => control.createService({ ...request, spec }, context)),
+      confined(request, context, (spec) => control.createService({ ...request, spec }, context)),
     updateService: async (request, context) => {
       const before = service(request.id);
       const requested = request.rollbackTo === undefined ? request.spec : undefined;
-      return confined({ before, spec: requested }, (spec) =>
+      return confined({ before, spec: requested }, context, (spec) =>
         control.updateService({ ...request, id: before.id, spec }, context),
       );
     },
     planService: async (request, context) => {
       const before = request.id === "" ? undefined : service(request.id);
-      return confined({ before, spec: request.rollbackTo === undefined ? request.spec : undefined }, (spec) =>
+      return confined({ before, spec: request.rollbackTo === undefined ? request.spec : undefined }, context, (spec) =>
         planService({ ...deps, admitPlan }, { ...request, id: before?.id ?? "", spec }, context),
       );
     },

@@ -10,6 +10,8 @@ import type { ReadTx } from "../../store/tx.ts";
 import { withUpdate } from "../../store/with-update.ts";
 import { checkFile, checkNetwork, checkService } from "./changes.ts";
 import { checkTotals } from "./limits.ts";
+import { checkBackupQuota } from "./quotas/backups.ts";
+import { checkVolumeQuota } from "./quotas/volumes.ts";
 import { Review } from "./review.ts";
 import { changeOfService } from "./service-change.ts";
 import { checkStoredSize } from "./stored-size.ts";
@@ -32,6 +34,8 @@ export function checkWrites(view: ReadTx, user: NormalizedUser, events: readonly
   const changes = events.flatMap((event) => (event.kind === "service" ? changeOfService(event) : []));
   checkTotals(review, changes);
   checkStoredSize(review, changes);
+  checkVolumeQuota(review, changes);
+  checkBackupQuota(review, changes);
   review.finish("make this change");
 }
 

@@ -15,6 +15,7 @@ import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
 import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
+import { NOT_ON_MANAGERS } from "../../../proto/model/users/needs.ts";
 import { lastWorkingSpec } from "../../control/services/last-working.ts";
 import { RUNS_MAX } from "../../orchestrator/jobs/schedule.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
@@ -24,7 +25,6 @@ import type { ReadTx } from "../../store/tx.ts";
 import type { Review } from "./review.ts";
 import { type SpecChange, isReduction, peakExtraTasks } from "./service-change.ts";
 
-export const NOT_ON_MANAGERS = "node.role!=manager";
 /** Nodes round a smaller limit up to the kernel's minimum quota. */
 const NANO_CPUS_MIN = 10_000_000;
 /** A task keeps running for that long after it has left the totals. */

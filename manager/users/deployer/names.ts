@@ -57,9 +57,10 @@ export class StackNames {
     return stacks.sort((a, b) => order(a) - order(b));
   }
 
-  /** The user's stack that the name belongs to, if any. */
-  stackOf(name: string): string | undefined {
-    return this.candidates(name).find((stack) => this.problem({ name, stack }) === undefined);
+  /** The user's stack that the name belongs to, if any. If several could have it, the one in its `label` does. */
+  stackOf(name: string, label?: string): string | undefined {
+    const stacks = this.candidates(name).filter((stack) => this.problem({ name, stack }) === undefined);
+    return stacks.find((stack) => stack === label) ?? stacks[0];
   }
 
   #prefix(granted: string): string {

@@ -11,6 +11,7 @@ import { requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { receiveStack, stackMessages } from "../../../proto/rpc/stack-messages.ts";
+import type { BackupDeps } from "../../control/backups/types.ts";
 import { findNetwork } from "../../control/networks/networks.ts";
 import { mapReferences } from "../../control/secrets/references.ts";
 import { lastWorkingSpec } from "../../control/services/last-working.ts";
@@ -25,6 +26,8 @@ import type { ReadTx } from "../../store/tx.ts";
 import { checkFile, checkNetwork, checkService } from "./changes.ts";
 import { confine } from "./confine.ts";
 import { checkTotals } from "./limits.ts";
+import { admitSchedules, checkBackupQuota } from "./quotas/backups.ts";
+import { checkVolumeQuota } from "./quotas/volumes.ts";
 import { Review } from "./review.ts";
 import { type SpecChange, changeOfService } from "./service-change.ts";
 import { checkStoredSize } from "./stored-size.ts";
@@ -32,7 +35,7 @@ import { checkStoredSize } from "./stored-size.ts";
 const WARNINGS_MAX = 50;
 
 export async function* deployOwnStack(
-  { deps, user }: { readonly deps: StackDeps; readonly user: NormalizedUser },
+  { deps, user }: { readonly deps: StackDeps & BackupDeps; readonly user: NormalizedUser },
   requests: AsyncIterable<DeployStackRequest>,
   context: CallContext,
 ): AsyncGenerator<DeployStackResponse> {
@@ -54,6 +57,11 @@ export async function* deployOwnStack(
     warnings.push(...confined.warnings.map((warning) => `service ${name}: ${warning}`));
     return { ...service, spec: confined.spec };
   });
+  await admitSchedules(
+    { deps, user },
+    services.map(({ spec }) => spec),
+    context.signal,
+  );
   const admitStack = (now: ReadTx, draft: Draft): void => checkPlan(new Review(now, user), draft, deps.clock.now());
   for await (const response of deployStack(
     { ...deps, admitStack },
@@ -112,6 +120,8 @@ function checkPlan(review: Review, draft: Draft, nowMs: number): void {
   }
   checkTotals(review, changes);
   checkStoredSize(review, changes);
+  checkVolumeQuota(review, changes);
+  checkBackupQuota(review, changes);
   if (draft.obstacles === undefined) review.finish(`deploy stack ${draft.stack}`);
   else for (const obstacle of review.obstacles()) draft.obstacles.push(obstacle);
 }

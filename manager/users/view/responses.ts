@@ -3,6 +3,7 @@
 import { defined } from "../../../proto/base/assert.ts";
 import type { ListBackupStatesResponse } from "../../../proto/gen/backup-control.ts";
 import type { GetRouteCaResponse } from "../../../proto/gen/certificates.ts";
+import { ListedBackupDestination } from "../../../proto/gen/backup-control.ts";
 import type * as Control from "../../../proto/gen/control.ts";
 import type { NodeTunnel, TunnelStatus } from "../../../proto/gen/tunnel-control.ts";
 import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
@@ -54,6 +55,17 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
             ["address", "publicKey", "nextPublicKey", "port", "mtu", "rotateKey", "behindNat", "localAddr", "relay"],
             {},
           ),
+        }),
+      ),
+    }),
+  // A stack file needs only the name. Locations and errors describe the admin's storage.
+  listBackupDestinations:
+    () =>
+    ({ destinations }) => ({
+      destinations: destinations.map(({ destination, scheduled }) =>
+        ListedBackupDestination.create({
+          scheduled,
+          destination: { name: destination?.name ?? "", repository: { url: HIDDEN } },
         }),
       ),
     }),

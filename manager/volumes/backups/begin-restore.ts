@@ -3,7 +3,7 @@
 import { exhausted, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import { VolumeRestore } from "../../../proto/gen/backups.ts";
-import type { MountedImage } from "../../../proto/gen/specs.ts";
+import type { Mount, MountedImage } from "../../../proto/gen/specs.ts";
 import { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node.ts";
@@ -36,6 +36,10 @@ export interface NewRestore {
   readonly overwrite?: boolean;
   /** For a deployer: restricts the nodes. */
   readonly limits?: NodeNeeds | undefined;
+  /** For a deployer: checks their quota, and may return options that replace those of the volume's mount. */
+  readonly restoreOptions?:
+    | ((view: ReadTx, restore: NewRestore, mount: Mount | undefined) => Mount["volumeOptions"] | undefined)
+    | undefined;
   /** As in VolumeRestore. */
   readonly stop?: boolean;
   readonly groupId?: string;
@@ -59,12 +63,14 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
   if ((destination ?? seed) === undefined) throw notFound(noDestinationText(destinationName));
   const mounts = ownersOf(tx, volume).map((owner) => owner.mount);
   const sized = mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
+  const mount = sized ?? mounts[0];
+  const options = request.restoreOptions?.(tx, request, mount) ?? sized?.volumeOptions;
   const { needs, node, services, warnings } = restoreTargetOf(tx, {
     name: volume,
     source: backup.volume,
     limits: request.limits,
     node: request.node,
-    isSized: sized !== undefined || backup.capacityBytes > 0,
+    isSized: options !== undefined || backup.capacityBytes > 0,
     isSeed: seed !== undefined,
   });
   const tasks = tasksInTheWay(tx, { volume, services, nodeId: node.id });
@@ -93,7 +99,6 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
     whyNotReplaceable(tx, restore);
   if (refusal !== undefined) throw preconditionError(refusal);
   const stack = authorize === undefined ? "" : backup.stack;
-  const mount = sized ?? mounts[0];
   const label = stack === "" ? mount?.volumeStack : stack;
   const value = RestoreWork.create({
     snapshotId,
@@ -102,7 +107,7 @@ export function beginRestore(tx: WriteTx, request: NewRestore): BegunRestore {
     stagedId: id,
     destinationId: destination?.id ?? "",
     seed,
-    options: sized?.volumeOptions ?? {},
+    options: options ?? {},
     labels: { ...mount?.volumeLabels, ...(label === undefined ? {} : { [STACK_LABEL]: label }) },
   });
   tx.volumeRestores.create(restore);

@@ -9,6 +9,8 @@ import { isMadeFrom } from "../origin.ts";
 
 /** Nodes truncate a longer tag. */
 const TAG_CHARS_MAX = 255;
+/** In place of the schedules, it marks a backup that a deployer started and so may remove. */
+const BY_DEPLOYER = "d";
 
 export interface SeriesTag {
   /** `BackupRepository.series` of the destination that made the backup, without its suffix. */
@@ -21,7 +23,11 @@ export interface SeriesTag {
 
 export function parseSeriesTag(tag: string): SeriesTag {
   const [owner = "", origin = "", ...scheduleIds] = tag.split(".");
-  return { owner: ownerOf({ series: owner }), origin, scheduleIds };
+  return { owner: ownerOf({ series: owner }), origin, scheduleIds: scheduleIds.filter((id) => id !== BY_DEPLOYER) };
+}
+
+export function isByDeployer({ series }: { readonly series: string }): boolean {
+  return series.split(".")[2] === BY_DEPLOYER;
 }
 
 export function ownerOf({ series }: Pick<BackupRepository, "series">): string {
@@ -45,7 +51,8 @@ export function printSeriesTag({ origin, owner, scheduleIds }: SeriesTag): strin
 /** Returns the repository with the tag for the state's backup in progress. */
 export function repositoryForRun(repository: BackupRepository, state: BackupState | undefined): BackupRepository {
   if (state?.run === undefined) return repository;
-  return { ...repository, series: printSeriesTag({ ...state.run, owner: ownerOf(repository) }) };
+  const scheduleIds = state.manual?.stack && state.run.scheduleIds.length === 0 ? [BY_DEPLOYER] : state.run.scheduleIds;
+  return { ...repository, series: printSeriesTag({ ...state.run, scheduleIds, owner: ownerOf(repository) }) };
 }
 
 /** Whether the backup, legacy or not, holds the data with this origin. */

@@ -5,6 +5,8 @@ import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
+import { needsOfUser } from "../../../proto/model/users/needs.ts";
+import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import { encryptedNetworkOf } from "../../placement/encryption.ts";
 import { capabilityFilters, isAvailable, nodeFilters } from "../../placement/filters.ts";
 import { NodeLoad } from "../../placement/node-load.ts";
@@ -30,7 +32,17 @@ export function ruleOf(tx: ReadTx, copy: NormalizedVolumeCopy): DataRule {
   const homed = slotsOn(tx, copy);
   const isHomeless = ({ service }: ServiceSlot): boolean => storedHomeOf(tx, service, name) === undefined;
   const users = withPartners(tx, homed.length > 0 ? homed : ownersOf(tx, name).filter(isHomeless));
-  return { name, users, inherited: users.length > 0 ? [] : needs };
+  if (users.length > 0) return { name, users, inherited: [] };
+  return { name, users, inherited: needs.length > 0 || copy.homeOf.length > 0 ? needs : deployerNeeds(tx, copy) };
+}
+
+/** A read-only mount, or a task that never starts, creates a volume for which no service's needs are recorded. */
+function deployerNeeds(tx: ReadTx, { stack }: NormalizedVolumeCopy): readonly NodeNeeds[] {
+  return tx.users
+    .all()
+    .filter((user) => ownsStack(user, stack))
+    .map(needsOfUser)
+    .filter(({ constraints, userNamespaces }) => constraints.length > 0 || userNamespaces);
 }
 
 /** The slots that have their home on the copy and still mount it. */

@@ -1,4 +1,4 @@
-// Runs the maintenance that an admin requests. It stops when the caller disconnects, so nothing happens later.
+// Runs the maintenance that a user requests. It stops when the caller disconnects, so nothing happens later.
 
 import { childSignal } from "../../../../proto/base/abort.ts";
 import { SwarmError, invalid, preconditionError } from "../../../../proto/base/errors.ts";
@@ -9,7 +9,7 @@ import { checkScheduleOf, nextCheckAtMs } from "../../../../proto/model/volume/d
 import { checkDestinationName } from "../../validate/backups.ts";
 import { checkNumber, checkText } from "../../validate/fields.ts";
 import { findDestination, repositoriesOf } from "../find.ts";
-import type { BackupDeps } from "../types.ts";
+import type { BackupAccess, BackupDeps } from "../types.ts";
 import { checkRepository } from "./check.ts";
 import { cleanUp } from "./cleanup.ts";
 import { removeBackups, removeLocks } from "./remove.ts";
@@ -27,6 +27,7 @@ export async function* maintainDestination(
   parent: AbortSignal,
 ): AsyncGenerator<MaintenanceProgress> {
   const { repositoryActivity, clock, store } = deps;
+  deps.backupAccess?.requireMaintenance(request);
   checkDestinationName(request.destination);
   checkNoRehearsal(store.view());
   if (repositoryActivity === undefined) throw preconditionError("this manager cannot use backup destinations");
@@ -39,7 +40,7 @@ export async function* maintainDestination(
   const onWaiting = (reason: string): void => {
     if (reasons.size < UNREAD_MAX && !child.signal.aborted) void reasons.put(reason, child.signal);
   };
-  const result = perform({ ...work, onWaiting, signal: child.signal }, request);
+  const result = perform({ ...work, onWaiting, signal: child.signal }, request, deps.backupAccess);
   const settled = Promise.allSettled([result]).then(() => reasons.end());
   try {
     for await (const waiting of reasons) yield MaintenanceProgress.create({ waiting });
@@ -50,7 +51,11 @@ export async function* maintainDestination(
   }
 }
 
-async function perform(work: Maintenance, { action }: MaintenanceRequest): Promise<Partial<MaintenanceProgress>> {
+async function perform(
+  work: Maintenance,
+  { action }: MaintenanceRequest,
+  access: BackupAccess | undefined,
+): Promise<Partial<MaintenanceProgress>> {
   switch (action?.$case) {
     case "check": {
       const destination = destinationOf(work);
@@ -73,7 +78,7 @@ async function perform(work: Maintenance, { action }: MaintenanceRequest): Promi
       );
     }
     case "remove":
-      return { removed: (await removeBackups(work, action.value)).length };
+      return { removed: (await removeBackups(work, action.value, access)).length };
     case "unlock":
       return { removed: await removeLocks(work, action.value) };
     case undefined:

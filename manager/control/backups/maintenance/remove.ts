@@ -1,11 +1,12 @@
-// Removes the backups and the locks that an admin names.
+// Removes the backups and the locks that a user names.
 
 import { invalid, notFound, preconditionError } from "../../../../proto/base/errors.ts";
 import type { RemoveBackups } from "../../../../proto/gen/backup-maintenance.ts";
 import { backupSubject, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import type { StoredBackup } from "../../../../proto/model/volume/repository.ts";
 import { isRunning } from "../../../volumes/backups/runs.ts";
-import { isOfOrigin, parseSeriesTag } from "../../../volumes/backups/series.ts";
+import { isOfOrigin, listedSeries, parseSeriesTag } from "../../../volumes/backups/series.ts";
+import type { BackupAccess } from "../types.ts";
 import { correctLastBackups } from "./last-backups.ts";
 import { whySpared } from "./spared.ts";
 import { type Maintenance, changeDestination, exclusively, inTurn } from "./turns.ts";
@@ -13,7 +14,11 @@ import { type Maintenance, changeDestination, exclusively, inTurn } from "./turn
 const REFS_MAX = 10_000;
 
 /** Returns the full IDs. It removes none unless all may be removed. */
-export async function removeBackups(work: Maintenance, { force, refs }: RemoveBackups): Promise<readonly string[]> {
+export async function removeBackups(
+  work: Maintenance,
+  { force, refs }: RemoveBackups,
+  access?: BackupAccess,
+): Promise<readonly string[]> {
   const { repositories } = work;
   if (refs.length === 0 || refs.length > REFS_MAX) throw invalid(`specify 1 to ${REFS_MAX} backups`);
   const bad = refs.find((ref) => !/^[0-9a-f]{8,64}$/.test(ref));
@@ -24,12 +29,15 @@ export async function removeBackups(work: Maintenance, { force, refs }: RemoveBa
   return exclusively(work, async (repository, signal) => {
     const { backups } = await repositories.list(repository, undefined, signal);
     const chosen = (ids ??= resolve(backups, refs));
+    const named = backups.filter(({ id }) => chosen.has(id));
+    for (const backup of named)
+      access?.requireRemoval({ ...backup, isOwn: listedSeries(backup.series, repository).isOwn });
     if (!force) {
       checkNoneIsLast(backups, chosen);
-      for (const backup of backups.filter(({ id }) => chosen.has(id))) checkNotSpared(work, backup);
+      for (const backup of named) checkNotSpared(work, backup);
     }
     await changeDestination(work, { needsPrune: true });
-    const left = backups.map(({ id }) => id).filter((id) => chosen.has(id));
+    const left = named.map(({ id }) => id);
     try {
       await repositories.forget(repository, left, signal);
     } finally {

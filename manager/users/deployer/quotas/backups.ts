@@ -1,0 +1,128 @@
+// Enforces a deployer's limit on backups. A schedule counts from the start with all that it may keep, so the limit
+// rejects only requests: it never skips a scheduled backup or deletes one.
+
+import { sum } from "../../../../proto/base/arrays.ts";
+import { equalValues } from "../../../../proto/base/equal.ts";
+import type { BackupSchedule } from "../../../../proto/gen/backup-specs.ts";
+import type { ServiceSpec } from "../../../../proto/gen/specs.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { ownsStack } from "../../../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
+import { KEEP_RULES, backupSchedulesOf } from "../../../../proto/model/volume/backup-schedule.ts";
+import { isPerSlot } from "../../../../proto/model/volume/storage.ts";
+import { findBackups } from "../../../control/backups/list.ts";
+import type { BackupDeps } from "../../../control/backups/types.ts";
+import { liveServiceNamed } from "../../../store/lookups.ts";
+import type { ReadTx } from "../../../store/tx.ts";
+import { slotOfVolume } from "../../../../manager/volumes/backups/users.ts";
+import { Review } from "../review.ts";
+import type { SpecChange } from "../service-change.ts";
+import { currentSpecs, requestedSpecs, slotCount } from "./specs.ts";
+
+/** The part that needs no repository, and so can run in the transaction. */
+export function checkBackupQuota(review: Review, changes: readonly SpecChange[]): void {
+  if (review.user.spec.limits.backups === undefined) return;
+  for (const { after, before } of changes)
+    for (const { volume } of addedSchedules({ after, before }).filter((schedule) => keptBy(schedule) === 0))
+      review.about(`service ${after?.name ?? ""}`, () =>
+        review.reject(`the user's backups are limited, so the schedule of volume ${volume} needs a rule under "keep"`),
+      );
+  const scheduled = scheduledCount(review, changes);
+  if (scheduled > scheduledCount(review, [])) checkTotal(review, { scheduled, others: 0 });
+}
+
+/** Throws PermissionDenied if the specs add to the schedules, and the stored backups leave no room for that. */
+export async function admitSchedules(
+  { deps, user }: { readonly deps: BackupDeps; readonly user: NormalizedUser },
+  specs: readonly (ServiceSpec | undefined)[],
+  signal: AbortSignal,
+): Promise<void> {
+  if (user.spec.limits.backups === undefined) return;
+  const review = new Review(deps.store.view(), user);
+  const changes = specs
+    .flatMap((spec) => (spec === undefined ? [] : normalizeServiceSpec(spec)))
+    .map((after) => ({ after, before: liveServiceNamed(review.view, after.name)?.spec }));
+  const scheduled = scheduledCount(review, changes);
+  const growth = scheduled - scheduledCount(review, []);
+  // A schedule with other times leaves the backups of the old one behind.
+  if (growth < 0 || (growth === 0 && changes.flatMap(addedSchedules).length === 0)) return;
+  checkTotal(review, { scheduled, others: (await readOthers(deps, user, signal))(review.view) });
+  review.finish("schedule these backups");
+}
+
+/** Reads the repositories, and returns the check for the transaction that starts a manual backup. */
+export async function admitBackup(
+  deps: BackupDeps,
+  user: NormalizedUser,
+  signal: AbortSignal,
+): Promise<((view: ReadTx) => void) | undefined> {
+  if (user.spec.limits.backups === undefined) return undefined;
+  const countOthers = await readOthers(deps, user, signal);
+  return (view) => {
+    const review = new Review(view, user);
+    checkTotal(review, { scheduled: scheduledCount(review, []), others: countOthers(view) + 1 });
+    review.finish("start a backup");
+  };
+}
+
+/** Counts the backups that no schedule will remove. A destination that is down must not stop backups to another. */
+async function readOthers(
+  deps: BackupDeps,
+  user: NormalizedUser,
+  signal: AbortSignal,
+): Promise<(view: ReadTx) => number> {
+  const earlier = deps.store.view().backupStates.all();
+  const { backups } = await findBackups(deps, { destination: "" }, signal);
+  const seen = new Set(["", ...backups.map(({ id }) => id), ...earlier.map(({ snapshotId }) => snapshotId)]);
+  return (view) => {
+    const { names } = new Review(view, user);
+    const states = view.backupStates.all().filter(({ volume }) => names.stackOf(volume) !== undefined);
+    const origins = new Set(states.map(({ origin }) => origin));
+    const stored = backups
+      .filter(({ stack }) => ownsStack(user, stack))
+      .filter(({ schedules, series }) => schedules.length === 0 || !origins.has(series));
+    const unlisted = states.map(
+      ({ manual, snapshotId }) => Number(manual !== undefined) + Number(!seen.has(snapshotId)),
+    );
+    return stored.length + sum(unlisted);
+  };
+}
+
+function checkTotal(review: Review, { others, scheduled }: Readonly<Record<"others" | "scheduled", number>>): void {
+  const { backups: limit = Infinity } = review.user.spec.limits;
+  if (scheduled + others > limit)
+    review.reject(
+      `backups: the user's stacks would total ${scheduled + others}, of which schedules may keep ${scheduled}, and the limit is ${limit}: keep fewer, remove some with "tsswarm volume destination rm-backup", or ask an admin to raise --limit-backups`,
+    );
+}
+
+function scheduledCount(review: Review, changes: readonly SpecChange[]): number {
+  const changed = new Set(changes.map(({ after, before }) => (after ?? before)?.name));
+  const specs = [...currentSpecs(review).filter(({ name }) => !changed.has(name)), ...requestedSpecs(changes)];
+  const versions = [...Map.groupBy(specs, ({ name }) => name).values()];
+  return sum(versions.map((each) => Math.max(...each.map((spec) => keptFor(review.view, spec)))));
+}
+
+function keptFor(view: ReadTx, spec: NormalizedServiceSpec): number {
+  const service = liveServiceNamed(view, spec.name);
+  const counts = backupSchedulesOf(spec).map((schedule) => {
+    const mount = spec.task.container.mounts.find(({ source }) => source === schedule.volume);
+    if (mount === undefined) return 0;
+    // The volumes of slots that were scaled away are still backed up.
+    const homes = view.volumes
+      .byServiceName(spec.name)
+      .filter(({ name }) => service && isPerSlot(mount) && slotOfVolume(service, mount, name) !== undefined);
+    return keptBy(schedule) * Math.max(slotCount(spec, mount), homes.length);
+  });
+  return sum(counts);
+}
+
+/** 0 for a schedule that keeps everything. */
+function keptBy({ keep }: BackupSchedule): number {
+  return sum(KEEP_RULES.map((rule) => keep?.[rule] ?? 0));
+}
+
+function addedSchedules({ after, before }: SpecChange): readonly BackupSchedule[] {
+  const earlier = backupSchedulesOf(before ?? {});
+  return backupSchedulesOf(after ?? {}).filter((schedule) => !earlier.some((had) => equalValues(had, schedule)));
+}
