@@ -56,6 +56,8 @@ import { listClusterVolumes } from "./volumes/list.ts";
 import { cancelVolumeMove, moveVolume } from "./volumes/move.ts";
 import { cancelOperation } from "./volumes/cancel.ts";
 import { pendingOperations } from "./volumes/operations.ts";
+import { removeStackVolume } from "./volumes/remove.ts";
+import { listStackVolumes } from "./volumes/stack-volumes.ts";
 import { useVolume } from "./volumes/use.ts";
 import { watch } from "./streams/watch.ts";
 import { getRouteCa, retryCertificate } from "./certificates.ts";
@@ -141,6 +143,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
 
     listClusterVolumes: (request, { signal }) => listClusterVolumes(deps, request, signal),
     useVolume: (request) => store.update((tx) => useVolume(tx, request)),
+    listStackVolumes: paged((request) => listStackVolumes(store.view(), request)),
+    removeStackVolume: (request, { signal }) => removeStackVolume(deps, request, signal),
     forgetVolume: (request) => store.update((tx) => forgetVolume(tx, request)),
     failoverVolume: (request) => store.update((tx) => failoverVolume(tx, request)),
     getFailover: asHandler((request) => failoverProgress(store.view(), request)),

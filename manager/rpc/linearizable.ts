@@ -40,6 +40,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getNode",
   "listJoinTokens",
   "listClusterVolumes",
+  "listStackVolumes",
   "listDirectoryVolumes",
   "listVolumeOperations",
   "listBackupDestinations",

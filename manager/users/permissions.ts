@@ -34,6 +34,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   listClusterVolumes: "view",
   listVolumeOperations: "view",
   cancelVolumeOperation: ["deploy", "volume cancel", "volumes"],
+  listStackVolumes: ["deploy", "volume ls", "volumes"],
+  removeStackVolume: ["deploy", "volume rm", "volumes"],
   useVolume: ["admin", "volume use", "volumes"],
   forgetVolume: ["admin", "volume forget", "volumes"],
   failoverVolume: ["admin", "volume failover", "volumes"],

@@ -11,6 +11,9 @@ import type { WriteTx } from "../store/tx.ts";
 
 export { hasFailed, hasSucceeded, isFinished } from "../../proto/model/volume/jobs.ts";
 
+/** How long a command waits for a node to delete a copy. The job ends then, even if the leader has changed. */
+export const REMOVAL_MS = 60_000;
+
 export interface NewJob extends Pick<VolumeJob, "id" | "nodeId" | "ownerId" | "volume"> {
   readonly work: NonNullable<VolumeJob["work"]>;
   readonly peerNodeId?: string;

@@ -22,6 +22,8 @@ const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, g
   GET /tasks/{ref}, POST /tsswarm/rpc`);
 const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateService, removeService, steerUpdate,
   setRouteMaintenance,  planService, deployStack, removeStack, cancelDeployment, createFile, updateFile, setFile, removeFile, logs, capsules,
+  listStackVolumes, removeStackVolume, listVolumes, inspectVolume, removeVolume, listBackupDestinations,
+  maintainBackupDestination, GET /volumes, GET /volumes/{ref}, DELETE /volumes/{ref},
   dismissBackupAlerts, listDirectoryVolumes, replaceVolume,
   startBackup, listBackups, restoreVolume, restoreVolumes, cancelVolumeRestore, watchBackup,
   startRestoreTest, cancelRestoreTest, cancelVolumeOperation,

@@ -8,6 +8,7 @@ import type { ImageKept } from "../../client/operations/service/images.ts";
 import { progressLines } from "../../client/operations/stack/report.ts";
 import { cancelDeploy, removeStack, type StackRemoval } from "../../client/operations/stack/stop.ts";
 import { type StackEvent, waitForStack } from "../../client/operations/stack/wait.ts";
+import type { StackSource } from "../../client/operations/stack/load.ts";
 import { type Context, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { showProgress } from "../service/progress.ts";
@@ -44,6 +45,22 @@ export async function remove(
   await forEachRef(context, names, (name) =>
     showDeployment(context, (on) => removeStack(context, { name, detach, expire }, on)),
   );
+}
+
+export async function removeWithVolumes(
+  context: Context,
+  project: StackSource & { readonly name: string },
+): Promise<void> {
+  const { projectVolumes } = await import("../../client/operations/up/volumes.ts");
+  const { name: stack } = project;
+  // Invalid files and older managers fail here, before anything is removed.
+  await projectVolumes(context, project);
+  await showDeployment(context, (on) => removeStack(context, { name: stack, detach: false }, on));
+  const control = await context.control();
+  await forEachRef(context, await projectVolumes(context, project), async (name) => {
+    await control.removeStackVolume({ name, stack }, { signal: context.signal });
+    print(context, `Removed volume ${name}`);
+  });
 }
 
 export function wait(context: Context, name: string, quiet = false): Promise<void> {

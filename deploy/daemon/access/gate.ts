@@ -18,6 +18,7 @@ import { restrictLocalImages, restrictedImages } from "./images/local.ts";
 import { LOCAL_PERMISSIONS } from "./local-permissions.ts";
 import { LimitedEvents } from "./view/events.ts";
 import { restrictLocalReads } from "./view/local.ts";
+import { deployerVolumes } from "./volumes.ts";
 
 /** The calls that enter a task. */
 const TASK_COMMANDS: Partial<Record<keyof ControlService, string>> = {
@@ -64,7 +65,7 @@ export class Gate {
       const user = limitedUser(context);
       if (user === undefined) return invoke(deps.local, { ...call, context });
       const restrict = permissionOf(rule) === "deploy" ? restrictLocalImages : restrictLocalReads;
-      return invoke(restrict(deps, user), { ...call, context });
+      return invoke({ ...restrict(deps, user), ...deployerVolumes(this.control, user) }, { ...call, context });
     });
   }
 

@@ -68,8 +68,8 @@ function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
     requireVolume,
     requireTest: (view, plan) => checkTest(new Review(view, user), plan),
     requireMaintenance: ({ action }) => {
-      if (action?.$case !== "remove")
-        requirePermission(user, ["admin", `volume destination ${action?.$case ?? "check"}`, "backups"]);
+      if (action !== undefined && action.$case !== "remove")
+        requirePermission(user, ["admin", `volume destination ${action.$case}`, "backups"]);
     },
     requireRemoval: (backup) => {
       if (backup.isOwn && ownsStack(user, backup.stack) && isByDeployer(backup)) return;

@@ -31,6 +31,7 @@ import { admitSchedules } from "./quotas/backups.ts";
 import { type Labelled, Review, stackOf } from "./review.ts";
 import { deployOwnStack } from "./stack.ts";
 import { checkExec, logAccess, ownCapsules } from "./streams.ts";
+import { ownVolumes } from "./volumes.ts";
 
 export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): ClusterControl {
   const deps = { ...unguarded, store: guardedStore(unguarded.store, user) };
@@ -85,6 +86,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     steerUpdate: async (request, context) => control.steerUpdate({ ...request, ref: service(request.ref).id }, context),
     setRouteMaintenance: control.setRouteMaintenance,
 
+    ...ownVolumes(unguarded, user),
     ...ownBackups(unguarded, user),
     cancelVolumeOperation: cancelOwnGrowth(unguarded, user),
 

@@ -1,5 +1,5 @@
 // Brings the nodes' disks in line with the leader's decisions: it keeps an activate job for each pending activation,
-// and a retire job for each copy that a newer one has replaced.
+// and a retire job for each copy that a newer one has replaced. It also ends the removals that an earlier leader left.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { type VolumeJob, VolumeJobStatus, VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
@@ -13,6 +13,7 @@ import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { WakeTimes } from "../../wake-times.ts";
 import { isHome, putCopies } from "../copies.ts";
+import { REMOVAL_MS } from "../jobs.ts";
 import { relativesOf } from "./blocked.ts";
 import { followHighestEpoch } from "./follow.ts";
 import { epochJobsOf, isEpochJob, jobFor } from "./jobs.ts";
@@ -43,7 +44,8 @@ export class EpochPass implements Pass {
     if (event.kind === "volume") {
       const { name } = event.object;
       if (hasEpochs(event.object) || this.#known.has(name)) this.#dirty.add(name);
-    } else if (event.kind === "volumeJob" && isEpochJob(event.object)) this.#dirty.add(event.object.volume);
+    } else if (event.kind === "volumeJob" && (isEpochJob(event.object) || isCommandRemoval(event.object)))
+      this.#dirty.add(event.object.volume);
     // A restore waits for the homes to follow, which a changed constraint or label may have made possible.
     else if (event.kind === "volumeJob" && event.object.work?.$case === "restore") this.#dirty.add(event.object.volume);
     else if (event.kind === "node" && (event.action === "remove" || isDown(event.object))) this.#hasLostNode = true;
@@ -63,7 +65,13 @@ export class EpochPass implements Pass {
     if (!tx.fits(run.limit, followed)) return "full";
     putCopies(tx, followed);
     for (const job of tx.volumeJobs.byVolume(name)) {
-      if (!isEpochJob(job) || (tx.volumes.get(job.ownerId) ?? tx.volumeRestores.get(job.ownerId)) !== undefined)
+      if (isCommandRemoval(job)) {
+        const endsAtMs = job.meta.createdAtMs + REMOVAL_MS;
+        if (endsAtMs > run.now) {
+          this.#wakes.set(name, Math.min(endsAtMs, this.#wakes.get(name) ?? Infinity));
+          continue;
+        }
+      } else if (!isEpochJob(job) || (tx.volumes.get(job.ownerId) ?? tx.volumeRestores.get(job.ownerId)) !== undefined)
         continue;
       if (!tx.fits(run.limit, [job])) return "full";
       tx.volumeJobs.remove(job.id);
@@ -95,6 +103,10 @@ export class EpochPass implements Pass {
     for (const { id } of removed) tx.volumeJobs.remove(id);
     return true;
   }
+}
+
+function isCommandRemoval({ work }: VolumeJob): boolean {
+  return work?.$case === "remove" && !work.value.waits;
 }
 
 function hasEpochs({ activation, disk, retirement }: NormalizedVolumeCopy): boolean {

@@ -153,7 +153,12 @@ export class EpochCluster extends VolumeCluster {
     const id = `${nodeId}.${volume}`;
     const disk = this.disks.get(id);
     if (work?.$case === "reserve" && this.containers.has(id)) return "a container uses the volume";
-    if (work?.$case === "resize")
+    if (work?.$case === "remove") {
+      if (this.containers.has(id)) return "a container uses the volume";
+      this.disks.delete(id);
+      const report = { name: volume, removed: true, present: false, hasData: false, shared: false };
+      this.commit((tx) => storeReports(tx, nodeId, [report]));
+    } else if (work?.$case === "resize")
       this.setDisk(id, { capacityBytes: Math.max(disk?.capacityBytes ?? 0, work.value.capacityBytes) });
     else if (work?.$case === "activate") {
       const { epoch, lineage, stagedId } = work.value;

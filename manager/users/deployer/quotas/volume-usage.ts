@@ -7,6 +7,7 @@ import { ownsStack } from "../../../../proto/model/users/permissions.ts";
 import { isPrimary } from "../../../../proto/model/volume/replica-health.ts";
 import { type SizedOptions, sizedOptions, sizedOptionsOf } from "../../../../proto/model/volume/sized.ts";
 import { mountSourceForSlot } from "../../../../proto/model/volume/storage.ts";
+import { stackCopies } from "../../../control/volumes/stack-volumes.ts";
 import { liveServiceNamed } from "../../../store/lookups.ts";
 import type { ReadTx } from "../../../store/tx.ts";
 import { ANY_SLOT, joiningSlot } from "../../../volumes/names.ts";
@@ -62,10 +63,9 @@ export function volumeBytes(review: Review, requested: readonly Demand[]): numbe
 
 /** Older nodes report no label, so the name decides. */
 export function ownCopies({ names, user, view }: Review): readonly NormalizedVolumeCopy[] {
-  return view.volumes
-    .all()
-    .filter(({ missing, nodeId, shared }) => !missing && !shared && view.nodes.get(nodeId) !== undefined)
-    .filter(({ name, reported, stack }) => reported && ownsStack(user, stack ?? names.stackOf(name)));
+  return stackCopies(view, { name: "", stack: "" }).filter(({ name, stack }) =>
+    ownsStack(user, stack ?? names.stackOf(name)),
+  );
 }
 
 function bytesOf(copies: readonly NormalizedVolumeCopy[], demands: readonly Demand[]): number {

@@ -127,6 +127,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   cancelRestoreTest: { ref: "data" },
   listBackups: { destination: "" },
   restoreVolume: { volume: "data", backupRef: "", destination: "", target: "", nodeRef: "", overwrite: false },
+  listStackVolumes: { stack: "shop", name: "" },
+  removeStackVolume: { stack: "shop", name: "shop_data" },
   listDirectoryVolumes: { ref: "shop" },
   replaceVolume: { volume: "data", seed: undefined },
   restoreVolumes: { stack: "", destination: "", overwrite: false, stop: false },

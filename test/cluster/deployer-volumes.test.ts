@@ -1,0 +1,43 @@
+// A deployer with a pattern and a quota manages volumes on other nodes, through a manager that is not the leader.
+
+import assert from "node:assert/strict";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { BIN_DIR } from "../../deploy/lab/process.ts";
+import { openTestLab } from "./support/test-lab.ts";
+
+const lab = await openTestLab({ name: "depvol", managers: 2, workers: 0 });
+const context = JSON.parse(
+  await lab.run(..."user create ci --role deployer --stack pr-* --limit-volume-size 300m".split(" ")),
+);
+const follower = (await lab.run("node", "inspect", "-f", "{{.ManagerStatus.Addr}}", "m2")).trim();
+const env = { TSSWARM_CONTEXT_DATA: JSON.stringify({ ...context, endpoints: [`tcp://${follower}`] }) };
+const FILE = `${lab.scratch}/app/compose.yml`;
+
+async function ci(line: string, expected = 0): Promise<string> {
+  const words = ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, ...line.split(" ")];
+  const { code, stderr, stdout } = await lab.on("m2", words, { env });
+  assert.equal(code, expected, `${line}: ${stderr}`);
+  return code === 0 ? stdout : stderr;
+}
+
+test("a preview's volumes count against the quota until down -v removes every copy", async () => {
+  const db = { image: "tsswarm/demo:1", stop_grace_period: "0s", volumes: ["data:/data"] };
+  const volumes = { data: { driver_opts: { size: "128M", replicas: "2" } }, "pr-1_kept": { external: true } };
+  mkdirSync(`${lab.scratch}/app`);
+  writeFileSync(FILE, JSON.stringify({ services: { db }, volumes }));
+  await lab.run("volume", "create", "pr-1_audit");
+  await lab.run("volume", "create", "--label", "com.docker.stack.namespace=pr-1", "pr-1_kept");
+  await ci(`up -f ${FILE} -p pr-1`);
+  for (const plan of ["", " --plan"]) assert.match(await ci(`up -f ${FILE} -p pr-2${plan}`, 1), /would total 512MiB/);
+  assert.equal(await ci("volume ls -q"), "pr-1_data\npr-1_kept\n");
+  assert.equal(await ci("volume inspect -f {{.Options.size}} pr-1_data"), "128M\n");
+  assert.match(await ci("volume rm pr-1_data pr-1_audit", 1), /in use by service pr-1_db.*requires the admin role/s);
+  assert.match(await ci("volume ls --cluster"), /pr-1_data .* replica/);
+  await ci(`down -v -f ${FILE} -p pr-1`);
+  assert.equal(await ci("volume ls --cluster -q"), "pr-1_audit\npr-1_kept\n");
+  await ci(`up -f ${FILE} -p pr-2 --plan`);
+  await ci("down -v -p pr-1");
+  assert.equal(await ci("volume ls --cluster -q"), "pr-1_audit\n");
+  assert.match(await lab.run("audit"), /ci .*volume-rm +pr-1_data/);
+});
