@@ -58,6 +58,11 @@ export class Gate {
       exec: (frames, context) => control.exec(auditedExec(deps, frames, context), context),
       portForward: (frames, context) => control.portForward(auditedExec(deps, frames, context), context),
       copyFiles: (frames, context) => control.copyFiles(auditedExec(deps, frames, context), context),
+      removeStackVolume: async (request, context) => {
+        const response = await control.removeStackVolume(request, context);
+        await deps.audit.access(context.caller, { action: "volume-rm", target: request.name, detail: "" });
+        return response;
+      },
     };
     this.local = this.#guard(LocalService, deps.local, async (call) => {
       const rule = LOCAL_PERMISSIONS[call.name];
@@ -65,7 +70,10 @@ export class Gate {
       const user = limitedUser(context);
       if (user === undefined) return invoke(deps.local, { ...call, context });
       const restrict = permissionOf(rule) === "deploy" ? restrictLocalImages : restrictLocalReads;
-      return invoke({ ...restrict(deps, user), ...deployerVolumes(this.control, user) }, { ...call, context });
+      return invoke<LocalService>(
+        { ...restrict(deps, user), ...deployerVolumes(this.control, user) },
+        { ...call, context },
+      );
     });
   }
 

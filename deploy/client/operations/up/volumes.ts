@@ -11,7 +11,8 @@ export async function projectVolumes(
   project: StackSource & { readonly name: string },
 ): Promise<readonly string[]> {
   if (project.name === "") throw invalid("the project name is empty");
-  const declared = project.files === undefined ? {} : readProject(project, () => undefined).model.volumes;
+  const declared =
+    project.files === undefined ? {} : readProject({ ...project, keepsUnused: true }, () => undefined).model.volumes;
   const external = Object.entries(declared ?? {}).flatMap(([key, volume]) =>
     volume.external ? volume.name || key : [],
   );

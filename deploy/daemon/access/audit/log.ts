@@ -52,7 +52,7 @@ export class AuditLog {
     return this.#write(this.#execs, caller, { action, target, detail: program ?? "" });
   }
 
-  /** Records another kind of access to a task. Never rejects. */
+  /** Records another kind of access to a task or its data. Never rejects. */
   access(caller: Caller, action: Action): Promise<void> {
     return this.#write(this.#execs, caller, action);
   }

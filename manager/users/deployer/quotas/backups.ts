@@ -15,7 +15,7 @@ import type { BackupDeps } from "../../../control/backups/types.ts";
 import { liveServiceNamed } from "../../../store/lookups.ts";
 import type { ReadTx } from "../../../store/tx.ts";
 import { slotOfVolume } from "../../../../manager/volumes/backups/users.ts";
-import { Review } from "../review.ts";
+import { Review, stackOf } from "../review.ts";
 import type { SpecChange } from "../service-change.ts";
 import { currentSpecs, requestedSpecs, slotCount } from "./specs.ts";
 
@@ -46,7 +46,8 @@ export async function admitSchedules(
   const growth = scheduled - scheduledCount(review, []);
   // A schedule with other times leaves the backups of the old one behind.
   if (growth < 0 || (growth === 0 && changes.flatMap(addedSchedules).length === 0)) return;
-  checkTotal(review, { scheduled, others: (await readOthers(deps, user, signal))(review.view) });
+  const created = changes.flatMap(({ after, before }) => (before === undefined ? after : []));
+  checkTotal(review, { scheduled, others: (await readOthers(deps, user, signal))(review.view, created) });
   review.finish("schedule these backups");
 }
 
@@ -70,11 +71,11 @@ async function readOthers(
   deps: BackupDeps,
   user: NormalizedUser,
   signal: AbortSignal,
-): Promise<(view: ReadTx) => number> {
+): Promise<(view: ReadTx, created?: readonly NormalizedServiceSpec[]) => number> {
   const earlier = deps.store.view().backupStates.all();
   const { backups } = await findBackups(deps, { destination: "" }, signal);
   const seen = new Set(["", ...backups.map(({ id }) => id), ...earlier.map(({ snapshotId }) => snapshotId)]);
-  return (view) => {
+  return (view, created = []) => {
     const { names } = new Review(view, user);
     const states = view.backupStates.all().filter(({ volume }) => names.stackOf(volume) !== undefined);
     const origins = new Set(states.map(({ origin }) => origin));
@@ -84,7 +85,12 @@ async function readOthers(
     const unlisted = states.map(
       ({ manual, snapshotId }) => Number(manual !== undefined) + Number(!seen.has(snapshotId)),
     );
-    return stored.length + sum(unlisted);
+    // A stack that was removed and is deployed again resumes its schedules.
+    const resumed = stored.filter(
+      ({ isManual, series, stack }) =>
+        !isManual && origins.has(series) && created.some((spec) => stackOf(spec) === stack),
+    );
+    return stored.length + sum(unlisted) - Math.min(resumed.length, sum(created.map((spec) => keptFor(view, spec))));
   };
 }
 

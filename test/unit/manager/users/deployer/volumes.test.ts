@@ -127,7 +127,7 @@ test("restores count while they run, also those of a plain volume", async (t) =>
 });
 
 test("the backup limit rejects requests, and never stops a schedule", async (t) => {
-  const { cluster, deploy } = await open(t, { backups: 3 });
+  const { cluster, deploy, undeploy } = await open(t, { backups: 3 });
   const mounts = [local("shop_data")];
   await assertDenied(deploy(mounts, schedule(0)), /needs a rule under "keep"/);
   await assertDenied(deploy(mounts, schedule(4)), /would total 4/);
@@ -146,6 +146,8 @@ test("the backup limit rejects requests, and never stops a schedule", async (t) 
   await cluster.ok(`destination rm-backup disk ${ids[0]}`, "shop");
   await cluster.ok(`destination rm-backup disk ${ids[1]}`);
   await cluster.ok("backup shop_data", "shop");
+  await undeploy();
+  await deploy(mounts, schedule(2));
 });
 
 test("a volume that a read-only mount created is not replicated to an excluded manager", async (t) => {
