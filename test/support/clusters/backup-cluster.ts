@@ -107,7 +107,7 @@ export class BackupCluster extends EpochCluster {
   /** Runs `tsswarm volume ...` as an admin, or as the deployer of `stack`. Standard input holds a secret. */
   async cli(line: string, stack?: string): Promise<CommandOutcome> {
     const spec = { name: "ci", role: UserRole.DEPLOYER, stacks: [stack ?? ""] as readonly string[] };
-    const user = this.view.users.get("u1") ?? normalizeUser(User.fromPartial({ id: "u1", spec }));
+    const user = normalizeUser(User.fromPartial({ id: "u1", spec: { ...this.view.users.get("u1")?.spec, ...spec } }));
     const control = clientOf(stack === undefined ? createControl(this.deps) : deployerControl(this.deps, user));
     const ended: CommandOutcome[] = [];
     const running = runCommand(["volume", ...line.split(" ")], {

@@ -153,7 +153,7 @@ test("a deployer backs up, lists and restores only the volumes of their stack", 
   for (const line of [
     ...["backup bank_data", "backup --cluster-state", "backups bank_data", "backups --cluster-state"],
     ...["restore bank_data --as shop_x", "restore shop_data --as bank_x", "restore bank_data --cancel"],
-    ...["backup shop_data --schedule @daily", "destination ls", "destination rm disk"],
+    ...["backup shop_data --schedule @daily", "destination check disk", "destination rm disk"],
   ])
     await cluster.fails(line, /user ci \(deployer\)/, "shop");
   cluster.createService("bank_x", specOf("bank_x", [local("shop_x")], { replicas: 0 }));
