@@ -9,7 +9,7 @@ import { openTestLab } from "./support/test-lab.ts";
 const lab = await openTestLab({ name: "depvol", managers: 2, workers: 0 });
 const context = JSON.parse(
   await lab.run(..."user create ci --role deployer --stack pr-* --limit-volume-size 300m".split(" ")),
-);
+) as object;
 const follower = (await lab.run("node", "inspect", "-f", "{{.ManagerStatus.Addr}}", "m2")).trim();
 const env = { TSSWARM_CONTEXT_DATA: JSON.stringify({ ...context, endpoints: [`tcp://${follower}`] }) };
 const FILE = `${lab.scratch}/app/compose.yml`;
