@@ -60,3 +60,4 @@ export { BuildError } from "./builder/error.ts";
 export type * from "./builder/types.ts";
 export { streamUrl } from "./builder/context/download.ts";
 export { taskAccess } from "./task/remote/access.ts";
+export { type HeldTag, identifiedBy } from "./image/restricted/cluster-tags.ts";

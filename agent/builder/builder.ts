@@ -5,6 +5,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { FileWorkers, removeTree } from "../../native/index.ts";
 import { type ChildAbort, abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
+import { BoundedMap } from "../../proto/base/bounded-map.ts";
 import { cached } from "../../proto/base/cached.ts";
 import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { invalid, unavailable } from "../../proto/base/errors.ts";
@@ -12,9 +13,10 @@ import { Semaphore } from "../../proto/base/semaphore.ts";
 import { longId } from "../engine/deps.ts";
 import { type TargetPlatform, platformText } from "../image/platform.ts";
 import { isNodeLocal } from "../image/registry/address-rule.ts";
+import type { LeasedImage } from "../image/store/build-store.ts";
 import { parseNewTag } from "../image/store/naming.ts";
 import { BuildCache } from "./cache/cache.ts";
-import { mountKey } from "./cache/keys.ts";
+import { mountKey, recordKey } from "./cache/keys.ts";
 import { importCaches } from "./cache/remote.ts";
 import { openBuildFiles } from "./copy/files.ts";
 import { CopyWorkers } from "./copy/thread.ts";
@@ -23,8 +25,12 @@ import type { BuilderOptions, Job } from "./job.ts";
 import { Planner } from "./plan/planner.ts";
 import { readTargets } from "./plan/platforms.ts";
 import type { BaseImage, Plan } from "./plan/types.ts";
+import { Preview } from "./preview.ts";
 import { Progress, buildWarnings } from "./progress.ts";
 import { checkAllowed } from "./run/run.ts";
+import { UserCgroups } from "./share/cgroups.ts";
+import { BuildQueue } from "./share/queue.ts";
+import { takeSlot } from "./share/slot.ts";
 import { baseImage } from "./solve/bases.ts";
 import { type Definition, loadContext, loadDefinition } from "./solve/contexts.ts";
 import { exportBuild } from "./solve/export.ts";
@@ -34,8 +40,7 @@ import { Solver } from "./solve/solver.ts";
 import type { BuildRequest, BuildResult, Builder, CachePruneOptions, CacheRecord } from "./types.ts";
 import { withWorkGroup } from "./work.ts";
 
-/** Limit on concurrent builds. Further builds wait. */
-const BUILDS_MAX = 16;
+const PREVIEWS_MAX = 256;
 const STEPS_MAX = 8;
 const CLOSE_MS = 10_000;
 
@@ -45,11 +50,14 @@ export class ImageBuilder implements Builder {
   readonly #workers: FileWorkers;
   readonly #copiers: CopyWorkers;
   readonly #running = new Map<ChildAbort, Promise<BuildResult>>();
-  readonly #builds = new Semaphore(BUILDS_MAX);
+  readonly #queue = new BuildQueue();
+  readonly #cgroups: UserCgroups;
+  readonly #previews = new BoundedMap<string, readonly LeasedImage[]>(PREVIEWS_MAX);
 
   constructor(options: BuilderOptions) {
     this.#options = options;
     this.#cache = new BuildCache({ ...options, store: options.images.building });
+    this.#cgroups = new UserCgroups(options);
     this.#workers = new FileWorkers(options);
     this.#copiers = new CopyWorkers(options);
   }
@@ -57,12 +65,9 @@ export class ImageBuilder implements Builder {
   async build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult> {
     const tags = request.output.kind === "image" ? [...new Set(request.output.tags.map(parseNewTag))] : [];
     // Fail before any step runs. The export checks again.
-    request.restriction?.images.claim(tags);
+    await request.restriction?.images.claimEverywhere(tags, signal);
     const stop = childSignal(signal);
-    const building = this.#builds.run(
-      () => this.#withJob(request, stop.signal, (job) => build(job, tags)),
-      stop.signal,
-    );
+    const building = this.#withJob(request, stop.signal, (job) => build(job, tags));
     this.#running.set(stop, building);
     try {
       return await building;
@@ -93,12 +98,15 @@ export class ImageBuilder implements Builder {
     return this.#cache.measured().then(() => this.#cache.prune(options));
   }
 
-  async #withJob<T>(request: BuildRequest, signal: AbortSignal, action: (job: Job) => Promise<T>): Promise<T> {
+  async #withJob<T>(given: BuildRequest, signal: AbortSignal, action: (job: Job) => Promise<T>): Promise<T> {
     const { clock, images, logger, random } = this.#options;
     const id = longId(random);
     const dir = join(this.#options.dir, "tmp", id.slice(0, 16));
     const workers = this.#workers;
     await using held = new AsyncDisposableStack();
+    held.use(await takeSlot({ ...this.#options, queue: this.#queue }, given, signal));
+    const request = await this.#cgroups.confine(given, held);
+    const planId = request.output.kind === "image" ? request.output.planId : undefined;
     const used = held.use(this.#cache.use());
     const lease = held.use(await images.building.lease(signal));
     held.defer(() => removeTree(dir));
@@ -124,6 +132,7 @@ export class ImageBuilder implements Builder {
       ...this.#options,
       registries: restriction?.images.registries ?? this.#options.registries,
       request,
+      preview: planId === undefined ? undefined : new Preview(this.#previews, recordKey(request, planId)),
       used,
       lease,
       files,
@@ -156,9 +165,9 @@ async function build(job: Job, tags: readonly string[]): Promise<BuildResult> {
       state: await job.spawn(() => new Solver(job, { definition, plan, results, context, isMultiPlatform }).solve()),
     })),
   );
-  const imageId = await exportBuild(job, { solved, results, tags });
+  const exported = await exportBuild(job, { solved, results, tags });
   const pushes = output.kind === "image" && output.pushes === true;
-  return { tags, imageId, pushedDigest: pushes ? await pushTags(job, { id: imageId, tags }) : undefined };
+  return { ...exported, tags, pushedDigest: pushes ? await pushTags(job, { id: exported.imageId, tags }) : undefined };
 }
 
 /** The plans share their base images, so that a stage for the build platform is the same in all of them. */
@@ -179,7 +188,7 @@ function planAll(job: Job, definition: Definition, targets: readonly TargetPlatf
 }
 
 /** Checks entitlements before any step runs, and empties the cache mounts of stages that ignore the cache. */
-async function prepareRuns({ cache, request }: Job, { stages }: Plan, blame: Blame): Promise<void> {
+async function prepareRuns({ cache, preview, request }: Job, { stages }: Plan, blame: Blame): Promise<void> {
   const emptied = new Set<string>();
   for (const { ignoresCache, steps } of stages) {
     for (const { action, ...step } of steps) {
@@ -189,5 +198,5 @@ async function prepareRuns({ cache, request }: Job, { stages }: Plan, blame: Bla
         if (ignoresCache && mount.kind === "cache") emptied.add(mountKey(request, mount));
     }
   }
-  if (emptied.size > 0) await cache.prune({ all: true, matches: ({ id }) => emptied.has(id) });
+  if (emptied.size > 0 && preview === undefined) await cache.prune({ all: true, matches: ({ id }) => emptied.has(id) });
 }

@@ -5,6 +5,7 @@ import type { Random } from "../../proto/base/random.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
 import type { Strict } from "../../proto/model/strict.ts";
 import type { ContainerEngine } from "../engine/engine.ts";
+import type { CallLeader } from "../image/peers/tracker-client.ts";
 import type { LayerLease } from "../image/store/build-store.ts";
 import type { Registries } from "../image/content.ts";
 import type { ImageStore } from "../image/store/image-store.ts";
@@ -12,6 +13,7 @@ import type { Platform } from "../image/platform.ts";
 import type { ImageProviderOptions } from "../image/provide.ts";
 import type { TransfersOptions } from "../image/transfer/transfers.ts";
 import type { BuildCache, CacheOptions, CacheUse } from "./cache/cache.ts";
+import type { Preview } from "./preview.ts";
 import type { Progress } from "./progress.ts";
 import type { BuildFiles, BuildRequest } from "./types.ts";
 import type { WorkGroup } from "./work.ts";
@@ -28,10 +30,13 @@ export interface BuilderOptions extends Omit<CacheOptions, "store"> {
   readonly hostPlatform: Platform;
   readonly random: Random;
   readonly strict: Strict;
+  readonly cgroupParent: string;
+  readonly callLeader: CallLeader;
 }
 
 export interface Job extends BuilderOptions, WorkGroup {
   readonly request: BuildRequest;
+  readonly preview: Preview | undefined;
   readonly progress: Progress;
   readonly lease: LayerLease;
   readonly files: BuildFiles;

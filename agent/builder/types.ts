@@ -1,6 +1,7 @@
 // The builder's public interface, and the interfaces that it needs for contexts and COPY. Independent of HTTP and
 // BuildKit's messages.
 
+import type { ResolveImageResponse } from "../../proto/gen/local.ts";
 import type { RegistryLogin, Ulimit } from "../../proto/gen/specs.ts";
 import type { Duplex } from "node:stream";
 import type { RestrictedImages } from "../image/restricted/restricted-images.ts";
@@ -54,13 +55,24 @@ export interface BuildRestriction {
   readonly images: RestrictedImages;
   /** RUN steps get a user namespace, whatever the node's default. */
   readonly requiresUserns?: boolean;
+  readonly share?: BuildShare;
+}
+
+/** The limits on all of a deployer's builds together. For CPU and memory, 0 means none. */
+export interface BuildShare {
+  readonly userId: string;
+  readonly userName: string;
+  readonly builds: number;
+  readonly nanoCpus: number;
+  readonly memoryBytes: number;
 }
 
 /** Forwards one connection to the agent until either end closes. */
 export type SshAgent = (connection: Duplex, signal: AbortSignal) => Promise<void>;
 
 export type BuildOutput =
-  | { readonly kind: "image"; readonly tags: readonly string[]; readonly pushes?: boolean }
+  /** With `planId`, the image is only previewed (preview.ts). */
+  | { readonly kind: "image"; readonly tags: readonly string[]; readonly pushes?: boolean; readonly planId?: string }
   /** The target's file system as a plain tar. */
   | { readonly kind: "files"; readonly take: (tar: AsyncIterable<Uint8Array>) => Promise<void> }
   /** "check" runs no step. */
@@ -92,6 +104,8 @@ export interface BuildResult {
   readonly tags: readonly string[];
   /** The digest in the registry, if the build pushed the image. */
   readonly pushedDigest?: string | undefined;
+  /** What the tags of a preview would resolve to. */
+  readonly preview?: ResolveImageResponse;
 }
 
 /** All events of a step share the same object. Steps of different stages are interleaved. */
@@ -100,6 +114,8 @@ export interface BuildStep {
   readonly id: string;
   /** For example "[web 2/4] RUN make". Empty for instructions such as ENV, which BuildKit does not show. */
   readonly name: string;
+  /** Shown even by clients that hide internal steps. */
+  readonly isNotice?: boolean;
   /** For "Step 2/7 : RUN make". Absent for internal steps. */
   readonly instruction?: { readonly number: number; readonly count: number; readonly text: string };
 }

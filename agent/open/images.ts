@@ -7,6 +7,7 @@ import type { ImageRights } from "../../proto/model/users/images.ts";
 import { FILES_REPOSITORY } from "../../proto/model/image/project-files.ts";
 import { ClusterCredentials } from "../cluster-credentials.ts";
 import { type ClusterNeedsOptions, clusterNeeds } from "../image/cleanup/cluster-needs.ts";
+import { LayerProofs } from "../image/restricted/layer-proofs.ts";
 import { ImageStore, type ImageStoreOptions } from "../image/store/image-store.ts";
 import { ImageLookup, type ImageLookupOptions } from "../image/lookup/lookup.ts";
 import { TagChecker } from "../image/lookup/tag-checker.ts";
@@ -69,16 +70,26 @@ export function createImages(options: SubsystemOptions, { tasks, ...uses }: Imag
     clock,
     logger: logger.child("images"),
   });
-  const registries: RegistryClient = new RegistryClient({
+  const { callLeader } = peers.tracker;
+  const common = {
     ...options.registries,
     mirrorLogins: hostCredentials,
     strict: options.strict,
     clock,
     random,
     logger: logger.child("registries"),
-  });
-  const untrusted = new RegistryClient({ ...registries.options, forbids: isNodeLocal });
-  const adminRegistries = new RegistryClient({ ...registries.options, isForAdmins: true });
+  };
+  const guarded = ({ ifUnused }: { readonly ifUnused: boolean }): RegistryClient =>
+    new RegistryClient({
+      ...common,
+      trusts: async (registry, signal) =>
+        !isMember() ||
+        (await callLeader((leader, call) => leader.trustsRegistry({ registry, ifUnused }, call), signal))?.trusted !==
+          false,
+    });
+  const registries: RegistryClient = guarded({ ifUnused: false });
+  const untrusted = new RegistryClient({ ...common, forbids: isNodeLocal });
+  const adminRegistries = new RegistryClient({ ...common, isForAdmins: true });
   const logins = new ClusterCredentials(clock);
   const loginsFor: ImageComponents["loginsFor"] = async (registry, until, serviceId) => {
     const shared = await logins.loginsFor(registry, until, serviceId);
@@ -86,7 +97,8 @@ export function createImages(options: SubsystemOptions, { tasks, ...uses }: Imag
     return [...shared, ...own];
   };
   const findTag: ImageLookupOptions["findTag"] = (tag, until) => peers.tracker.findTag(tag, until);
-  const lookups = { images, registries, clock, findTag, hostname: options.hostname };
+  // The image of a new service is looked up before any service names its registry.
+  const lookups = { images, registries: guarded({ ifUnused: true }), clock, findTag, hostname: options.hostname };
   const lookup = new ImageLookup({
     ...lookups,
     pinnedAs: options.pinnedAs,
@@ -95,16 +107,17 @@ export function createImages(options: SubsystemOptions, { tasks, ...uses }: Imag
       ...(await hostCredentials(registry, until)),
     ],
   });
+  const restricted = { ...lookups, untrusted, hostCredentials, peers, callLeader, proofs: new LayerProofs(clock) };
   return {
     images,
     lookup,
-    tagChecker: new TagChecker(registries.options, hostCredentials),
+    tagChecker: new TagChecker(common, hostCredentials),
     peers,
     logins,
     loginsFor,
     registries: adminRegistries,
     transfers: new Transfers({ images, registries: adminRegistries }),
-    restrictImages: (rights) => new RestrictedImages({ ...lookups, untrusted, hostCredentials }, rights),
+    restrictImages: (rights) => new RestrictedImages(restricted, rights),
     imageProvider: new ImageProvider({ images, registries, peers, loginsFor, clock, logger: logger.child("images") }),
   };
 }

@@ -123,6 +123,8 @@ export async function openAgentComponents(
     registries,
     loginsFor,
     runDir: join(runDir, "build"),
+    cgroupParent: options.cgroupParent,
+    callLeader: resources.peers.tracker.callLeader,
     cacheBytes: options.buildCacheBytes,
     strict,
     hostPlatform: { architecture: HOST_ARCHITECTURE, os: "linux", variant: "" },

@@ -27,6 +27,7 @@ import type { ClusterControl } from "../control/cluster-control.ts";
 import { type ControlDeps, createControl } from "../control/create-control.ts";
 import type { BeforeDemotion } from "../control/nodes/members.ts";
 import type { RollbackDeps } from "../control/services/image.ts";
+import { type DeployerImageHandlers, deployerImageHandlers } from "../images/deployer-calls.ts";
 import { hasMovingTasks } from "../orchestrator/host-shutdown.ts";
 import { Dispatcher } from "../dispatcher/dispatcher.ts";
 import type { HostProbe } from "../dispatcher/liveness/host-watch.ts";
@@ -88,6 +89,7 @@ export class LeaderServices {
   readonly control: ClusterControl;
   readonly dispatcher: Dispatcher;
   readonly imageSources: ImageSources;
+  readonly deployerImages: DeployerImageHandlers;
   readonly nodeCa: Handlers<NodeCaService>;
   readonly membership: Handlers<RaftMembershipService>;
   readonly #options: LeaderServicesOptions;
@@ -146,6 +148,7 @@ export class LeaderServices {
       ...(probeHost === undefined ? {} : { hosts: { probe: probeHost, probeLock, ownNodeId: log.self.nodeId } }),
     });
     this.#transfers = { store, streams, clock, sources: this.imageSources };
+    this.deployerImages = deployerImageHandlers(this.#transfers);
     this.#imageCopier = new ImageCopier({ ...this.#transfers, random, logger: logger.child("images") });
     this.#imageNamer = new ImageNamer({ ...this.#transfers, random, logger: logger.child("images") });
     this.#autoscaler = new Autoscaler({

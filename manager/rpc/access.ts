@@ -62,6 +62,10 @@ export const ACCESS: AccessTable = {
     mayRead: NODES,
     needed: NODES,
     findTag: NODES,
+    trustsRegistry: NODES,
+    listTags: MANAGERS,
+    remove: MANAGERS,
+    leaseBuildSlot: MANAGERS,
   },
   nodeCa: {
     getRootCaCertificate: ANYONE,

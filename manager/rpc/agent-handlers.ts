@@ -95,7 +95,7 @@ export function imageSourcesHandlers({
   const leader = (context: CallContext): Handlers<ImageSourcesService> => {
     rejectForwarded(context);
     const { leading } = leadership;
-    if (leading !== undefined) return leading.imageSources.handlers;
+    if (leading !== undefined) return { ...leading.imageSources.handlers, ...leading.deployerImages };
     throw new SwarmError("NotLeader", "this manager is not the leader; open a session to find the leader");
   };
   return {
@@ -103,6 +103,10 @@ export function imageSourcesHandlers({
     find: (request, context) => Promise.try(() => leader(context).find(request, context)),
     mayRead: (request, context) => Promise.try(() => leader(context).mayRead(request, context)),
     findTag: (request, context) => Promise.try(() => leader(context).findTag(request, context)),
+    listTags: (request, context) => Promise.try(() => leader(context).listTags(request, context)),
+    remove: (request, context) => Promise.try(() => leader(context).remove(request, context)),
+    leaseBuildSlot: (request, context) => Promise.try(() => leader(context).leaseBuildSlot(request, context)),
+    trustsRegistry: (request, context) => Promise.try(() => leader(context).trustsRegistry(request, context)),
     needed: (request, context) => Promise.try(() => leader(context).needed(request, context)),
   };
 }

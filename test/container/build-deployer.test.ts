@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { LayerProofs } from "../../agent/image/restricted/layer-proofs.ts";
 import { type BuildRequest, RestrictedImages, Transfers } from "../../agent/index.ts";
 import { CACHE_FIELD } from "../../agent/builder/cache/remote.ts";
 import { DEFAULT_ID_MAP } from "../../agent/container/userns/range.ts";
@@ -45,7 +46,9 @@ function imagesOf(stack: string, ...allow: string[]): RestrictedImages {
       untrusted: client,
       clock,
       hostname: "m1",
-      findTag: none,
+      callLeader: () => Promise.resolve(undefined),
+      peers: { begin: () => () => undefined, origins: none },
+      proofs: new LayerProofs(clock),
       hostCredentials: none,
     },
     imageRightsOf(memoryStore(clock), user),
@@ -213,7 +216,10 @@ test("a private manifest that is listed as a layer is neither stored in a build 
   await serveWithBank("layer", sampleImage({ layers, config: { User: "other" } }), "layer");
   const restriction = { cacheScope: "shop", images: imagesOf("shop", `build=${registry.host}/*`) };
   const output = { kind: "image", tags: [`${registry.host}/out:1`], pushes: true } as const;
-  await assert.rejects(buildAs("shop", `FROM ${registry.host}/layer:1`, { restriction, output }), /is not the layer/);
+  await assert.rejects(buildAs("shop", `FROM ${registry.host}/layer:1`, { restriction, output }), {
+    code: "PermissionDenied",
+    message: /did not provide it.*blob/s,
+  });
 });
 
 test("a pull by digest changes neither the digest of a tagged image nor what a push or a build takes from it", async () => {
@@ -232,6 +238,71 @@ test("a pull by digest changes neither the digest of a tagged image nor what a p
   assert.equal((await node.images.outgoing(name, LOCAL.signal)).root.digest, own.root.digest);
   const { blobs } = await node.images.outgoing((await node.build(`FROM ${name}\nLABEL d=1`)).id, LOCAL.signal);
   assert.deepEqual(blobs.map(({ descriptor }) => descriptor.digest).slice(1), parts.slice(1));
+});
+
+test("neither a base image nor a cache gets another stack's layer by listing it", async () => {
+  const copy = "FROM scratch\nCOPY pin /";
+  const built = await buildAs("bank", copy, { files: { pin: "1234" } });
+  const { layers: diffIds, digest } = await node.images.inspect(built.id);
+  const { layers } = JSON.parse(Buffer.from((await node.images.manifest(digest)).bytes).toString()) as {
+    layers: object[];
+  };
+  const files = { pin: "own" };
+  await buildAs("shop", copy, { files });
+  const isCopy = ({ description }: { readonly description: string }): boolean => description.includes("COPY pin");
+  const outcomes = (await node.builder.prune({ all: true, matches: isCopy })).map(({ id }) => ({
+    id,
+    quickKey: id,
+    diffId: diffIds[0],
+    createdAtMs: 1,
+  }));
+  const document = {
+    architecture: HOST_ARCHITECTURE,
+    os: "linux",
+    rootfs: { type: "layers", diff_ids: diffIds },
+    [CACHE_FIELD]: outcomes,
+  };
+  const config = partOf(TYPES.config, Buffer.from(JSON.stringify(document)));
+  const manifest = { schemaVersion: 2, mediaType: TYPES.manifest, config: referenceTo(config), layers };
+  const root = partOf(TYPES.manifest, Buffer.from(JSON.stringify(manifest)));
+  registry.content.add("listed", "1", { root, manifests: [root], blobs: [config] });
+  await assert.rejects(buildAs("shop", `FROM ${registry.host}/listed:1`), { code: "PermissionDenied" });
+  const { ran, warnings } = await buildAs("shop", copy, { files, cacheFrom: [`${registry.host}/listed:1`] });
+  assert.deepEqual(ran, ["COPY pin /"]);
+  assert.match(warnings.join(), /ignoring cached layer/);
+});
+
+test("parallel steps share the user's memory limit, and get their CPU limit", async () => {
+  const share = { userId: "u", userName: "ci", builds: 1, nanoCpus: 5e8, memoryBytes: 64 * 2 ** 20 };
+  const restriction = { cacheScope: "limited", images: imagesOf("shop"), share };
+  const quota = "cd /sys/fs/cgroup; cat cpu.max 2>/dev/null || cat cpu/cpu.cfs_quota_us";
+  const fill = "dd if=/dev/zero of=/dev/shm/f bs=1M count=45 2>/dev/null";
+  assert.match((await buildAs("shop", `FROM ${BASE}\nRUN ${quota}; ${fill}`, { restriction })).log, /^50000\b/);
+  const names = ["a", "b", "c", "d"];
+  const stages = names.map((name) => `FROM ${BASE} AS ${name}\nRUN ${fill} && sleep 20 && touch /${name}`);
+  const file = [...stages, "FROM scratch", ...names.map((name) => `COPY --from=${name} /${name} /`)].join("\n");
+  await assert.rejects(buildAs("shop", file, { restriction }), /exit code: 137|out of memory/);
+});
+
+test("a preview uses the cache, but leaves no image, tag, cached step or cache mount", async () => {
+  const preview = (tag: string, planId = "1"): Partial<BuildRequest> => ({
+    output: { kind: "image", tags: [tag], planId },
+  });
+  const step = (name: string): string =>
+    `FROM ${BASE}\nRUN --mount=type=cache,target=/p ls /p; touch /p/${name} /${name}`;
+  const reviewed = await node.build(step("good"));
+  const images = async (): Promise<unknown> => (await node.images.list()).map(({ id, tags }) => [id, tags]);
+  const before = await images();
+  assert.equal((await node.build(step("good"), preview("app"))).id, reviewed.id);
+  assert.equal((await node.build(step("new"), { ...preview("app"), noCache: true })).log, "");
+  await node.build("FROM app\nRUN test -e /new", preview("upper"));
+  await node.build("FROM app\nRUN test -e /good", preview("upper", "2"));
+  registry.content.add("fresh", "1", sampleImage({ content: "fresh" }));
+  const cacheTo = [{ kind: "registry", ref: `${registry.host}/fresh:cache`, isAll: true } as const];
+  await node.build(`FROM ${registry.host}/fresh:1`, { ...preview("app"), pull: true, cacheTo });
+  assert.deepEqual(await images(), before);
+  assert.deepEqual(registry.calls(/^PUT .*fresh/), []);
+  assert.equal((await node.build(step("new"))).log, "good\n");
 });
 
 test("a tag keeps its stacks through a restart, until it moves to another image", async () => {

@@ -69,7 +69,7 @@ export async function importCaches(
 async function offersOf(job: Job, ref: string, platform: Platform): Promise<readonly CacheCandidate[]> {
   const { lease, signal } = job;
   const { restriction } = job.request;
-  const local = restriction === undefined ? ref : restriction.images.usableId(ref);
+  const local = restriction === undefined ? ref : await restriction.images.tags.usableId(ref, signal);
   const here = local === undefined ? undefined : lease.image(local);
   if (here !== undefined)
     return readOffers(

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { chmod, chown, lstat, mkdir, rename } from "node:fs/promises";
 import { dirname } from "node:path";
+import { cached } from "../../../proto/base/cached.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import { mountKey } from "../cache/keys.ts";
 import type { Job } from "../job.ts";
@@ -17,6 +18,7 @@ export async function openCacheMount(
 ): Promise<string> {
   const { cache, clock, records, signal, used } = job;
   const id = mountKey(job.request, mount);
+  if (job.preview !== undefined) return cached(job.preview.mounts, id, () => populate(job, mount, seed));
   const description = `cached mount ${mount.target} with id "${mount.id}"`;
   const record =
     records.get(id) ??
@@ -25,15 +27,19 @@ export async function openCacheMount(
   const path = await cache.dirOf(id);
   const make = async (): Promise<void> => {
     if (existsSync(path)) return;
-    const made = await (seed?.place({ isWritable: true }, signal) ?? job.newDirectory());
-    if (!(await lstat(made)).isDirectory())
-      throw invalid(`the source of cache mount ${mount.target} is not a directory`);
-    if (seed === undefined) await setAccess(made, mount.access);
+    const made = await populate(job, mount, seed);
     await mkdir(dirname(path), { recursive: true, mode: 0o700 });
     await rename(made, path);
   };
   await cache.inTurn(path, make, signal);
   return path;
+}
+
+async function populate(job: Job, mount: MountOf<"cache">, seed: SelectedPath | undefined): Promise<string> {
+  const made = await (seed?.place({ isWritable: true }, job.signal) ?? job.newDirectory());
+  if (!(await lstat(made)).isDirectory()) throw invalid(`the source of cache mount ${mount.target} is not a directory`);
+  if (seed === undefined) await setAccess(made, mount.access);
+  return made;
 }
 
 /** Locks the mounts that are not shared. All steps lock in the same order, which prevents deadlocks. */

@@ -149,7 +149,7 @@ function configOf(
       hosts: lines,
       usernsMode: usernsModeOf(request, run),
     },
-    limits: { memoryBytes },
+    limits: { memoryBytes, nanoCpus: request.restriction?.share?.nanoCpus ?? 0 },
     options: {
       cgroupParent,
       shmBytes,

@@ -1,5 +1,5 @@
 // Resolves the images that a build starts from or copies from: locally if present, otherwise from their registries.
-// Only an image for this node is pulled under its name. One for another platform is stored in the build cache.
+// Only an image for this node is pulled under its name. One for another platform or a preview goes to the build cache.
 
 import { isSwarmError, notFound, rewrap } from "../../../proto/base/errors.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
@@ -16,7 +16,7 @@ import { imageDenied } from "../../../proto/model/users/images.ts";
 import type { Descriptor, Origin } from "../../image/content.ts";
 import { isSha256 } from "../../image/image-config.ts";
 import { type Platform, type TargetPlatform, platformText, runsOn } from "../../image/platform.ts";
-import type { LeasedImage } from "../../image/store/build-store.ts";
+import type { LeasedImage, Layers } from "../../image/store/build-store.ts";
 import { ProgressFeed } from "../../image/transfer/progress-feed.ts";
 import { PullProgress } from "../../image/transfer/pull-progress.ts";
 import { RegistryAccess } from "../../image/transfer/registry-access.ts";
@@ -39,6 +39,8 @@ export async function baseImage(job: Job, ref: string, platform: TargetPlatform)
   const name = reference === undefined ? ref : fullReference(reference);
   const prefix = isHost(job, platform) ? "" : `${platformText(platform)} `;
   return job.progress.internal(`[${prefix}internal] load metadata for ${name}`, async (shown) => {
+    const previewed = job.request.pull === true ? undefined : job.preview?.find(ref, platform, job.lease);
+    if (previewed !== undefined) return { ...previewed, name };
     const permitted = await permittedRef(job, ref, platform);
     const lookup = { ref: permitted, reference: referenceOf(permitted), platform, shown };
     const found = await find(job, lookup).catch((cause: unknown) => {
@@ -65,7 +67,7 @@ async function permittedRef(job: Job, ref: string, platform: TargetPlatform): Pr
   if (request.restriction === undefined) return ref;
   const { images } = request.restriction;
   const reference = referenceOf(ref);
-  const id = request.pull === true && reference !== undefined ? undefined : images.usableId(ref);
+  const id = request.pull === true && reference !== undefined ? undefined : await images.tags.usableId(ref, signal);
   if (id !== undefined) return id;
   if (reference === undefined) throw imageDenied(images.rights.user, ref);
   const own = await request.login?.(reference.domain, signal);
@@ -86,7 +88,7 @@ async function find(job: Job, lookup: Lookup): Promise<LeasedImage | undefined> 
   const fits =
     local !== undefined && (runsOn(local.platform, platform) || (!platform.isExact && local.index === undefined));
   if (fits && !mustPull) return local;
-  if (reference !== undefined && isHost(job, platform) && (fits || local === undefined)) {
+  if (reference !== undefined && job.preview === undefined && isHost(job, platform) && (fits || local === undefined)) {
     await slots.run(() => pull(job, reference, shown), signal);
     return lease.image(ref);
   }
@@ -124,14 +126,13 @@ async function borrow(job: Job, lookup: Lookup, index: Descriptor | undefined): 
   throw notFound(`no matching manifest for ${platformText(platform)} in the manifest list entries`);
 }
 
-/** Records each layer in the build cache, so that the next build does not download it again. */
 async function fetchToCache(
-  { clock, lease, records, signal, used }: Job,
+  job: Job,
   { platform, ref, shown }: Lookup,
   from: { readonly root: Descriptor; readonly origins: readonly Origin[] },
 ): Promise<LeasedImage | undefined> {
   const feed = new ProgressFeed();
-  const fetching = lease.borrow({ ...from, feed }, platform, signal);
+  const fetching = job.lease.borrow({ ...from, feed }, platform, job.signal);
   await showPull(
     feed.until(
       fetching.then(() => undefined),
@@ -141,13 +142,17 @@ async function fetchToCache(
     shown,
   );
   const image = await fetching;
-  const description = `pulled from ${ref} for ${platformText(platform)}`;
-  for (const layer of image?.layers ?? []) {
+  cacheLayers(job, image?.layers ?? [], `pulled from ${ref} for ${platformText(platform)}`);
+  return image;
+}
+
+/** Retains the layers of an image that is not stored, for the next build that starts from it. */
+export function cacheLayers({ clock, records, used }: Job, layers: Layers, description: string): void {
+  for (const layer of layers) {
     const id = keyOf("base", layer.chainId);
     const createdAtMs = records.get(id)?.createdAtMs ?? clock.now();
     used.note({ id, quickKey: id, createdAtMs, layer, description, type: "regular", sizeBytes: 0 });
   }
-  return image;
 }
 
 async function showPull(

@@ -3,8 +3,12 @@
 import { viewStopped } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
+import type { ResolveImageResponse } from "../../../proto/gen/local.ts";
+import { PREVIEW_NODE } from "../../../proto/model/image/build-job.ts";
 import { fullReference, parseImageReference } from "../../../proto/model/image/reference.ts";
+import { declaredVolumes } from "../../../proto/model/image/volumes.ts";
 import type { Origin } from "../../image/content.ts";
+import { parseImageDocument, parseJson, sha256 } from "../../image/image-config.ts";
 import { matchingPlatforms, runsOn } from "../../image/platform.ts";
 import type { BuiltImage, Layers } from "../../image/store/build-store.ts";
 import { registryOrigin } from "../../image/transfer/registry-access.ts";
@@ -13,8 +17,8 @@ import { exportCache } from "../cache/remote.ts";
 import type { Job } from "../job.ts";
 import { mismatch } from "../plan/platforms.ts";
 import type { StepReporter } from "../progress.ts";
-import type { BuildOutput } from "../types.ts";
-import { buildCredentials } from "./bases.ts";
+import type { BuildOutput, BuildResult } from "../types.ts";
+import { buildCredentials, cacheLayers } from "./bases.ts";
 import { type Solved, imagesOf } from "./image-config.ts";
 import type { Results } from "./results.ts";
 
@@ -25,27 +29,28 @@ interface Built {
   readonly tags: readonly string[];
 }
 
-/** Returns the image ID, or "" if the output is not an image. */
-export async function exportBuild(job: Job, built: Built): Promise<string> {
+type Exported = Pick<BuildResult, "imageId" | "preview">;
+
+export async function exportBuild(job: Job, built: Built): Promise<Exported> {
   const { cacheTo = [], output } = job.request;
-  const imageId =
+  const exported =
     output.kind === "image"
       ? await job.progress.internal("exporting to image", (shown) => exportImage(job, built, shown))
-      : "";
+      : { imageId: "" };
   if (output.kind === "files")
     await job.progress.internal("exporting to client", () => exportFiles(job, built, output));
   for (const to of cacheTo) {
-    if (to.kind !== "registry") continue;
+    if (to.kind !== "registry" || job.preview !== undefined) continue;
     const layers = to.isAll
       ? built.results.layers
       : built.solved.flatMap(({ state }) => state.history).flatMap(({ result }) => result?.layer ?? []);
     await checkLayers(job, layers);
     await exportCache(job, to, { outcomes: outcomesOf(built), layers });
   }
-  return imageId;
+  return exported;
 }
 
-async function exportImage(job: Job, built: Built, shown: StepReporter): Promise<string> {
+async function exportImage(job: Job, built: Built, shown: StepReporter): Promise<Exported> {
   const { engine, hostPlatform, lease, signal } = job;
   const { solved, tags } = built;
   for (const { platform, target } of solved.map(({ plan }) => plan))
@@ -56,18 +61,44 @@ async function exportImage(job: Job, built: Built, shown: StepReporter): Promise
   for (const { layers } of images) await checkLayers(job, layers);
   shown.report({ text: "exporting layers", isDone: true });
   const own = defined(matchingPlatforms(images, { ...hostPlatform, isExact: false })[0] ?? images[0], "an image");
-  const naming = { tags, tagStacks: job.request.restriction?.images.claim(tags) };
-  const { id, isNew } = await (images.length > 1
+  const naming = { tags, tagStacks: job.request.restriction?.images.claim(tags), isDryRun: job.preview !== undefined };
+  const { digest, id, isNew } = await (images.length > 1
     ? lease.listIndex({ images, own }, naming, signal)
     : lease.list(own, naming, signal));
+  if (job.preview !== undefined)
+    return { imageId: id, preview: { ...keepPreview(job, { images, own, tags }), digest } };
   if (isNew) engine.events.publish({ type: "image", action: "create", id, attributes: { name: id } });
-  shown.report({ text: `exporting manifest ${(await job.images.inspect(id)).digest}`, isDone: true });
+  shown.report({ text: `exporting manifest ${digest}`, isDone: true });
   shown.report({ text: `writing image ${id}`, isDone: true });
   for (const name of tags) {
     engine.events.publish({ type: "image", action: "tag", id, attributes: { name } });
     shown.report({ text: `naming to ${fullReference(parseImageReference(name))}`, isDone: true });
   }
-  return id;
+  return { imageId: id };
+}
+
+function keepPreview(
+  job: Job,
+  {
+    images,
+    own,
+    tags,
+  }: { readonly images: readonly BuiltImage[]; readonly own: BuiltImage; readonly tags: readonly string[] },
+): Omit<ResolveImageResponse, "digest"> {
+  const bases = images.map(({ config, ...image }) => ({
+    ...image,
+    id: sha256(config),
+    configBytes: config,
+    document: parseImageDocument(config),
+  }));
+  for (const tag of tags) job.preview?.add(tag, bases);
+  for (const { layers } of images) cacheLayers(job, layers, `preview of ${tags.join(", ")}`);
+  return {
+    warning: "",
+    local: { node: PREVIEW_NODE, createdAtMs: job.clock.now() },
+    platforms: images.map(({ platform: { architecture, os } }) => ({ architecture, os })),
+    volumes: declaredVolumes(parseJson(own.config, "the image config")),
+  };
 }
 
 /** The blobs that a deployer's base images and caches name would otherwise leave the node with the next push. */

@@ -38,12 +38,14 @@ export class Results {
   }
 
   async find(key: string, below: Layers, shown: StepReporter): Promise<StepResult | undefined> {
-    const { lease, signal } = this.#job;
+    const { lease, request, signal } = this.#job;
     for (const { blob, origins, outcome } of this.#offers(key)) {
       const { diffId } = outcome;
       if (diffId === "") return { outcome, layer: undefined, isCached: true };
       if (blob === undefined || (origins.length === 0 && !lease.has(blob))) continue;
       try {
+        for (const origin of origins)
+          await request.restriction?.images.verifyLayers(origin, [{ blob, diffId }], signal);
         return { outcome, layer: await lease.stack(below, { blob, diffId, origins }, signal), isCached: true };
       } catch (error) {
         if (signal.aborted || !isSwarmError(error)) throw error;
@@ -59,7 +61,9 @@ export class Results {
     const { createdAtMs, id, quickKey } = outcome;
     this.outcomes.set(id, outcome);
     if (layer !== undefined) this.layers.push(layer);
-    this.#job.used.note({ id, quickKey, createdAtMs, layer, description, type: "regular", sizeBytes: 0 });
+    // A key omits secrets and the network, so an unreviewed build could choose the result of a reviewed step.
+    if (this.#job.preview === undefined)
+      this.#job.used.note({ id, quickKey, createdAtMs, layer, description, type: "regular", sizeBytes: 0 });
     return result;
   }
 

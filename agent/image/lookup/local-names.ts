@@ -59,7 +59,7 @@ export async function localElsewhere(
   return held.sort((a, b) => (b.local?.createdAtMs ?? 0) - (a.local?.createdAtMs ?? 0));
 }
 
-function localImageAt(image: string, { hostname: node, tag }: TagOnNode): readonly LocalCandidate[] {
+export function localImageAt(image: string, { hostname: node, tag }: TagOnNode): readonly LocalCandidate[] {
   if (tag?.isLocal !== true) return [];
   const { architecture, createdAtMs, digest, os } = tag;
   const platforms = architecture === "" ? [] : [{ architecture, os }];

@@ -9,7 +9,7 @@ import { parseImageReference, registryOfImage, tagOfImage } from "../../../proto
 import { isSameTag, localImageWarning } from "../../../proto/model/image/service-image.ts";
 import type { Descriptor } from "../content.ts";
 import type { ImageStore } from "../store/image-store.ts";
-import { type ClusterNames, localElsewhere } from "./local-names.ts";
+import { type ClusterNames, localElsewhere, localImageAt } from "./local-names.ts";
 import * as say from "./messages.ts";
 import { localPlatforms } from "../platforms.ts";
 import { type LookupRequest, type RegistryLookupOptions, RegistryLookup } from "./registry-lookup.ts";
@@ -18,6 +18,8 @@ import type { FoundImage } from "../store/api.ts";
 export interface ImageLookupOptions extends RegistryLookupOptions, ClusterNames {
   readonly images: Pick<ImageStore, "find" | "manifest" | "blob" | "inspect">;
   readonly hostname: string;
+  /** For a deployer, the tag on all managers, latest first. The first one overrides this node's own. */
+  readonly assignments?: ClusterNames["findTag"];
 }
 
 export interface LookupResult extends ResolveImageResponse {
@@ -43,14 +45,17 @@ export class ImageLookup {
   async resolve(request: LookupRequest, signal: AbortSignal): Promise<LookupResult> {
     const { reference: name, current } = request;
     const { digest: named } = parseImageReference(name);
-    const held = await this.#options.images.find(name);
+    const latest = await this.#assignedElsewhere(request, signal);
+    if (latest !== undefined && latest !== "pushed") return latest;
+    const held = latest === "pushed" ? undefined : await this.#options.images.find(name);
     if (request.onlyIfRebuilt === true) return this.#rebuilt(request, held, signal);
     // An image may have several digests. The one in the name takes precedence.
     if (held?.from === "here") {
       const found = await this.#local(name, named ?? held.digest, signal);
       return { ...found, warning: found.warning || (await this.#surpriseOf(found, request)) };
     }
-    const [elsewhere] = held === undefined ? await localElsewhere(this.#options, { name, current }, signal) : [];
+    const [elsewhere] =
+      held === undefined && latest === undefined ? await localElsewhere(this.#options, { name, current }, signal) : [];
     if (elsewhere !== undefined) {
       // A digest in the repository does not prove that this tag was pushed: the image may have been pulled under another one.
       if (elsewhere.isReported) return { ...answerWith(elsewhere), warning: say.localElsewhere(elsewhere) };
@@ -75,6 +80,25 @@ export class ImageLookup {
     const held = await this.#options.images.find(name);
     if (held?.from === "here" && held.digest === digest) return this.#madeHere(name);
     return (await localElsewhere(this.#options, { name }, signal)).find((other) => other.digest === digest)?.local;
+  }
+
+  async #assignedElsewhere(
+    { current, onlyIfRebuilt, reference: name }: LookupRequest,
+    signal: AbortSignal,
+  ): Promise<ResolveImageResponse | "pushed" | undefined> {
+    const tag = tagOfImage(name);
+    const all = (tag === undefined ? undefined : await this.#options.assignments?.(tag, signal)) ?? [];
+    if (all[0]?.nodeId === undefined) return undefined;
+    const [found] = localImageAt(name, all[0]).map(answerWith);
+    if (found === undefined) return "pushed";
+    const running = current?.local !== undefined && isSameTag(current.image, name) ? current : undefined;
+    // The manager with the latest assignment may be down.
+    if (running && mayBeEarlierBuild(found, running) && !all.some(({ hostname }) => hostname === running.local?.node))
+      return undefined;
+    if (onlyIfRebuilt !== true) return found;
+    return running === undefined || running.digest === found.digest
+      ? UNPINNED
+      : { ...found, warning: say.followsRebuild(name, found.digest) };
   }
 
   async #local(name: string, digest: string, signal: AbortSignal): Promise<ResolveImageResponse> {

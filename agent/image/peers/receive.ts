@@ -5,12 +5,16 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { notFound } from "../../../proto/base/errors.ts";
 import type { ImageOpen, StreamFrame } from "../../../proto/gen/streams.ts";
 import { type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
+import type { PullRequest } from "../store/api.ts";
 import { PullProgress } from "../transfer/pull-progress.ts";
 import type { ImageStore } from "../store/image-store.ts";
 import type { ImagePeers } from "./peers.ts";
 
 export interface ReceiveOptions {
-  readonly store: Pick<ImageStore, "digests" | "find" | "inherit" | "ownership" | "pull" | "remove" | "tag" | "untag">;
+  readonly store: Pick<
+    ImageStore,
+    "digests" | "find" | "inherit" | "manifest" | "ownership" | "pull" | "remove" | "tag" | "untag"
+  >;
   readonly peers: Pick<ImagePeers, "begin" | "origins">;
   readonly clock: Clock;
 }
@@ -53,26 +57,26 @@ async function* receive(
   const before = await store.find(digest);
   const onlyNames = inheritance !== undefined && (inheritance.isWithdrawn || store.digests().includes(digest));
   if (!onlyNames && (before === undefined || before.isForeign === true || isReplica))
-    yield* fetch(options, { reference: { ...reference, digest }, isReplica }, signal);
+    yield* fetchFromPeers(options, { reference: { ...reference, digest }, isReplica }, signal);
   const found = await store.find(digest);
   if (inheritance !== undefined) await store.inherit({ ...inheritance, name, ref: found?.id ?? digest });
   else if (reference.digest === undefined)
     await store.tag(found?.id ?? digest, name, owners && { [name]: owners.stacks });
 }
 
-async function* fetch(
+/** Takes what this node lacks from other nodes. */
+export async function* fetchFromPeers(
   { clock, peers, store }: ReceiveOptions,
-  {
-    isReplica,
-    reference,
-  }: { readonly reference: ImageReference & { readonly digest: string }; readonly isReplica: boolean },
+  request: Pick<PullRequest, "isNamed" | "isReplica"> & {
+    readonly reference: ImageReference & { readonly digest: string };
+  },
   signal: AbortSignal,
 ): AsyncGenerator<StreamFrame, void, undefined> {
-  const { digest } = reference;
+  const { digest } = request.reference;
   const end = peers.begin(digest);
   try {
     const origins = await peers.origins(digest, signal);
-    const [others] = origins;
+    const others = request.isNamed === true && (await store.find(digest)) !== undefined ? store : origins[0];
     if (others === undefined)
       throw notFound(
         `no other node can provide image ${digest}: the node that has it may have only just received it, or its image port is blocked (run tsswarm network doctor)`,
@@ -81,7 +85,7 @@ async function* fetch(
     const root = { digest, mediaType, sizeBytes: bytes.length };
     const progress = new PullProgress();
     let reportedMs = -Infinity;
-    for await (const line of store.pull({ reference, root, origins, isReplica }, signal)) {
+    for await (const line of store.pull({ ...request, root, origins }, signal)) {
       const { done: doneBytes, total: totalBytes } = progress.add(line);
       if (totalBytes === 0 || clock.monotonicMs() - reportedMs < STEP_MS) continue;
       reportedMs = clock.monotonicMs();

@@ -4,7 +4,7 @@
 import { abortable, aborted, withDeadline } from "../../../proto/base/abort.ts";
 import { inBatches } from "../../../proto/base/arrays.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError, hasReason } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import { retry } from "../../../proto/base/retry.ts";
@@ -40,8 +40,18 @@ export interface BlobEndpoint {
 /** A container is waiting, but giving a busy leader some time saves the registry a lot of traffic. */
 const REPLY_TIMEOUT_MS = 4_000;
 const RETRY_MS = 5_000;
+const ELECTION_MS = 20_000;
+const ELECTION_RETRY_MS = 500;
 /** Limit on the images reported to the leader, which stores no more than this. */
 const IMAGES_MAX = 1_000;
+
+export type CallLeader = <T>(
+  call: (
+    leader: Client<typeof ImageSourcesService>,
+    options: { readonly signal: AbortSignal; readonly timeoutMs: number },
+  ) => Promise<T>,
+  signal: AbortSignal,
+) => Promise<T | undefined>;
 
 type ReportedImages = Map<string, "whole" | "fetching">;
 
@@ -178,15 +188,33 @@ export class TrackerClient {
    * is too old.
    */
   async needed(images: readonly HeldImage[], signal: AbortSignal): Promise<readonly NeededImage[]> {
-    const wait = { clock: this.#options.clock, ms: REPLY_TIMEOUT_MS, what: "connecting to a manager", parent: signal };
-    await withDeadline(wait, (until) => abortable(this.#session.promise, until));
-    const client = this.#client ?? this.#leader();
+    const client = await this.#connected(signal);
     const needs: NeededImage[] = [];
     for (const batch of inBatches(images, IMAGES_MAX)) {
       const request = { images: batch };
       needs.push(...(await client.needed(request, { signal, timeoutMs: REPLY_TIMEOUT_MS })).needs);
     }
     return needs;
+  }
+
+  /** Makes a call that is safe to repeat, and outlasts an election. Returns undefined if the leader is too old for it. */
+  readonly callLeader: CallLeader = (call, signal) => {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + ELECTION_MS;
+    const retryIf = (error: unknown): boolean =>
+      isSwarmError(error, "Unavailable", "NotLeader", "DeadlineExceeded") && clock.monotonicMs() < endMs;
+    return retry({ clock, signal, delay: ELECTION_RETRY_MS, retryIf }, async () =>
+      call(await this.#connected(signal), { signal, timeoutMs: REPLY_TIMEOUT_MS }),
+    ).catch((error: unknown) => {
+      if (hasReason(error, "unimplemented")) return undefined;
+      throw error;
+    });
+  };
+
+  async #connected(signal: AbortSignal): Promise<Client<typeof ImageSourcesService>> {
+    const wait = { clock: this.#options.clock, ms: REPLY_TIMEOUT_MS, what: "connecting to a manager", parent: signal };
+    await withDeadline(wait, (until) => abortable(this.#session.promise, until));
+    return this.#client ?? this.#leader();
   }
 
   #leader(): Client<typeof ImageSourcesService> {

@@ -46,6 +46,8 @@ export interface RegistryClientOptions {
   readonly isForAdmins?: boolean;
   /** Attempts per request, if not the default. */
   readonly tries?: number;
+  /** Whether a registry may lead to the node's own addresses at all, by its name or by referring to them. */
+  readonly trusts?: ((registry: string, signal: AbortSignal) => Promise<boolean>) | undefined;
   readonly strict?: Strict;
   /** Defaults to the host's. */
   readonly resolve?: Resolver;

@@ -38,6 +38,7 @@ export interface EndpointsOptions {
   /** Whether the servers that a registry refers to fail where they would cause a warning. */
   readonly isStrict: boolean;
   readonly isForAdmins?: boolean;
+  readonly trusts?: ((registry: string, signal: AbortSignal) => Promise<boolean>) | undefined;
   readonly onWarning: (text: string) => void;
 }
 
@@ -57,7 +58,7 @@ export class Endpoints {
 
   /** Returns the registry itself, for pushes and logins. Rejects with InvalidArgument for a malformed address. */
   async registry(domain: string): Promise<Endpoint> {
-    const { certificates, hub } = this.#options;
+    const { certificates, hub, trusts } = this.#options;
     if (domain === HUB) {
       const url = new URL(hub);
       const tls = await (isLoopback(bareHost(url.hostname))
@@ -70,7 +71,12 @@ export class Endpoints {
     const insecure = await this.#insecure(url, { name: domain, includesLoopback: true });
     const route = insecure ?? { tls: await certificates.verified(domain), isListed: false };
     const bases: Endpoint["bases"] = insecure === undefined ? [url] : [url, new URL(`http://${domain}/`)];
-    return this.#endpoint({ name: domain, bases, route, isMirror: false });
+    const endpoint = this.#endpoint({ name: domain, bases, route, isMirror: false });
+    const host = bareHost(url.hostname);
+    // Such a name cannot change its meaning, and a deployer needs a grant for it.
+    if (trusts === undefined || host === "localhost" || (isIP(host) !== 0 && isNodeLocal(host))) return endpoint;
+    const guarded = (to: ServerRoute): ServerRoute => ({ ...to, isTrusted: (signal) => trusts(domain, signal) });
+    return { ...endpoint, route: guarded(route), routeTo: (to) => endpoint.routeTo(to).then(guarded) };
   }
 
   /** Whether a mirror may be sent its own credentials. An http URL alone does not allow that. */

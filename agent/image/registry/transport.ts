@@ -40,6 +40,8 @@ export interface Route {
   readonly isRemote?: boolean;
   /** If set, a server that breaks `isRemote` is used anyway. Called when it has responded. */
   readonly onLocal?: (() => void) | undefined;
+  /** Consulted before a loopback or link-local address is dialed that the fields above allow. */
+  readonly isTrusted?: ((signal: AbortSignal) => Promise<boolean>) | undefined;
   /** Returns the settings for a second attempt, after the server's certificate was rejected. */
   readonly onUnverified?: (() => TlsSettings) | undefined;
 }
@@ -102,17 +104,23 @@ export class Transport {
    * response, or the signal's reason if it aborts.
    */
   async send(call: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
+    const { isRemote = false, isTrusted, onLocal } = call;
     try {
-      return await this.#sendChecked(call, signal);
+      return await this.#sendChecked({ ...call, isRemote: isRemote || isTrusted !== undefined }, signal);
     } catch (error) {
-      if (call.onLocal === undefined || !(error instanceof RegistryError) || error.code !== FORBIDDEN_ADDRESS)
-        throw error;
+      const mayBeLocal = isRemote ? onLocal !== undefined : isTrusted !== undefined;
+      if (!mayBeLocal || !(error instanceof RegistryError) || error.code !== FORBIDDEN_ADDRESS) throw error;
+      if ((await isTrusted?.(signal)) === false) {
+        const message = `${call.url.hostname} is a loopback or link-local address of the node, which a deployer's registry may use only if an image or login grant covers it`;
+        throw new RegistryError(message, { status: 0, code: FORBIDDEN_ADDRESS, isTransient: false });
+      }
+      if (!isRemote) return await this.#sendChecked(call, signal);
       const answer = await this.#sendChecked({ ...call, isRemote: false }, signal).catch(() => {
         signal.throwIfAborted();
         // The second error would tell the registry's owner which of the node's ports are open.
         throw error;
       });
-      call.onLocal();
+      onLocal?.();
       return answer;
     }
   }

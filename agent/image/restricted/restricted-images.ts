@@ -1,8 +1,7 @@
-// This node's images and the registries as one deployer may use them. proto/model/users/images.ts has the rules.
+// The managers' images and the registries as one deployer may use them. proto/model/users/images.ts has the rules.
 
-import { withDeadline } from "../../../proto/base/abort.ts";
-import type { Clock } from "../../../proto/base/clock.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { withDeadline, abortable, childSignal } from "../../../proto/base/abort.ts";
+import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import {
@@ -11,22 +10,23 @@ import {
   type ServedImageQuery,
   imageDenied,
   mayUseTag,
+  buildScopeOf,
 } from "../../../proto/model/users/images.ts";
-import type { Registries } from "../content.ts";
-import { ImageLookup, type ImageLookupOptions } from "../lookup/lookup.ts";
+import type { Registries, Origin } from "../content.ts";
+import { ImageLookup } from "../lookup/lookup.ts";
 import type { TagStacks } from "../store/image-metadata.ts";
-import type { ImageStore } from "../store/image-store.ts";
 import { RegistryAccess } from "../transfer/registry-access.ts";
+import { ClusterTags, type ClusterTagsOptions, type HeldTag } from "./cluster-tags.ts";
+import type { LayerProofs, ListedLayer } from "./layer-proofs.ts";
 import { verifyServed } from "./verify.ts";
 
-export interface RestrictedImagesOptions extends Pick<ImageLookupOptions, "findTag" | "hostname"> {
-  readonly images: ImageStore;
+export interface RestrictedImagesOptions extends ClusterTagsOptions {
+  readonly proofs: LayerProofs;
   /** For registries that an admin has named in a grant. */
   readonly registries: Registries;
   /** For all others. It reaches no address that is local to the node, and has none of the host's credentials. */
   readonly untrusted: Registries;
   readonly hostCredentials: (registry: string, signal: AbortSignal) => Promise<readonly RegistryLogin[]>;
-  readonly clock: Clock;
 }
 
 const VERIFY_MS = 30_000;
@@ -34,11 +34,13 @@ const VERIFY_MS = 30_000;
 export class RestrictedImages {
   readonly rights: ImageRights;
   readonly registries: Registries;
+  readonly tags: ClusterTags;
   readonly #options: RestrictedImagesOptions;
 
   constructor(options: RestrictedImagesOptions, rights: ImageRights) {
     this.#options = options;
     this.rights = rights;
+    this.tags = new ClusterTags(options, rights.user);
     const clientFor = (reference: ImageReference): Registries =>
       rights.registry(reference).isTrusted ? options.registries : options.untrusted;
     this.registries = {
@@ -52,15 +54,16 @@ export class RestrictedImages {
     };
   }
 
-  /** The ID of the image on this node, if the user may use it through a tag that `ref` stands for. */
-  usableId(ref: string): string | undefined {
-    const found = this.#options.images.ownership(ref);
-    return found?.tags.some((tag) => mayUseTag(this.rights.user, tag)) === true ? found.id : undefined;
+  /** Like `claim`, but also respects the owners of these tags on the other managers. */
+  async claimEverywhere(tags: readonly string[], signal: AbortSignal): Promise<TagStacks> {
+    for (const name of tags) for (const { tag } of await this.tags.held(name, signal)) this.rights.claim(name, tag);
+    return this.claim(tags);
   }
 
   /** Returns the stacks that the tags will belong to. Throws PermissionDenied if the user may not write one of them. */
   claim(tags: readonly string[]): TagStacks {
     const { images } = this.#options;
+    if (tags.length === 0) return { [buildScopeOf(this.rights.user)]: [] };
     return Object.fromEntries(tags.map((tag) => [tag, this.rights.claim(tag, images.ownership(tag)?.tags[0])]));
   }
 
@@ -71,37 +74,55 @@ export class RestrictedImages {
   }
 
   /** Throws PermissionDenied unless the registry serves the image to the user. */
-  async verify({ image, logins, targets }: ServedImageQuery, parent: AbortSignal): Promise<ServedImage> {
+  async verify({ image, logins, timeoutMs, ...query }: ServedImageQuery, parent: AbortSignal): Promise<ServedImage> {
+    const { clock } = this.#options;
     const reference = parseImageReference(image);
-    const limit = { clock: this.#options.clock, ms: VERIFY_MS, what: `the request to ${reference.domain}`, parent };
+    const limit = { clock, ms: VERIFY_MS, what: `the request to ${reference.domain}`, parent };
+    using wait = childSignal(parent);
+    const slow = `the layers of ${image} are still being downloaded to verify them: run the command again`;
+    const cancel =
+      timeoutMs === undefined ? undefined : clock.after(timeoutMs, () => wait.abort(preconditionError(slow)));
     try {
-      return await withDeadline(limit, async (signal) => {
+      const { layers, origin, ...served } = await withDeadline(limit, async (signal) => {
         const all = [...logins, ...(await this.logins(reference, signal))];
         const registry = new RegistryAccess({ registries: this.registries, reference, logins: all });
         const digest = reference.digest ?? (await registry.resolve(signal)).digest;
-        return { digest, platforms: await verifyServed({ digest, registry, targets }, signal) };
+        return { digest, origin: registry, ...(await verifyServed({ ...query, digest, registry }, signal)) };
       });
+      await this.verifyLayers(origin, layers, wait.signal);
+      return served;
     } catch (error) {
-      throw parent.aborted || !isSwarmError(error) ? error : imageDenied(this.rights.user, image, error);
+      throw wait.signal.aborted || !isSwarmError(error) ? error : imageDenied(this.rights.user, image, error);
+    } finally {
+      cancel?.();
     }
+  }
+
+  /** Throws unless the registry serves these layers, even if this node has them. */
+  async verifyLayers(registry: Origin, layers: readonly ListedLayer[], signal: AbortSignal): Promise<void> {
+    const { id } = this.rights.user;
+    await abortable(Promise.all(layers.map((layer) => this.#options.proofs.prove(id, registry, layer))), signal);
   }
 
   /** A lookup of this name that sees only what the user may use. */
   lookupOf(name: string): ImageLookup {
-    const { clock, findTag, hostname, images } = this.#options;
+    const { clock, hostname, images } = this.#options;
     const { user } = this.rights;
+    const assignments = async (wanted: string, signal: AbortSignal): Promise<readonly HeldTag[]> =>
+      (await this.tags.held(wanted, signal)).filter(({ tag }) => mayUseTag(user, tag));
     return new ImageLookup({
       clock,
       hostname,
       registries: this.registries,
       images: {
-        find: async (ref) => (this.usableId(ref) === undefined ? undefined : images.find(ref)),
+        find: async (ref) => (this.tags.localId(ref) === undefined ? undefined : images.find(ref)),
         // These follow a successful `find`.
         inspect: (ref) => images.inspect(ref),
         manifest: (digest) => images.manifest(digest),
         blob: (...wanted) => images.blob(...wanted),
       },
-      findTag: async (...wanted) => (await findTag(...wanted)).filter(({ tag }) => tag && mayUseTag(user, tag)),
+      findTag: async (...wanted) => (await assignments(...wanted)).filter(({ nodeId }) => nodeId !== undefined),
+      assignments,
       pinnedAs: (tag) => this.rights.pinnedAs(tag),
       loginsFor: (_registry, _serviceId, signal) => this.logins(parseImageReference(name), signal),
     });

@@ -1,15 +1,16 @@
 // Establishes that a registry serves an image to a caller. Nodes reuse whatever they have under a digest, so a registry
 // that merely names the digest of a private image, or lists it in an index, must not count: each document down to the
-// config is downloaded and hashed. Only the config reveals the digests that identify the unpacked layers.
+// config is downloaded and hashed. layer-proofs.ts does the same for the layers.
 
 import { readAtMost } from "../../../proto/base/bytes.ts";
 import type { Platform } from "../../../proto/gen/specs.ts";
 import { chooseImage } from "../choose-image.ts";
 import type { Descriptor, ManifestBytes, Origin } from "../content.ts";
 import { cached } from "../../../proto/base/cached.ts";
-import { DOCUMENT_BYTES_MAX, invalidImage, sha256 } from "../image-config.ts";
+import { DOCUMENT_BYTES_MAX, invalidImage, sha256, parseImageDocument } from "../image-config.ts";
 import { type Platform as ImagePlatform, platformText } from "../platform.ts";
 import { platformsOf } from "../platforms.ts";
+import type { ListedLayer } from "./layer-proofs.ts";
 
 export interface Verification {
   /** The digest of the index or manifest. */
@@ -17,13 +18,15 @@ export interface Verification {
   readonly registry: Pick<Origin, "manifest" | "blob">;
   /** Every platform for which an image will be selected from it. */
   readonly targets: readonly ImagePlatform[];
+  /** Limits the layers that are returned to these architectures, unless it is empty. */
+  readonly architectures?: readonly string[];
 }
 
-/** Returns the image's platforms. Throws the registry's error, or InvalidArgument for content that does not match. */
+/** Throws the registry's error, or InvalidArgument for content that does not match. */
 export async function verifyServed(
-  { digest, registry, targets }: Verification,
+  { architectures = [], digest, registry, targets }: Verification,
   signal: AbortSignal,
-): Promise<readonly Platform[]> {
+): Promise<{ readonly platforms: readonly Platform[]; readonly layers: readonly ListedLayer[] }> {
   const manifests = new Map<string, Promise<ManifestBytes>>();
   const manifest = (wanted: string): Promise<ManifestBytes> =>
     cached(manifests, wanted, async () => {
@@ -33,14 +36,25 @@ export async function verifyServed(
     });
   const { bytes, mediaType } = await manifest(digest);
   const root = { digest, mediaType, sizeBytes: bytes.length };
-  const configs = new Map<string, Descriptor>();
+  const configs = new Map<string, Uint8Array>();
+  const layers: ListedLayer[] = [];
   for (const target of targets) {
     const chosen = await chooseImage(root, { ...target, isExact: false }, { get: (each) => manifest(each.digest) });
-    if (chosen !== undefined) configs.set(chosen.config.digest, chosen.config);
+    if (chosen === undefined) continue;
+    const config = configs.get(chosen.config.digest) ?? (await read(registry, chosen.config, signal));
+    checkDigest(config, chosen.config.digest);
+    configs.set(chosen.config.digest, config);
+    if (architectures.length > 0 && !architectures.includes(target.architecture)) continue;
+    const { diffIds } = parseImageDocument(config);
+    if (diffIds.length !== chosen.layers.length)
+      throw invalidImage("its manifest and its config list different layers");
+    layers.push(...chosen.layers.map((blob, at) => ({ blob, diffId: diffIds[at] ?? "" })));
   }
   if (configs.size === 0) throw invalidImage(`it has no image for ${targets.map(platformText).join(" or ")}`);
-  for (const config of configs.values()) checkDigest(await read(registry, config, signal), config.digest);
-  return platformsOf(root, { manifest, blob: (...wanted) => registry.blob(...wanted) }, signal);
+  return {
+    layers,
+    platforms: await platformsOf(root, { manifest, blob: (...wanted) => registry.blob(...wanted) }, signal),
+  };
 }
 
 async function read(registry: Verification["registry"], config: Descriptor, signal: AbortSignal): Promise<Uint8Array> {

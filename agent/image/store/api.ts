@@ -15,6 +15,8 @@ export interface PullRequest {
   readonly platform?: string;
   /** Also fetch layers that are here only in unpacked form, so that this node can send the image to others. */
   readonly isReplica?: boolean;
+  /** Another manager has a tag for this digest, so it becomes the digest of the image here too. */
+  readonly isNamed?: boolean;
 }
 
 export interface FoundImage {

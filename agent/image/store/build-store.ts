@@ -10,6 +10,7 @@ import type { Descriptor, Origin, OutgoingBlob } from "../content.ts";
 import { TAR_LAYER_TYPE, asDockerLayer, layersOf } from "../derive.ts";
 import { LAYERS_MAX, chainIds, sha256 } from "../image-config.ts";
 import type { StoredImage } from "./image-index.ts";
+import { digestOf } from "./image-metadata.ts";
 import type { ImageStorage, RetainedLayer } from "./image-storage.ts";
 import type { ImageIngester, IngestRequest } from "./ingest.ts";
 import { LayerCheck } from "./layer-check.ts";
@@ -18,7 +19,7 @@ import { type Platform, configPlatform } from "../platform.ts";
 import { type MakeRoom, fetchImage } from "../transfer/fetch-image.ts";
 import { manifestOf } from "../transfer/pull.ts";
 import { localOrigin } from "../transfer/local-origin.ts";
-import { findImage } from "./naming.ts";
+import { findImage, withTags } from "./naming.ts";
 import { ProgressFeed } from "../transfer/progress-feed.ts";
 import { type Sender, blobsByDiffId, originOf } from "../transfer/sendable.ts";
 
@@ -44,11 +45,15 @@ export interface BuiltImage {
 
 export interface ListedImage {
   readonly id: string;
+  readonly digest: string;
   readonly isNew: boolean;
 }
 
 /** The tags of a built image, in familiar form. */
-export type Naming = Pick<IngestRequest, "tags" | "tagStacks">;
+export type Naming = Pick<IngestRequest, "tags" | "tagStacks"> & {
+  /** Only computes the result. */
+  readonly isDryRun?: boolean;
+};
 
 interface BuildStoreDeps {
   readonly makeRoom: MakeRoom;
@@ -164,6 +169,11 @@ export class LayerLease implements AsyncDisposable {
     return { id: chosen.config.digest, configBytes, document, layers, platform: configPlatform(configBytes) };
   }
 
+  /** Pins the layers of an earlier build. Returns false if one is gone. */
+  retain(layers: Layers): boolean {
+    return layers.every((layer) => this.#storage.layers.has(this.#pin(layer).chainId));
+  }
+
   has(blob: Descriptor): boolean {
     return this.#storage.content.has(blob.digest);
   }
@@ -233,7 +243,14 @@ export class LayerLease implements AsyncDisposable {
       known?.tags.includes(tag) === true &&
       !known.pulledTags.includes(tag) &&
       (naming.tagStacks === undefined || equalValues(naming.tagStacks[tag], known.tagStacks?.[tag]));
-    if (known !== undefined && naming.tags.every(isNamed)) return { id, isNew: false };
+    const isRecorded = Object.keys(naming.tagStacks ?? {}).every((key) => known?.tagStacks?.[key] !== undefined);
+    if (known !== undefined && isRecorded && naming.tags.every(isNamed)) {
+      const renewed = { ...naming, atMs: this.#storage.clock.now() };
+      // A deployer may have assigned the tags on another manager in the meantime.
+      if (naming.tagStacks !== undefined && naming.isDryRun !== true)
+        await this.#storage.change((images) => withTags(images, images.get(id) ?? known, naming.tags, renewed));
+      return { id, digest: digestOf(known), isNew: false };
+    }
     const chosen = manifestFor({ config, layers: layers.map(({ blob }) => blob) });
     return this.#arrive({ chosen, ...naming, beside: [], origins: [localOrigin(() => [config])] }, signal);
   }
@@ -283,9 +300,11 @@ export class LayerLease implements AsyncDisposable {
     image: Pick<IngestRequest, "beside" | "chosen" | "origins"> & Naming,
     signal: AbortSignal,
   ): Promise<ListedImage> {
-    const isNew = !this.#storage.images.has(image.chosen.config.digest);
+    const { config, documents } = image.chosen;
+    const isNew = !this.#storage.images.has(config.digest);
     const arrival = { ...image, repositories: [], feed: new ProgressFeed(), lacksBase: true, isRepeatable: true };
-    return { id: (await this.#store.intake.arrive({ ...arrival, from: "here" }, signal)).id, isNew };
+    if (image.isDryRun !== true) await this.#store.intake.arrive({ ...arrival, from: "here" }, signal);
+    return { id: config.digest, digest: defined(documents[0], "a manifest").descriptor.digest, isNew };
   }
 
   #fetch(blob: Descriptor, origins: readonly Origin[], signal: AbortSignal): Promise<void> {

@@ -13,7 +13,7 @@ export function describeImage(storage: ImageStorage, image: StoredImage, contain
     id: image.id,
     tags: image.tags,
     createdAtMs: Number.isFinite(createdAtMs) ? createdAtMs : 0,
-    sizeBytes: image.layers.reduce((sum, chainId) => sum + storage.layers.sizeBytes(chainId), 0),
+    sizeBytes: sizeOf(storage, image),
     architecture: document.architecture,
     os: document.os,
     layers: document.diffIds,
@@ -24,6 +24,10 @@ export function describeImage(storage: ImageStorage, image: StoredImage, contain
     digest: digestOf(image),
     lastUsedAtMs: storage.lastUsedAtMs(image),
   });
+}
+
+export function sizeOf(storage: ImageStorage, { layers }: StoredImage): number {
+  return layers.reduce((sum, chainId) => sum + storage.layers.sizeBytes(chainId), 0);
 }
 
 export function repoDigests({ roots }: StoredImage): readonly string[] {

@@ -35,8 +35,10 @@ export interface ImageMetadata {
   readonly roots: readonly ImageRoot[];
   /** Tags that were resolved by a registry. All other tags were assigned locally. */
   readonly pulledTags: readonly string[];
-  /** May list tags that the image no longer has. */
+  /** May list tags that the image no longer has, and the build scope of a deployer who built it without a tag. */
   readonly tagStacks?: TagStacks | undefined;
+  /** By tag. */
+  readonly taggedAtMs?: Readonly<Record<string, number | undefined>> | undefined;
   /** See inherited.ts. It may also list tags that the image no longer has. */
   readonly inheritedTags?: readonly string[] | undefined;
   readonly cameAtMs: number;
@@ -73,9 +75,11 @@ export class MetadataFile {
 
   /** Serializes the metadata as a file to be written. */
   file(images: Iterable<ImageMetadata & { readonly id: string }>): DurableFile {
-    const entries = [...images].map(({ id, roots, pulledTags, tagStacks, inheritedTags, cameAtMs, lastUsedAtMs }) => {
-      return [id, { roots, pulledTags, tagStacks, inheritedTags, cameAtMs, lastUsedAtMs }] as const;
-    });
+    const entries = [...images].map(
+      ({ id, roots, pulledTags, tagStacks, taggedAtMs, inheritedTags, cameAtMs, lastUsedAtMs }) => {
+        return [id, { roots, pulledTags, tagStacks, taggedAtMs, inheritedTags, cameAtMs, lastUsedAtMs }] as const;
+      },
+    );
     const bytes = Buffer.from(JSON.stringify({ version: VERSION, images: Object.fromEntries(entries) }));
     return { path: this.path, temporary: `${this.path}.new`, bytes };
   }

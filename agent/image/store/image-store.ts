@@ -30,8 +30,8 @@ import { Cleaner, type CleanupThresholds, type DiskUse } from "../cleanup/cleane
 import type { ManifestBytes, Origin, OutgoingImage } from "../content.ts";
 import { type Derivation, deriveImage } from "../derive.ts";
 import { DOCUMENT_BYTES_MAX, type ImageDocument } from "../image-config.ts";
-import { describeImage, newestFirst, repoDigests } from "./describe.ts";
-import { type TagStacks, digestOf, inventoryOf } from "./image-metadata.ts";
+import { describeImage, newestFirst, repoDigests, sizeOf } from "./describe.ts";
+import { type TagStacks, digestOf, inventoryOf, type ImageMetadata } from "./image-metadata.ts";
 import { inventoryTagsOf } from "../lookup/inventory-tags.ts";
 import type { StoredImage } from "./image-index.ts";
 import { ImageStorage, type ImageStorageOptions } from "./image-storage.ts";
@@ -228,7 +228,7 @@ export class ImageStore {
   }
 
   inventoryTags(): readonly InventoryTag[] {
-    return [...this.#storage.images.values()].flatMap(inventoryTagsOf);
+    return [...this.#storage.images.values()].flatMap((image) => inventoryTagsOf(image, sizeOf(this.#storage, image)));
   }
 
   /** Rejects with NotFound. `ref` is a name, an ID or an ID prefix. */
@@ -242,6 +242,10 @@ export class ImageStore {
     if (found === undefined) return undefined;
     const tags = ownedTagsOf(found.image).filter(({ tag }) => found.kind !== "tag" || tag === found.tag);
     return { id: found.image.id, tags };
+  }
+
+  metadata(id: string): ImageMetadata | undefined {
+    return this.#storage.images.get(id);
   }
 
   /** `ref` is a name, an ID, or the digest of an index or manifest, with or without a name. */
@@ -417,7 +421,8 @@ export class ImageStore {
   /** Adds a tag, moving it from any other image that has it. Rejects with NotFound or InvalidArgument. */
   async tag(ref: string, target: string, tagStacks?: TagStacks): Promise<void> {
     const tag = parseNewTag(target);
-    await this.#storage.change((images) => withTags(images, requireImage(images, ref).image, [tag], { tagStacks }));
+    const naming = { tagStacks, atMs: this.#options.clock.now() };
+    await this.#storage.change((images) => withTags(images, requireImage(images, ref).image, [tag], naming));
   }
 
   /** Leaves the image in place. */

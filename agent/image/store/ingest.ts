@@ -49,6 +49,7 @@ export interface IngestRequest {
   readonly repositories: readonly string[];
   /** See PullRequest. */
   readonly isReplica?: boolean;
+  readonly isNamed?: boolean;
   readonly feed: ProgressFeed;
   /** The origins may lack the layers that are already unpacked here. */
   readonly lacksBase?: boolean;
@@ -104,7 +105,7 @@ export class ImageIngester {
       beside: arrival.beside,
       repositories: arrival.repositories,
       isInRegistry: false,
-      ...(isLocal || tags.length > 0 ? {} : { isByDigest: true }),
+      ...(isLocal || tags.length > 0 || arrival.isNamed === true ? {} : { isByDigest: true }),
     };
     const all = [...documents, chosen.config, ...chosen.layers, ...arrival.beside].map(({ digest }) => digest);
     try {
@@ -133,7 +134,7 @@ export class ImageIngester {
           renamed = [...images.values()]
             .filter((other) => other.id !== image.id)
             .flatMap((other) => other.tags.filter((tag) => tags.includes(tag)).map((tag) => ({ tag, id: other.id })));
-          return withTags(images, image, tags, arrival);
+          return withTags(images, image, tags, { ...arrival, atMs: now });
         });
         return { id: image.id, renamed };
       });

@@ -88,9 +88,14 @@ export function withTags(
   image: StoredImage,
   tags: readonly string[],
   {
+    atMs,
     from = "here",
     tagStacks,
-  }: { readonly from?: "registry" | "here" | "inherited"; readonly tagStacks?: TagStacks | undefined } = {},
+  }: {
+    readonly atMs?: number;
+    readonly from?: "registry" | "here" | "inherited";
+    readonly tagStacks?: TagStacks | undefined;
+  } = {},
 ): Images {
   const next = new Map<string, StoredImage>();
   const others = (list: readonly string[]): readonly string[] => list.filter((tag) => !tags.includes(tag));
@@ -108,6 +113,9 @@ export function withTags(
     tags: [...new Set([...(own?.tags ?? []), ...tags])].sort(),
     pulledTags: [...others(own?.pulledTags ?? []), ...(from === "registry" ? tags : [])],
     tagStacks: { ...Object.fromEntries(kept), ...tagStacks },
+    taggedAtMs: Object.fromEntries(
+      [...(own?.tags ?? []), ...tags].map((tag) => [tag, tags.includes(tag) ? atMs : own?.taggedAtMs?.[tag]]),
+    ),
     inheritedTags: [...others(own?.inheritedTags ?? []), ...(from === "inherited" ? tags : [])],
     cameAtMs: Math.max(image.cameAtMs, own?.cameAtMs ?? 0),
     lastUsedAtMs: Math.max(image.lastUsedAtMs, own?.lastUsedAtMs ?? 0),

@@ -57,6 +57,7 @@ async function pull(
     beside: [],
     from: "registry" as const,
     isReplica: request.isReplica === true,
+    isNamed: request.isNamed === true,
     tags: reference.digest === undefined ? [nameOf(reference)] : [],
     repositories: [`${reference.domain}/${reference.path}`],
   };

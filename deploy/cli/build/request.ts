@@ -2,7 +2,7 @@
 
 import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { SolveRequest, type TypedOption } from "../../../proto/gen/buildkit.ts";
-import { type BuildJob, splitCommas } from "../../../proto/model/image/build-job.ts";
+import { type BuildJob, splitCommas, PREVIEW } from "../../../proto/model/image/build-job.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { asObject, configPath, readConfig } from "../../docker/credentials/config-file.ts";
 import { extraHost } from "../container/flags/networks.ts";
@@ -41,7 +41,10 @@ export async function requestOf(context: Context, job: BuildJob, output: Output)
   };
 }
 
-function exportersOf({ tags }: BuildJob, { kind }: Output): readonly TypedOption[] {
+function exportersOf({ tags }: BuildJob, output: Output): readonly TypedOption[] {
+  const { kind } = output;
+  if (kind === "preview")
+    return [{ type: PREVIEW, attributes: { name: tags.map(checkedTag).join(","), plan: output.planId } }];
   if (kind === "folder" || kind === "archive") return [{ type: "tar", attributes: {} }];
   return kind === "image" ? [{ type: "moby", attributes: nonEmpty({ name: tags.map(checkedTag).join(",") }) }] : [];
 }

@@ -10,6 +10,8 @@ import { splitCommas } from "../../../proto/model/image/build-job.ts";
 
 export type Output =
   | { readonly kind: "image"; readonly tags: readonly string[]; readonly pushes: boolean }
+  /** Builds with the same ID can start from each other's images. */
+  | { readonly kind: "preview"; readonly planId: string }
   /** An archive without a path is written to stdout. */
   | { readonly kind: "folder" | "archive"; readonly path: string }
   | { readonly kind: "cache" | "check" };

@@ -1,14 +1,20 @@
 // `stack deploy --build`: builds a stack's images on this node and pushes them to the other nodes.
 
+import { defined } from "../../../proto/base/assert.ts";
 import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
-import { type BuildJob, CACHE_NAMESPACE_ARG } from "../../../proto/model/image/build-job.ts";
+import { systemRandom } from "../../../proto/base/random.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import { type BuildJob, CACHE_NAMESPACE_ARG, PREVIEW } from "../../../proto/model/image/build-job.ts";
+import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
 import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
 import { progressMode } from "../build/progress/display.ts";
 import { solve } from "../build/solve.ts";
-import { IMAGE } from "../build/values.ts";
+import { IMAGE, type Output } from "../build/values.ts";
 import { type Context, warn } from "../context.ts";
 import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../../client/operations/service/images.ts";
+
+const PREVIEW_LEVEL = 4;
 
 /** Returns the images by name. Services run exactly these images, even if a registry has others with the same names. */
 export async function buildImages(
@@ -23,9 +29,14 @@ export async function buildImages(
   const info = await local.info({}, { signal });
   if (!info.isManager)
     throw preconditionError('This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"');
+  if (plan && levelOfVersion(info.description?.engineVersion ?? "") < PREVIEW_LEVEL)
+    throw preconditionError(
+      `a preview with --build needs tsswarm ${firstReleaseOfLevel(PREVIEW_LEVEL)} or later on this manager, because older versions move the images' tags: upgrade it, or omit --build`,
+    );
+  const output: Output = plan ? { kind: "preview", planId: newId(systemRandom) } : IMAGE;
   for (const { service, image: name, job } of builds) {
     if (!quiet) warn(context, `Building ${name} for service ${service}`);
-    const { imageId } = await solve(context, withOwnCacheMounts(job, stack), { mode, output: IMAGE }).catch(
+    const { exported, imageId } = await solve(context, withOwnCacheMounts(job, stack), { mode, output }).catch(
       (error: unknown) => {
         signal.throwIfAborted();
         throw new SwarmError(
@@ -35,6 +46,10 @@ export async function buildImages(
         );
       },
     );
+    if (plan) {
+      built.set(name, JSON.parse(defined(exported[PREVIEW], "the result of a preview")) as Pinned);
+      continue;
+    }
     const { digest = "", createdAtMs = 0 } = (await local.inspectImage({ ref: imageId }, { signal })).image ?? {};
     const { platforms } = await local.resolveImage({ reference: name, login: undefined }, { signal });
     built.set(name, {

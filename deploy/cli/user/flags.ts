@@ -7,6 +7,7 @@ import { parseBytes, parseCpus } from "../../../proto/base/units.ts";
 import { UserLimits, UserRole } from "../../../proto/gen/users.ts";
 import { normalizeEndpoint } from "../../../proto/model/users/endpoints.ts";
 import { GRANT_KINDS } from "../../../proto/model/users/grants.ts";
+import { DEFAULT_BUILDS } from "../../../proto/model/users/images.ts";
 import { normalizeGrant } from "../../../proto/model/users/normalize-grant.ts";
 import { type NormalizedUser, ROLE_NAMES } from "../../../proto/model/users/user.ts";
 import { addSwitch, collect, parseIntegerFlag } from "../options.ts";
@@ -54,7 +55,7 @@ export function addSpecFlags(command: Command, mode: "create" | "update"): Comma
     .option("--limit-backups <uint>", total("backups"), count("--limit-backups"))
     .option(
       "--limit-builds <uint>",
-      `Limit the deployer's concurrent builds, or "${UNLIMITED}"`,
+      `Limit the deployer's concurrent builds, or "${UNLIMITED}" for the default of ${DEFAULT_BUILDS}`,
       count("--limit-builds"),
     );
   addSwitch(command, { flag: "--exclude-managers", help: "Keep the deployer's tasks off managers" });

@@ -33,7 +33,7 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   pullImage: ["admin", "pull", "create"],
   pushImage: ["deploy", "push", "images"],
   saveImages: ["admin", "save", "images"],
-  imageHistory: ["admin", "image history", "images"],
+  imageHistory: ["deploy", "image history", "images"],
   pruneImages: ["admin", "image prune", "images"],
   searchImages: ["admin", "search", "images"],
   checkLogin: ["deploy", "login", "users"],

@@ -51,7 +51,7 @@ export const ROUTE_PERMISSIONS = {
   "GET /containers/{ref}/stats": ["admin", "stats", "stats"],
   "GET /images/json": ["deploy", "image ls", "images"],
   "GET /images/{ref}/json": ["deploy", "image inspect", "images"],
-  "GET /images/{ref}/history": ["admin", "image history", "images"],
+  "GET /images/{ref}/history": ["deploy", "image history", "images"],
   "POST /images/{ref}/tag": ["deploy", "tag", "images"],
   "DELETE /images/{ref}": ["deploy", "image rm", "images"],
   "POST /images/prune": ["admin", "image prune", "images"],

@@ -3,6 +3,7 @@
 
 import { errorText, unavailable } from "../../../proto/base/errors.ts";
 import { MergedStream } from "../../../proto/base/merge.ts";
+import type { InventoryTag } from "../../../proto/gen/blobs.ts";
 import { SendImageMessage, type SendImageRequest } from "../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ImageOpen } from "../../../proto/gen/streams.ts";
@@ -22,6 +23,7 @@ export interface SendImageDeps {
   readonly streams: TaskStreams;
   /** Absent if image sharing between nodes is disabled. */
   readonly imageRights?: ImageGrants;
+  readonly managerTags?: () => readonly { readonly tag: InventoryTag }[];
 }
 
 /** Authorizes nodes to fetch images that none of their tasks use. */
@@ -50,7 +52,11 @@ export async function* sendImage(
   if (nodeRefs.length > REFS_MAX) throw fieldError("nodeRefs", `at most ${REFS_MAX} nodes can be specified`);
   if (deps.imageRights?.locations?.filesStackOf(digest) !== undefined)
     throw fieldError("digest", "this image holds a stack's project files, which go only to the nodes of its tasks");
-  const image = { digest, name: familiarReference(parseImageReference(name)), isReplica: false };
+  const familiar = familiarReference(parseImageReference(name));
+  const owned = deps
+    .managerTags?.()
+    .find(({ tag }) => tag.tag === familiar && tag.digest === digest && tag.stacks.length > 0);
+  const image = { digest, name: familiar, isReplica: false, ...(owned && { owners: { stacks: owned.tag.stacks } }) };
   const view = deps.store.view();
   const isUp = ({ status }: NormalizedNode): boolean => status.state === NodeStatus_State.READY;
   const nodes = nodeRefs.length === 0 ? [...view.nodes.all()].filter(isUp) : nodeRefs.map((ref) => findNode(view, ref));

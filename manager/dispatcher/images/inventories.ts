@@ -90,8 +90,8 @@ export class ImageInventories {
 /** Throws InvalidArgument if the inventory exceeds its limits. */
 export function checkInventory({ images, tags }: ImageInventory): void {
   if (images.length > IMAGES_PER_NODE_MAX) throw invalid(`an inventory lists at most ${IMAGES_PER_NODE_MAX} images`);
-  const isLong = ({ architecture, os, stacks, tag }: InventoryTag): boolean =>
-    tag.length > TAG_LENGTH_MAX ||
+  const isLong = ({ architecture, imageId = "", os, stacks, tag }: InventoryTag): boolean =>
+    Math.max(tag.length, imageId.length) > TAG_LENGTH_MAX ||
     stacks.join().length > STACKS_LENGTH_MAX ||
     Math.max(architecture.length, os.length) > PLATFORM_LENGTH_MAX;
   if (tags.length > IMAGES_PER_NODE_MAX || tags.some(isLong))

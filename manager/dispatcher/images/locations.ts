@@ -85,11 +85,22 @@ export class ImageLocations {
     return this.#options.inventories.tags(nodeId);
   }
 
-  managerTags(): readonly { readonly hostname: string; readonly tag: InventoryTag }[] {
+  managerTags(): readonly { readonly nodeId: string; readonly hostname: string; readonly tag: InventoryTag }[] {
     const { inventories, store } = this.#options;
     return [...store.view().nodes.all()]
       .filter(({ role }) => role === NodeRole.MANAGER)
-      .flatMap(({ description: { hostname }, id }) => inventories.tags(id).map((tag) => ({ hostname, tag })));
+      .flatMap(({ description: { hostname }, id }) =>
+        inventories.tags(id).map((tag) => ({ nodeId: id, hostname, tag })),
+      );
+  }
+
+  /** Includes the nodes that have it only in unpacked form. */
+  nodesStoring(digest: string): readonly NormalizedNode[] {
+    const { inventories, store } = this.#options;
+    return store
+      .view()
+      .nodes.all()
+      .filter(({ id }) => inventories.has(id, digest) === true);
   }
 
   /** Returns the ready nodes that have the complete image, or that are fetching it. */

@@ -39,8 +39,10 @@ interface ImageEndpoint {
   readonly problem: string;
 }
 
+export type SharingCall = "find" | "findTag" | "mayRead" | "needed" | "tell";
+
 export class ImageSources {
-  readonly handlers: Handlers<ImageSourcesService>;
+  readonly handlers: Pick<Handlers<ImageSourcesService>, SharingCall>;
   readonly locations: ImageLocations;
   readonly #store: Store;
   readonly #onChange: ((nodeId: string) => void) | undefined;
@@ -163,6 +165,9 @@ export class ImageSources {
     const { nodes, tasks, volumeJobs } = this.#store.view();
     if (nodes.get(nodeId) === undefined) return false;
     if (this.#sent.has(`${nodeId} ${digest}`)) return true;
+    // A deployer may use another manager's tag through this one.
+    const isManager = nodes.get(nodeId)?.role === NodeRole.MANAGER;
+    if (isManager && this.locations.managerTags().some(({ tag }) => tag.digest === digest)) return true;
     const stack = this.locations.filesStackOf(digest);
     const isIt = (image: ServiceImage): boolean =>
       imageDigestOf(image) === digest && (stack === undefined || stack === image.files?.stack);

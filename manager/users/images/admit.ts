@@ -10,6 +10,7 @@ import type { InventoryTag } from "../../../proto/gen/blobs.ts";
 import type { ResolveImageResponse } from "../../../proto/gen/local.ts";
 import { Mount_Type, type RegistryLogin } from "../../../proto/gen/specs.ts";
 import { normalizeArchitecture } from "../../../proto/model/image/architecture.ts";
+import { PREVIEW_NODE } from "../../../proto/model/image/build-job.ts";
 import {
   type ServiceImage,
   earlierImageMount,
@@ -20,7 +21,14 @@ import { familiarReference, parseImageReference } from "../../../proto/model/ima
 import { imageDigestOf, withPinnedImage } from "../../../proto/model/image/service-image.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
-import { type VerifyImage, imageDenied, imageGrant, isOwnTag, mayUseTag } from "../../../proto/model/users/images.ts";
+import {
+  type VerifyImage,
+  imageDenied,
+  imageGrant,
+  isOwnTag,
+  mayUseTag,
+  latestFirst,
+} from "../../../proto/model/users/images.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { Store } from "../../store/store.ts";
 import { isDeployed, nameOf } from "./deployed.ts";
@@ -52,6 +60,7 @@ export class Admission {
   readonly #logins: readonly RegistryLogin[];
   readonly #signal: AbortSignal;
   readonly #isDryRun: boolean;
+  readonly #timeoutMs: number | undefined;
   readonly #pins = new Map<string, Promise<Pin>>();
   readonly #lookups = new Semaphore(LOOKUPS_AT_ONCE);
 
@@ -63,12 +72,15 @@ export class Admission {
       readonly logins: readonly RegistryLogin[];
       readonly signal: AbortSignal;
       readonly dryRun?: boolean;
+      /** See ServedImageQuery. */
+      readonly timeoutMs?: number;
     },
   ) {
     this.#deps = deps;
     this.#user = request.user;
     this.#logins = request.logins;
     this.#signal = request.signal;
+    this.#timeoutMs = request.timeoutMs;
     this.#isDryRun = request.dryRun === true;
   }
 
@@ -102,9 +114,7 @@ export class Admission {
       tag.tag === name && (digest === undefined ? tag.isLocal : tag.digest === digest) && mayUseTag(this.#user, tag);
     const endMs = clock.monotonicMs() + (waits && managerTags !== undefined ? REPORT_MS : 0);
     for (;;) {
-      const [found] = (managerTags?.() ?? [])
-        .filter(({ tag }) => isIt(tag))
-        .sort((a, b) => b.tag.createdAtMs - a.tag.createdAtMs);
+      const [found] = (managerTags?.() ?? []).filter(({ tag }) => isIt(tag)).sort(latestFirst);
       if (found !== undefined) {
         const { architecture, createdAtMs, os } = found.tag;
         const platforms = architecture === "" ? [] : [{ architecture, os }];
@@ -120,8 +130,8 @@ export class Admission {
     const user = this.#user;
     const { image } = wanted;
     const digest = imageDigestOf(wanted);
-    // The image has yet to be built, so only its name can be checked.
-    if (this.#isDryRun && wanted.imageDigest === PLANNED_DIGEST) {
+    // The image has yet to be built or stored, so only its name can be checked.
+    if (this.#isDryRun && (wanted.imageDigest === PLANNED_DIGEST || wanted.localImage?.node === PREVIEW_NODE)) {
       const tag = nameOf(image);
       const current = this.#deps.managerTags?.().find((each) => each.tag.tag === tag && isOwnTag(user, each.tag))?.tag;
       claimTag(this.#deps.store.view(), user, { tag, current });
@@ -155,11 +165,15 @@ export class Admission {
     const architectures = store
       .view()
       .nodes.all()
-      .flatMap(({ description }) => description.platform?.architecture ?? []);
-    const targets = [...new Set(["amd64", "arm64", ...architectures.map(normalizeArchitecture)])].map(
-      (architecture) => ({ os: "linux", architecture, variant: "" }),
-    );
+      .flatMap(({ description }) => description.platform?.architecture ?? [])
+      .map(normalizeArchitecture);
+    const targets = [...new Set(["amd64", "arm64", ...architectures])].map((architecture) => ({
+      os: "linux",
+      architecture,
+      variant: "",
+    }));
     const logins = sent === undefined ? [] : [{ ...sent, registry }];
-    return verifyImage(imageRightsOf(store, user), { image, logins, targets }, this.#signal);
+    const query = { image, logins, targets, architectures, timeoutMs: this.#timeoutMs };
+    return verifyImage(imageRightsOf(store, user), query, this.#signal);
   }
 }

@@ -1,9 +1,10 @@
 // Puts image admission in front of a deployer's calls that carry a spec, and lets them copy their images to nodes.
 
 import { childSignal } from "../../../proto/base/abort.ts";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { RegistryLogins } from "../../../proto/gen/stacks.ts";
-import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { familiarReference, parseImageReference, tagOfImage } from "../../../proto/model/image/reference.ts";
+import { type ServiceSpec, NodeRole } from "../../../proto/gen/specs.ts";
 import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { imageDenied, isOwnTag } from "../../../proto/model/users/images.ts";
@@ -13,14 +14,19 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { receiveStack, stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
 import { type SendImageDeps, sendImage } from "../../control/images/send-image.ts";
+import { findNode } from "../../control/nodes/nodes.ts";
 import { findService } from "../../control/services/services.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
 import { stackLabelHint } from "../deployer/review.ts";
 import { Admission, type AdmissionDeps } from "./admit.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { StackObstacle } from "../../../proto/gen/stacks.ts";
 import { PLANNED_DIGEST } from "../../../proto/model/image/project-files.ts";
 import { imageDigestOf, withPinnedImage } from "../../../proto/model/image/service-image.ts";
+
+/** Shorter than the timeout of a unary call. */
+const LAYERS_MS = 45_000;
 
 /** `control` checks everything else, including that the user owns the service. */
 export function admitImages(
@@ -39,7 +45,7 @@ export function admitImages(
     if (before !== undefined) requireStack(user, before.labels[STACK_LABEL]);
     else if (!ownsStack(user, spec.labels[STACK_LABEL]))
       throw denied(user, `may not create service ${spec.name} without ${stackLabelHint(user)}`);
-    const admission = new Admission(deps, { user, logins: logins?.logins ?? [], signal });
+    const admission = new Admission(deps, { user, logins: logins?.logins ?? [], signal, timeoutMs: LAYERS_MS });
     return { ...request, spec: await admission.admit(spec, before) };
   };
   return {
@@ -101,7 +107,22 @@ export function admitImages(
       if (found?.digest !== digest) throw imageDenied(user, image);
       // A name with a digest moves no tag on the other nodes.
       const name = familiarReference({ ...reference, tag: undefined, digest });
-      yield* sendImage(deps, { ...request, name }, context);
+      const { excludeManagers } = user.spec.limits;
+      const nodeRefs = excludeManagers ? workersAmong(deps.store.view(), user, request.nodeRefs) : request.nodeRefs;
+      if (!excludeManagers || nodeRefs.length > 0) yield* sendImage(deps, { ...request, name, nodeRefs }, context);
     },
   };
+}
+
+/** An empty list selects every worker that is up. Throws PermissionDenied if a manager is named. */
+function workersAmong(view: ReadTx, user: NormalizedUser, refs: readonly string[]): readonly string[] {
+  const manager = refs.find((ref) => findNode(view, ref).role === NodeRole.MANAGER);
+  if (manager !== undefined)
+    throw denied(user, `may not push an image to ${manager}, because their limits exclude managers: choose a worker`);
+  if (refs.length > 0) return refs;
+  return view.nodes
+    .all()
+    .flatMap(({ id, role, status }) =>
+      role !== NodeRole.MANAGER && status.state === NodeStatus_State.READY ? id : [],
+    );
 }

@@ -63,7 +63,7 @@ export function claimTag(
   // An admin may have built the stack before handing it over, or a node may have pulled what the user pushed.
   const isTheirs = imagesInUse(view, (owner) => ownsStack(user, owner)).some(isIt);
   if (current.stacks.length === 0 && (isTheirs || (!current.isLocal && isGranted(user, grant)))) return stacks;
-  const fix = `choose another name, or ask an admin to run \`tsswarm image rm ${tag}\` on this manager`;
+  const fix = `choose another name, or ask an admin to run \`tsswarm image rm ${tag}\` on the manager that has it`;
   throw denied(user, `may not write the tag ${tag}: it belongs to an admin or to another stack; ${fix}`);
 }
 

@@ -1,7 +1,16 @@
 // Derives a deployer's rights to registries and tags from their grants and the cluster's state.
 
+import type { TrustsRegistryRequest } from "../../../proto/gen/blobs.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
-import { type ImageReference, familiarReference, tagOfImage } from "../../../proto/model/image/reference.ts";
+import { UserRole } from "../../../proto/gen/users.ts";
+import { imagesOf } from "../../../proto/model/image/mounted-images.ts";
+import {
+  type ImageReference,
+  familiarReference,
+  tagOfImage,
+  parseImageReference,
+  registryOfImage,
+} from "../../../proto/model/image/reference.ts";
 import {
   credentialsForPull,
   isClusterCredential,
@@ -9,8 +18,11 @@ import {
   newestFirst,
 } from "../../../proto/model/image/registry-credentials.ts";
 import { pinnedImageOf } from "../../../proto/model/image/service-image.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { specsOf } from "../../../proto/model/service/working-spec.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
 import { type ImageRights, type RegistryRights, imageGrant } from "../../../proto/model/users/images.ts";
+import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -35,6 +47,27 @@ export function imageRightsOf(store: Pick<Store, "view">, user: NormalizedUser):
         .filter(({ digest }) => digest !== ""),
     claim: (tag, current) => claimTag(store.view(), user, { tag, current }),
   };
+}
+
+/** Whether an admin has chosen the registry: for a service that no deployer controls, or with a grant. */
+export function trustsRegistry(view: ReadTx, { ifUnused, registry }: TrustsRegistryRequest): boolean {
+  const deployers = view.users.all().filter(({ spec }) => spec.role === UserRole.DEPLOYER);
+  if (deployers.length === 0) return true;
+  const uses = view.services
+    .all()
+    .flatMap(specsOf)
+    .flatMap(({ labels, task }) =>
+      imagesOf(task.container)
+        .filter(({ image }) => registryOfImage(image)?.toLowerCase() === registry.toLowerCase())
+        .map(({ image }) => {
+          const owners = deployers.filter((user) => ownsStack(user, labels[STACK_LABEL]));
+          return (
+            owners.length === 0 ||
+            owners.some((user) => registryRights(view, user, parseImageReference(image)).isTrusted)
+          );
+        }),
+    );
+  return uses.length === 0 ? ifUnused : uses.includes(true);
 }
 
 function registryRights(view: ReadTx, user: NormalizedUser, reference: ImageReference): RegistryRights {

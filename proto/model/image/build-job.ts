@@ -5,6 +5,11 @@ type Texts = Readonly<Record<string, string>>;
 /** As in BuildKit, builds share cache mounts only if this argument has the same value. */
 export const CACHE_NAMESPACE_ARG = "BUILDKIT_CACHE_MOUNT_NS";
 
+/** The exporter of a build for a plan, and the key of its result: a ResolveImageResponse as JSON. */
+export const PREVIEW = "tsswarm.preview";
+/** Stands for the node of a previewed image, which is stored nowhere. */
+export const PREVIEW_NODE = "(preview)";
+
 /** List items use the syntax of the flag with the same name. */
 export interface BuildJob {
   /** A directory, a URL, or "-" for stdin. */

@@ -2,6 +2,7 @@
 // a registry that serves it to the deployer.
 
 import { type SwarmError, errorText, unlessInvalid } from "../../base/errors.ts";
+import type { InventoryTag } from "../../gen/blobs.ts";
 import type { PinnedImage } from "../../gen/local.ts";
 import type { Platform, RegistryLogin } from "../../gen/specs.ts";
 import { type ImageReference, familiarRepository, parseImageReference } from "../image/reference.ts";
@@ -11,6 +12,9 @@ import type { NormalizedUser } from "./user.ts";
 
 /** The owner of a tag that an admin loaded. No stack can have this name. */
 export const EVERY_STACK = "*";
+
+/** The builds that a deployer may run at once, unless their limits specify a number. */
+export const DEFAULT_BUILDS = 4;
 
 /** A tag on a node. */
 export interface OwnedTag {
@@ -50,6 +54,10 @@ export interface ServedImageQuery {
   readonly logins: readonly RegistryLogin[];
   /** The platforms on which it will be used. */
   readonly targets: readonly (Platform & { readonly variant: string })[];
+  /** The architectures whose layers are verified too. Defaults to all of `targets`. */
+  readonly architectures?: readonly string[];
+  /** How long the caller can wait for that. */
+  readonly timeoutMs?: number | undefined;
 }
 
 /** An image that a registry has served to the user. */
@@ -74,6 +82,19 @@ export function isOwnTag(user: NormalizedUser, { stacks }: Pick<OwnedTag, "stack
 /** Whether the user may run, inspect and build on the image that has this tag. */
 export function mayUseTag(user: NormalizedUser, owned: Pick<OwnedTag, "tag" | "stacks">): boolean {
   return owned.stacks.includes(EVERY_STACK) || isOwnTag(user, owned) || isGranted(user, imageGrant(owned.tag));
+}
+
+/** Where managers disagree about a tag, the latest assignment counts. */
+export function latestFirst(
+  { tag: a }: { readonly tag: InventoryTag },
+  { tag: b }: { readonly tag: InventoryTag },
+): number {
+  return (b.taggedAtMs ?? b.createdAtMs) - (a.taggedAtMs ?? a.createdAtMs) || a.digest.localeCompare(b.digest);
+}
+
+/** Owns a user's build cache and untagged builds. A user who loses a stack also loses those. */
+export function buildScopeOf({ id, spec }: NormalizedUser): string {
+  return [id, ...spec.stacks.toSorted()].join(" ");
 }
 
 /** The denial for an image that is neither the user's nor served to them. `cause` is the registry's error. */

@@ -100,6 +100,8 @@ export async function openBuildNode(
     images,
     engine,
     cacheBytes,
+    cgroupParent: bed.cgroupParent,
+    callLeader: () => Promise.resolve(undefined),
     runDir: join(dir, "run"),
     registries: testClient().client,
     loginsFor: () => Promise.resolve([]),

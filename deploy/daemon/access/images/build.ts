@@ -1,8 +1,8 @@
 // The allow-list for a deployer's build options. An option that is not classified here does not compile.
 
-import type { BuildRequest, RestrictedImages, RunOptions } from "../../../../agent/index.ts";
+import type { BuildRequest, RestrictedImages, RunOptions, BuildShare } from "../../../../agent/index.ts";
 import { requireGrant } from "../../../../proto/model/users/grants.ts";
-import { imageGrant } from "../../../../proto/model/users/images.ts";
+import { imageGrant, DEFAULT_BUILDS, buildScopeOf } from "../../../../proto/model/users/images.ts";
 import { denied } from "../../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
 
@@ -62,12 +62,27 @@ export function restrictBuild(request: BuildRequest, images: RestrictedImages): 
   if (option !== undefined) throw denied(user, `may not build with ${option}: it requires the admin role`);
   checkGrants(user, request);
   const { memoryBytes: asked = 0 } = request.run ?? {};
-  const limit = user.spec.limits.memoryBytes;
-  const memoryBytes = limit === undefined || (asked > 0 && asked < limit) ? asked : Math.max(1, limit);
-  // A user who loses a stack also loses the cache that its builds left.
-  const cacheScope = [user.id, ...user.spec.stacks.toSorted()].join(" ");
-  const restriction = { cacheScope, images, requiresUserns: user.spec.limits.requireUserns };
+  const share = shareOf(user);
+  const memoryBytes = share.memoryBytes === 0 || (asked > 0 && asked < share.memoryBytes) ? asked : share.memoryBytes;
+  const restriction = { cacheScope: buildScopeOf(user), images, share, requiresUserns: user.spec.limits.requireUserns };
   return { ...request, run: { ...request.run, memoryBytes }, restriction };
+}
+
+function shareOf(user: NormalizedUser): BuildShare {
+  const { builds = DEFAULT_BUILDS, memoryBytes, nanoCpus } = user.spec.limits;
+  if (builds === 0)
+    throw denied(
+      user,
+      "may not build, because their limit is 0 builds: use an image from a registry, or ask an admin to raise --limit-builds",
+    );
+  const enforced = (limit: number | undefined): number => (limit === undefined ? 0 : Math.max(1, limit));
+  return {
+    userId: user.id,
+    userName: user.spec.name,
+    builds,
+    memoryBytes: enforced(memoryBytes),
+    nanoCpus: enforced(nanoCpus),
+  };
 }
 
 function checkGrants(user: NormalizedUser, { cacheTo = [], output }: BuildRequest): void {

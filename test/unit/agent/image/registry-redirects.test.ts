@@ -161,3 +161,43 @@ test("a plain HTTP mirror gets credentials only if it is listed as insecure", as
     assert.deepEqual(passwordsAt(mirror), insecure.length === 0 ? [] : ["anna:a"]);
   }
 });
+
+test("an untrusted registry reaches no loopback server by its name, a redirect, a realm or a layer's URL", async (t) => {
+  const local = await serve(t);
+  const name = `local.test:${portOf(local)}`;
+  let isTrusted = false;
+  const clientOf = async (remote: MockRegistry) => {
+    const { environment } = await clientVia(t, remote, []);
+    return testClient({
+      environment: { ...environment, NO_PROXY: "local.test" },
+      settings: { mirrors: [], insecure: ["r.test:5000", name] },
+      resolve: () => Promise.resolve(["127.0.0.1"]),
+      trusts: () => Promise.resolve(isTrusted),
+    }).client;
+  };
+  const remote = await serve(t);
+  remote.change(
+    /manifests/,
+    () => ({ ...reply(307), headers: { location: `http://${name}/v2/library/web/manifests/1` } }),
+    99,
+  );
+  const client = await clientOf(remote);
+  const withRealm = await clientOf(await serve(t, { isPublic: true, realm: `http://${name}/token` }));
+  const [moved, redirected] = [webAt(name), webAt("r.test:5000")];
+  const denial = /local.test is a loopback or link-local address.*grant/;
+  for (const reference of [moved, redirected])
+    await assert.rejects(client.resolve(reference, undefined, signal), denial);
+  await assert.rejects(withRealm.resolve(redirected, undefined, signal), denial);
+  const layer = image.blobs[1] ?? assert.fail();
+  const mediaType = "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip";
+  const foreign = { mediaType, digest: layer.digest, sizeBytes: layer.bytes.length, urls: [`http://${name}/layer`] };
+  const read = (): Promise<unknown> =>
+    Array.fromAsync(client.origin(redirected, undefined).blob(foreign, { from: 0 }, signal));
+  await read();
+  assert.deepEqual(local.calls(), []);
+  isTrusted = true;
+  for (const reference of [moved, redirected])
+    assert.equal((await client.resolve(reference, undefined, signal)).digest, digest);
+  await read();
+  assert.ok(local.calls().includes("GET /layer"));
+});

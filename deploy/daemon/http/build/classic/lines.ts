@@ -62,6 +62,7 @@ async function* lines(events: AsyncIterable<BuildEvent>): AsyncGenerator<string>
 function stepLines(event: BuildEvent): string[] {
   const { instruction } = event.step;
   if (event.kind === "warning") return [`[Warning] ${event.text}\n`];
+  if (event.kind === "started" && event.step.isNotice === true) return [`${event.step.name}\n`];
   if (instruction === undefined) return [];
   if (event.kind === "started") return [`Step ${instruction.number}/${instruction.count} : ${instruction.text}`, "\n"];
   if (event.kind === "running") return [` ---> Running in ${shortId(event.containerId)}\n`];

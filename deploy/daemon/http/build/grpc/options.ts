@@ -3,6 +3,7 @@
 import type { BuildOutput, CacheExport, ContextSource, RunOptions } from "../../../../../agent/index.ts";
 import { invalid } from "../../../../../proto/base/errors.ts";
 import type { PlanRequest, SolveRequest, TypedOption } from "../../../../../proto/gen/buildkit.ts";
+import { PREVIEW } from "../../../../../proto/model/image/build-job.ts";
 import { checkUlimit, parseUlimit } from "../../../../../proto/model/task/ulimit.ts";
 import { type ParsedBuildRequest, imageOutput, readBytes, readHosts, splitCommaList } from "../request.ts";
 import { clientArchive, clientDirectory } from "../session/context.ts";
@@ -71,6 +72,8 @@ function readOutput(solve: SolveRequest, client: Destination): BuildOutput {
   const { type, attributes } = solve.exporters[0] ?? { type: solve.exporter, attributes: solve.exporterAttributes };
   if (type === "") return { kind: "cache" };
   if (type === "moby") return readImageOutput(attributes);
+  if (type === PREVIEW)
+    return { kind: "image", tags: splitCommaList(attributes["name"]), planId: attributes["plan"] ?? "" };
   if (type === "tar") return { kind: "files", take: (tar) => writeArchive(tar, client) };
   if (type === "local") return { kind: "files", take: (tar) => writeDirectory(tar, client) };
   throw invalid(`the output type "${type}" is not supported: build an image (type=moby), then save or push it`);

@@ -16,6 +16,7 @@ import {
   type SolveRequest,
   type SolveResponse,
 } from "../../../../../proto/gen/buildkit.ts";
+import { PREVIEW } from "../../../../../proto/model/image/build-job.ts";
 import { fullReference, parseImageReference } from "../../../../../proto/model/image/reference.ts";
 import { runBuild } from "../../images/restricted.ts";
 import type { Backend } from "../../route.ts";
@@ -136,7 +137,8 @@ async function build(
   }
 }
 
-function exportedOf({ imageId, pushedDigest, tags }: BuildResult): SolveResponse["exported"] {
+function exportedOf({ imageId, preview, pushedDigest, tags }: BuildResult): SolveResponse["exported"] {
+  if (preview !== undefined) return { [PREVIEW]: JSON.stringify(preview) };
   return {
     "containerimage.config.digest": imageId,
     "containerimage.digest": pushedDigest ?? imageId,

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isNodeLocal } from "../../../../../agent/image/registry/address-rule.ts";
+import { trustsRegistry } from "../../../../../manager/users/images/rights.ts";
 import { Mount_Type, type RegistryLogin } from "../../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { SetRegistryLoginRequest } from "../../../../../proto/gen/control.ts";
@@ -12,7 +13,7 @@ import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { loginOf, testClient } from "../../../../support/registry/client.ts";
-import { sampleIndex } from "../../../../support/registry/sample-image.ts";
+import { sampleIndex, TYPES, partOf, referenceTo, sampleImage } from "../../../../support/registry/sample-image.ts";
 import { BANK, type Fields, assertDenied, replicas, service } from "../deployer/support/bench.ts";
 import { type Images, PRIVATE, PUBLIC, openImages } from "./support.ts";
 
@@ -165,4 +166,46 @@ test("sends only usable images to nodes, under a name that moves no tag there", 
   assert.equal(sent.length, 0);
   await send("shop-web", digestOf("b"));
   assert.deepEqual([...new Set(sent)], [`shop-web@${digestOf("b")}`]);
+});
+
+test("admits no image that lists a layer which its registry cannot produce", async (t) => {
+  const images = await openImages(t);
+  const { open } = images;
+  const [config = assert.fail(), secret = assert.fail()] = PRIVATE.blobs;
+  const own = PUBLIC.blobs[1] ?? assert.fail();
+  const manifest = {
+    schemaVersion: 2,
+    mediaType: TYPES.manifest,
+    config: referenceTo(config),
+    layers: [referenceTo(own)],
+  };
+  const root = partOf(TYPES.manifest, Buffer.from(JSON.stringify(manifest)));
+  open.content.add("digest", "1", { ...PRIVATE, blobs: [config] });
+  open.content.add("diff", "1", { root, manifests: [root], blobs: [config, own] });
+  open.content.add("chain", "1", sampleImage({ layers: [Buffer.from(`${own.digest} ${secret.digest}`)] }));
+  await assertDenied(run(images, { image: `${open.host}/digest:1` }), /did not provide it/);
+  for (const name of ["diff", "chain"])
+    await assertDenied(run(images, { image: `${open.host}/${name}:1` }), /is not the layer/);
+  open.content.add("pub", "2", sampleImage({ content: "public", config: { User: "other" } }));
+  for (const tag of ["1", "2"]) await run(images, { image: `${open.host}/pub:${tag}` });
+  assert.equal(open.calls(new RegExp(`pub/blobs/${own.digest}`)).length, 1);
+});
+
+test("nodes trust a deployer's registry only once a grant covers it", async (t) => {
+  const images = await openImages(t);
+  const { bench, open } = images;
+  const trusts = (ifUnused: boolean): boolean =>
+    trustsRegistry(
+      {
+        services: bench.fake.view.services,
+        registryCredentials: bench.fake.view.registryCredentials,
+        users: { all: () => [bench.user] },
+      } as never,
+      { registry: open.host, ifUnused },
+    );
+  assert.deepEqual([trusts(true), trusts(false)], [true, false]);
+  await run(images, { image: `${open.host}/pub:1` });
+  assert.equal(trusts(true), false);
+  bench.changeUser({ allow: [`image=${open.host}/*`] });
+  assert.equal(trusts(false), true);
 });

@@ -1,6 +1,7 @@
 // A deployer's cluster API with image admission, a real registry client and the tags that a test puts on the managers.
 
 import type { TestContext } from "node:test";
+import { LayerProofs } from "../../../../../agent/image/restricted/layer-proofs.ts";
 import {
   RestrictedImages,
   type RestrictedImagesOptions,
@@ -47,6 +48,7 @@ export async function openImages(t: TestContext, untrusted = testClient().client
   const sent: string[] = [];
   const options: Partial<RestrictedImagesOptions> = {
     untrusted,
+    proofs: new LayerProofs(systemClock),
     clock: systemClock,
     registries: testClient().client,
     hostCredentials: (registry) => Promise.resolve(hostLogins.filter((login) => login.registry === registry)),

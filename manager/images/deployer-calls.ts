@@ -1,0 +1,45 @@
+// The calls by which nodes apply the same rules to a deployer's images and builds, whichever node is involved.
+
+import { withDeadline } from "../../proto/base/abort.ts";
+import { preconditionError, unlessCode } from "../../proto/base/errors.ts";
+import type { ImageSourcesService } from "../../proto/gen/blobs.ts";
+import { nodeName } from "../../proto/model/node.ts";
+import type { Handlers } from "../../proto/rpc/methods.ts";
+import { findNode } from "../control/nodes/nodes.ts";
+import type { SharingCall } from "../dispatcher/images/sources.ts";
+import { BuildLeases } from "../users/images/build-leases.ts";
+import { trustsRegistry } from "../users/images/rights.ts";
+import { type TransferDeps, transferImage } from "./transfer.ts";
+
+export type DeployerImageHandlers = Omit<Handlers<ImageSourcesService>, SharingCall>;
+
+const COPIES_MS = 10_000;
+
+export function deployerImageHandlers(deps: TransferDeps): DeployerImageHandlers {
+  const { clock, sources, store } = deps;
+  const leases = new BuildLeases(clock);
+  return {
+    leaseBuildSlot: (request) => Promise.resolve({ granted: leases.update(request) }),
+    trustsRegistry: (request) => Promise.resolve({ trusted: trustsRegistry(store.view(), request) }),
+    listTags: ({ tag: name }, { caller }) => {
+      const others = sources.locations
+        .managerTags()
+        .filter(({ nodeId }) => caller.kind === "node" && nodeId !== caller.nodeId);
+      return Promise.resolve({ found: others.filter(({ tag }) => name === "" || tag.tag === name) });
+    },
+    remove: async ({ digest, keepsImage, name, nodeId }, { signal }) => {
+      const image = { digest, name, isReplica: false, removal: { keepsImage } };
+      if (nodeId === "") {
+        const nodes = sources.locations.nodesStoring(digest);
+        await withDeadline({ clock, ms: COPIES_MS, what: "removing copies", parent: signal }, (until) =>
+          Promise.all(nodes.map((node) => transferImage(deps, { image, node }, until))),
+        ).catch(unlessCode("DeadlineExceeded"));
+        return {};
+      }
+      const node = findNode(store.view(), nodeId);
+      const failure = await transferImage(deps, { image, node }, signal);
+      if (failure !== "") throw preconditionError(`cannot remove ${name} from manager ${nodeName(node)}: ${failure}`);
+      return {};
+    },
+  };
+}
