@@ -9,14 +9,17 @@ import { openTestLab } from "./support/test-lab.ts";
 
 const lab = await openTestLab({ name: "depmgr", managers: 2, workers: 0 });
 const flags = ["--role", "deployer", "--stack", "shop", "--limit-builds", "1"];
-const context = await lab.run("user", "create", ...flags, "ci");
+const context = JSON.parse(await lab.run("user", "create", ...flags, "ci")) as {
+  readonly endpoints: readonly string[];
+};
 const addressOf = async (node: string): Promise<string> =>
   (await lab.run("node", "inspect", "-f", "{{.Status.Addr}}", node)).trim();
 const addresses = { m1: await addressOf("m1"), m2: await addressOf("m2") };
 type Manager = keyof typeof addresses;
 
 function attempt(manager: Manager, command: string, input?: string): Promise<Ran> {
-  const env = { TSSWARM_CONTEXT_DATA: CONTEXT };
+  const endpoints = context.endpoints.filter((url) => new URL(url).hostname === addresses[manager]);
+  const env = { TSSWARM_CONTEXT_DATA: JSON.stringify({ ...context, endpoints }) };
   const words = ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, ...command.split(" ")];
   return lab.on("m1", words, { env, input });
 }
