@@ -54,9 +54,9 @@ export class RestrictedImages {
     };
   }
 
-  /** Like `claim`, but also respects the owners of these tags on the other managers. */
+  /** Like `claim`, but also respects whoever assigned these tags last on another manager. */
   async claimEverywhere(tags: readonly string[], signal: AbortSignal): Promise<TagStacks> {
-    for (const name of tags) for (const { tag } of await this.tags.held(name, signal)) this.rights.claim(name, tag);
+    for (const name of tags) this.rights.claim(name, (await this.tags.held(name, signal))[0]?.tag);
     return this.claim(tags);
   }
 
