@@ -22,7 +22,7 @@ export async function openLaptop(lab: TestLab, node: string, ...user: readonly s
       `PATH=${BIN_DIR}:${process.env["PATH"]}`,
       `TSSWARM_CONTEXT_DATA=${btoa(context)}`,
     ],
-    ...["bash", "-e", "-o", "pipefail", "-c"],
+    ...["bash", "--norc", "-e", "-o", "pipefail", "-c"],
   ];
   const run = (script: string, timeoutMs = 60_000) => runProgram(["nsenter", ...shell, script], { timeoutMs });
   return {
