@@ -44,6 +44,8 @@ import { type HealthWait, unhealthyError, untilJudged } from "./slow-start.ts";
 import { serveStream } from "./streams.ts";
 import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
 import type { Sidecars } from "./sidecars.ts";
+import { OneOffRelay } from "./one-off.ts";
+import { statusOf } from "./status.ts";
 
 const SIGKILL = 9;
 /** How long a stop waits for traffic to drain. */
@@ -63,6 +65,7 @@ export class ContainerController implements Controller {
   readonly #sidecars: Sidecars;
   /** Undefined without routes. */
   readonly #ports: PortWatch | undefined;
+  readonly #oneOff: OneOffRelay | undefined;
   #task: NormalizedTask;
   readonly #onClose: (controller: ContainerController) => void;
   /** Undefined if there is no health check. */
@@ -112,6 +115,7 @@ export class ContainerController implements Controller {
         this.#shipLog();
       },
     });
+    this.#oneOff = task.spec.oneOff && new OneOffRelay(this.#unit);
     this.#engineView = deps.engine?.show({
       ...taskContainerSource(task, deps.node),
       unit: this.#unit,
@@ -184,7 +188,9 @@ export class ContainerController implements Controller {
   }
 
   start(signal: AbortSignal, report: ReportPorts = ignored, onSlow: ReportSlowStart = ignored): Promise<void> {
-    return this.#run((soon) => this.#start(report, onSlow, soon), signal);
+    const started = this.#run((soon) => this.#start(report, onSlow, soon), signal);
+    started.catch((error: unknown) => this.#oneOff?.failedToStart(error));
+    return started;
   }
 
   wait(signal: AbortSignal, report: ReportPorts = ignored): Promise<void> {
@@ -201,24 +207,11 @@ export class ContainerController implements Controller {
   }
 
   status(): { readonly container: ContainerStatus | undefined; readonly ports: readonly PortConfig[] } {
-    const { existing, id, pid, record } = this.#unit;
-    if (record === undefined || existing.kind === "none" || existing.kind === "half") {
-      return { container: undefined, ports: [] };
-    }
-    const exit = existing.kind === "ended" ? existing.exit : undefined;
-    const container: ContainerStatus = {
-      containerId: id,
-      pid,
-      signal: exit?.signal ?? 0,
-      oomKilled: exit?.oomKilled ?? false,
-      addresses: record.addresses,
-      health: this.#healthNow(),
-      ...(exit === undefined ? {} : { exitCode: exit.code }),
-    };
-    return { container, ports: record.ports };
+    return statusOf(this.#unit, this.#healthNow());
   }
 
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
+    if (open.kind?.$case === "run" && this.#oneOff) return this.#oneOff.serve(open.kind.value, input, signal);
     const { existing } = this.#unit;
     return serveStream(
       {
@@ -236,6 +229,7 @@ export class ContainerController implements Controller {
   }
 
   close(): void {
+    this.#oneOff?.close();
     this.#engineView?.close();
     this.#deps.shipper?.release(this.#unit.dir);
     this.#unit.close();
@@ -300,7 +294,7 @@ export class ContainerController implements Controller {
     if (existing.kind === "created") await this.#recordStart();
     // If the target has exited, its PID may have led into the namespace of another process.
     this.#sidecars.checkTarget(this.#task.id);
-    await this.#unit.start(signal);
+    await (this.#oneOff ?? this.#unit).start(signal);
     await this.#untilReady(report, onSlow, signal);
   }
 
@@ -464,6 +458,7 @@ export class ContainerController implements Controller {
 
   async #stop(container: Container, signal: AbortSignal): Promise<void> {
     const { clock } = this.#deps;
+    this.#oneOff?.stopping();
     await this.#quiesce(signal);
     await this.#sidecars.stopSidecarsOf(this.#task.id, signal);
     const send = async (number: number): Promise<void> => {

@@ -16,6 +16,7 @@ export function optionsOf({ generic, spec }: NormalizedTask): MachineOptions {
   const deviceIds = [...devices, ...generic.flatMap(({ names }) => names)].filter(isCdiName);
   return {
     ...MachineOptions.create(),
+    openStdin: spec.oneOff?.stdin === true,
     privileged,
     seccomp,
     shmBytes,

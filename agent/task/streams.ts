@@ -53,6 +53,7 @@ export async function* serveStream(
     case "figures":
     case "volumes":
     case "probe":
+    case "run":
     case "image":
     case undefined:
       throw invalid("invalid stream request: expected exec, attach or logs");
@@ -77,7 +78,7 @@ function execOptions(open: ExecOpen): Parameters<Container["exec"]>[0] {
   };
 }
 
-async function* serveSession(
+export async function* serveSession(
   session: Session,
   input: AsyncIterable<StreamFrame>,
   signal: AbortSignal,

@@ -112,6 +112,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Replace a credential at once", "tsswarm user rotate ci > ci.context"],
     ["Keep the old one valid for a day", "tsswarm user rotate --grace 1d ci > ci.context"],
   ],
+  "service run": [
+    ["Open a console", "tsswarm service run -it web rails console"],
+    ["Inspect the data of a stopped service", "tsswarm service run --with-volumes db ls /var/lib/postgresql"],
+  ],
   "service create": [
     [
       "Run three replicas and publish port 80 as 8080",

@@ -65,12 +65,14 @@ import { rotateUserCa } from "./users/user-ca.ts";
 import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
 import { type WhyDeps, why } from "./why/why.ts";
 import { recoveryStatus, resumeRecovery } from "./recovery.ts";
+import { type RunDeps, runService, watchRun } from "./one-off/handlers.ts";
 
 export interface ControlDeps
   extends
     ClusterDeps,
     NodeDeps,
     ServiceDeps,
+    RunDeps,
     WhyDeps,
     PlanDeps,
     PlanDrainDeps,
@@ -169,6 +171,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getService: asHandler(({ ref }) => findService(store.view(), ref)),
     updateService: (request, context) => updateService(deps, request, context),
     removeService: (request) => removeService(deps, request),
+    runService: (request, context) => runService(deps, request, context),
+    watchRun: (request, context) => watchRun(deps, request, context),
     steerUpdate: (request) => steerUpdate(deps, request),
     listRevisions: paged((request) => listRevisions(store.view(), request)),
     listRoutes: paged((request) => listRoutes(deps, request)),

@@ -57,6 +57,7 @@ import type { Store } from "../store/store.ts";
 import { authorizeControl } from "../users/authorize-control.ts";
 import type { AdmissionDeps } from "../users/images/admit.ts";
 import { type Audit, auditExpiries } from "./expiry-audit.ts";
+import { RunLeases } from "../control/one-off/leases.ts";
 
 export interface LeaderServicesOptions {
   readonly term: number;
@@ -99,6 +100,7 @@ export class LeaderServices {
   readonly #imageNamer: ImageNamer;
   readonly #imageCopier: ImageCopier;
   readonly #repositoryActivity = new RepositoryActivity();
+  readonly #runLeases: RunLeases;
   readonly #autoscaler: Autoscaler;
   readonly #over: AbortController = new AbortController();
   /** Nodes with a join in progress. */
@@ -160,12 +162,14 @@ export class LeaderServices {
       wakePasses: () => this.#leader.wake(),
     });
     this.#imageChecks = { ...options, managerTags: () => this.imageSources.locations.managerTags() };
+    this.#runLeases = new RunLeases({ clock, store });
     const beforeDemotion: BeforeDemotion = (nodeId, signal) => awaitFileCopies(this.#transfers, nodeId, signal);
     const deps: ControlDeps & AdmissionDeps = {
       store: signing,
       clock,
       random,
       streams,
+      runLeases: this.#runLeases,
       redis: options.redis,
       alerts: options.alerts,
       repositories: options.repositories,
@@ -230,6 +234,7 @@ export class LeaderServices {
     group.spawn((stop) => this.#leader.run(stop));
     group.spawn((stop) => this.dispatcher.run(stop));
     group.spawn((stop) => this.#autoscaler.run(stop));
+    group.spawn((stop) => this.#runLeases.run(stop));
     group.spawn((stop) => roles.run(stop));
     group.spawn((stop) => driveRotations({ store, clock, random, logger: logger.child("ca") }, stop));
     group.spawn((stop) => this.#imageCopier.run(stop));

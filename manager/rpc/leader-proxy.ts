@@ -79,7 +79,15 @@ class LeaderProxy<S extends Service> {
   /**
    * Until its first message a stream is retried like a unary call. After that it ends with the serving leader's term.
    */
-  async *stream(name: string, input: unknown, context: CallContext): AsyncGenerator {
+  async *stream(name: string, sent: unknown, context: CallContext): AsyncGenerator {
+    const hasRequests = this.#options.service[name]?.requestStream === true;
+    // Another attempt would miss the requests that this one has taken.
+    let isRead = false as boolean;
+    const read = (): AsyncIterator<unknown> => {
+      isRead = true;
+      return (sent as AsyncIterable<unknown>)[Symbol.asyncIterator]();
+    };
+    const input = hasRequests ? { [Symbol.asyncIterator]: read } : sent;
     const leaderWait = this.#options.leadership.leaderWait();
     for (;;) {
       const found = this.#here(context) ?? (await leaderWait.find(context.signal));
@@ -91,8 +99,8 @@ class LeaderProxy<S extends Service> {
         }
         return;
       } catch (error) {
-        const usedUp = begun || (this.#options.service[name]?.requestStream === true && !isNotApplied(error));
-        if (usedUp) throw error;
+        if (begun || (hasRequests && !isNotApplied(error))) throw error;
+        if (isRead) throw leaderLostError(`the leader did not accept the call: ${errorText(error)}`, error);
         await this.#afterFailure(error, { name, context, leaderWait });
       }
     }

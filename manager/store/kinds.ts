@@ -74,6 +74,7 @@ import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
 import { isTemplate } from "../../proto/model/task/template.ts";
 import type { NormalizedExpiry } from "../../proto/model/service/expiry.ts";
+import { isOneOff } from "../../proto/model/service/one-off.ts";
 
 export const ANY_TEMPLATE = "{{";
 
@@ -327,9 +328,10 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     normalize: normalizeService,
     lookups: {
       byName: by(({ spec }) => spec.name),
-      byState: by(({ pendingDelete, spec }) =>
-        pendingDelete ? "removing" : spec.routes === undefined ? "" : "routed",
-      ),
+      byState: by(({ pendingDelete, spec }) => {
+        if (pendingDelete) return "removing";
+        return isOneOff(spec) ? "one-off" : spec.routes === undefined ? "" : "routed";
+      }),
       byRouteHost: {
         keyOf: ({ pendingDelete, spec }) => (pendingDelete ? [] : routesOf(spec).flatMap(({ hosts }) => hosts)),
         isSame: (a, { b }) => a.spec.routes === b.spec.routes && a.pendingDelete === b.pendingDelete,

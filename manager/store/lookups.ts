@@ -6,6 +6,7 @@ import { type NormalizedStep, hasEnded } from "../../proto/model/service/stack.t
 import type { NormalizedVolumeRestore } from "../../proto/model/volume/objects.ts";
 import { mountSourceForSlot, storageKindOf } from "../../proto/model/volume/storage.ts";
 import type { ReadTx } from "./tx.ts";
+import { isOneOff } from "../../proto/model/service/one-off.ts";
 
 /** Returns the service unless it is being removed. */
 export function liveService(view: ReadTx, id: string): NormalizedService | undefined {
@@ -15,6 +16,11 @@ export function liveService(view: ReadTx, id: string): NormalizedService | undef
 
 export function liveServices(view: ReadTx): NormalizedService[] {
   return view.services.all().filter(({ pendingDelete }) => !pendingDelete);
+}
+
+/** The live services without the temporary jobs of `service run`, which deploys and new secrets leave alone. */
+export function deployedServices(view: ReadTx): NormalizedService[] {
+  return liveServices(view).filter(({ spec }) => !isOneOff(spec));
 }
 
 /** A service frees its name when its removal starts, so several may share a name but at most one is live. */

@@ -69,6 +69,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   pruneNetworks: ["admin", "network prune", "networks"],
   networkDoctor: ["admin", "network doctor", "networks"],
   getTunnel: "view",
+  runService: ["deploy", "service run", "exec"],
+  watchRun: ["deploy", "service run", "exec"],
   createService: ["deploy", "service create", "create"],
   listServices: "view",
   getService: "view",

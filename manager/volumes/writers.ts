@@ -27,6 +27,7 @@ import { isForceDrained } from "../placement/filters.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId } from "./copies.ts";
 import { waitsForVolumes } from "./obstacle.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 
 export interface Writer {
   readonly task: NormalizedTask;
@@ -37,8 +38,8 @@ export interface Writer {
 
 export function earlierWriters(tx: ReadTx, service: NormalizedService, task: NormalizedTask): readonly Writer[] {
   const mounts = singleWriterMounts(service.spec, task.spec.container.mounts);
-  if (mounts.length === 0) return [];
-  return candidatesOf(tx, { service, task, mounts }).flatMap((other) => {
+  const candidates = mounts.length === 0 ? [] : candidatesOf(tx, { service, task, mounts });
+  return [...candidates, ...oneOffRivalsOf(tx, task)].flatMap((other) => {
     const node = tx.nodes.get(other.nodeId);
     if (node === undefined || other.id === task.id || !mayRun(other)) return [];
     if (isGlobal(service.spec) && other.nodeId !== task.nodeId) return [];
@@ -93,7 +94,7 @@ function isAwaitedHost(tx: ReadTx, service: NormalizedService, node: NormalizedN
 }
 
 /** A task with desired state READY has never been allowed to start. */
-function mayRun(task: NormalizedTask): boolean {
+export function mayRun(task: NormalizedTask): boolean {
   const { desiredState, status } = task;
   if (isPlaceholder(task)) return false;
   return status.state >= TaskState.ASSIGNED && !isTerminal(status.state) && desiredState !== TaskState.READY;
@@ -111,10 +112,27 @@ function candidatesOf(
     .byState("removing")
     .flatMap(({ id }) => (id === service.id ? [] : tx.tasks.byService(id)));
   if (removed.length === 0) return own;
-  const keys = new Set(mounts.flatMap((mount) => keysOf(mount, task)));
-  const sharesData = (other: NormalizedTask): boolean =>
-    dataMountsOf(other.spec.container.mounts).some((mount) => keysOf(mount, other).some((key) => keys.has(key)));
-  return [...own, ...removed.filter(sharesData)];
+  const keys = mounts.flatMap((mount) => keysOf(mount, task));
+  return [...own, ...removed.filter((other) => writesTo(other, keys))];
+}
+
+/** A task of `service run --with-volumes` and the other writers of its stack wait for whichever came first. */
+function oneOffRivalsOf(tx: ReadTx, task: NormalizedTask): readonly NormalizedTask[] {
+  if (task.spec.container.mounts.length === 0) return [];
+  const claims = task.spec.oneOff?.claims ?? [];
+  const rivals =
+    claims.length > 0
+      ? tx.tasks.all().filter((other) => writesTo(other, claims))
+      : [...tx.services.byState("one-off"), ...tx.services.byState("removing")]
+          .filter(({ spec }) => spec.task.oneOff !== undefined && writesTo(task, spec.task.oneOff.claims))
+          .flatMap(({ id }) => tx.tasks.byService(id));
+  return rivals.filter(({ serviceLabels }) => serviceLabels[STACK_LABEL] === task.serviceLabels[STACK_LABEL]);
+}
+
+export function writesTo(task: NormalizedTask, keys: readonly string[]): boolean {
+  return dataMountsOf(task.spec.container.mounts).some((mount) =>
+    keysOf(mount, task).some((key) => keys.includes(key)),
+  );
 }
 
 /** Mounts that share a key may access the same files. */

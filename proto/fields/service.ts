@@ -79,6 +79,7 @@ const TASK_ROWS = {
   reservations: "nested",
   restart: "nested",
   placement: "nested",
+  oneOff: { flag: null, docker: null, compose: null, pretty: null },
   composeLifecycle: { flag: null, docker: null, compose: "custom", pretty: null },
   discovery: { flag: null, docker: null, compose: "custom", pretty: null },
   forceUpdate: { flag: "custom", docker: "custom", compose: null, pretty: null },

@@ -13,6 +13,7 @@ import { HOST_GATEWAY } from "./task/host-name.ts";
 import { LEVEL } from "./levels.ts";
 import { RECOVERY } from "./recovery.ts";
 import { STACK_EXPIRY } from "./service/expiry.ts";
+import { ONE_OFF } from "./service/one-off.ts";
 
 /** Older nodes use the image's name. */
 export const IMAGE_DIGEST: Feature = {
@@ -447,6 +448,7 @@ export const FEATURES: readonly Feature[] = [
   DRAIN_STANDBYS,
   FOLLOWERS,
   SIDECARS,
+  ONE_OFF,
   COMPOSE_LIFECYCLE,
   LOG_CONFIG,
   LOG_DEFAULT,

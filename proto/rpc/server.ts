@@ -130,7 +130,11 @@ export class RpcServer {
   /** The path must not exist. */
   async listenUnix(path: string): Promise<void> {
     if (existsSync(path)) throw preconditionError(`socket ${path} exists; another daemon may be using it`);
-    await this.#bind({ path }, { name: path, credentials: ServerCredentials.createInsecure() });
+    const route: RouteConnection = (socket, serve) => {
+      closingOnEnd(socket);
+      serve();
+    };
+    await this.#bind({ path }, { name: path, credentials: ServerCredentials.createInsecure(), route });
   }
 
   /** Listens on host:port and returns the bound port, which matters for port 0. */
@@ -169,7 +173,7 @@ export class RpcServer {
     // Node rejects a TLS socket that did not negotiate HTTP/2 in its handshake, as an upgraded one never has.
     if ("alpnProtocol" in socket) socket.alpnProtocol = "h2";
     const injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure());
-    await new Promise((resolve) => injector.injectConnection(socket.once("close", resolve)));
+    await new Promise((resolve) => injector.injectConnection(closingOnEnd(socket).once("close", resolve)));
     injector.destroy();
   }
 
@@ -309,6 +313,11 @@ export class RpcServer {
     };
     return { controller, release };
   }
+}
+
+/** Without pings, the calls of a client that was killed would otherwise stay open until their next write. */
+function closingOnEnd(socket: Socket): Socket {
+  return socket.once("end", () => socket.destroy());
 }
 
 type Admitted = ReturnType<typeof originalCaller>;

@@ -50,9 +50,9 @@ export async function execInTask(context: Context, request: ExecRequest): Promis
 }
 
 /** Sends input and terminal size changes. Returns a function that stops doing so. */
-function feedInput(
+export function feedInput(
   context: Context,
-  options: { readonly frames: Queue<StreamFrame>; readonly tty: boolean },
+  options: { readonly frames: Pick<Queue<StreamFrame>, "put">; readonly tty: boolean },
 ): () => void {
   const { frames, tty } = options;
   const { stdin, stdout } = context;

@@ -14,7 +14,7 @@ import { prettyService } from "../../client/describe/service/pretty.ts";
 import { removeService } from "../../client/operations/service/control.ts";
 import { type Context, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, filterOption, filtersOf } from "../options.ts";
+import { FORMAT_HELP, collect, filterOption, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";
 import { runCreate } from "./create.ts";
@@ -33,6 +33,7 @@ import { scaleServices } from "./scale.ts";
 import { addUpdateControl } from "./update-control.ts";
 import { type TaskListOptions, printTasks } from "./tasks.ts";
 import { runUpdate } from "./update.ts";
+import { type RunFlags, runInService } from "./run.ts";
 
 export function addService(command: Command, context: Context, words?: readonly string[]): void {
   const { signal } = context;
@@ -139,6 +140,21 @@ export function addService(command: Command, context: Context, words?: readonly 
   addDetachFlag(command.command("scale").description("Scale one or multiple replicated services"))
     .argument("<service=replicas...>")
     .action(async (pairs: readonly string[], options: { detach?: boolean }) => scaleServices(context, pairs, options));
+
+  command
+    .command("run")
+    .description("Run a one-off command with a service's image, environment, secrets and networks")
+    .option("-i, --interactive", "Keep STDIN open")
+    .option("-t, --tty", "Allocate a pseudo-TTY")
+    .option("-e, --env <variable>", "Set environment variables", collect)
+    .option("--env-file <list>", "Read in a file of environment variables", collect)
+    .option("--entrypoint <command>", "Replace the entrypoint and the default arguments")
+    .option("-u, --user <user>", 'Username or UID (format: "<name|uid>[:<group|gid>]")')
+    .option("-w, --workdir <dir>", "Working directory inside the container")
+    .option("--with-volumes", "Also mount the service's exclusive volumes, if no task uses them")
+    .argument("<service>")
+    .argument("[command...]")
+    .action((ref: string, args: readonly string[], flags: RunFlags) => runInService(context, { ref, args, flags }));
 
   addStats(command, context, "service");
 

@@ -63,6 +63,13 @@ export class Gate {
         await deps.audit.access(context.caller, { action: "volume-rm", target: request.name, detail: "" });
         return response;
       },
+      runService: async (request, context) => {
+        // The command starts only after the client has this response.
+        const response = await control.runService(request, context);
+        const detail = request.entrypoint[0] ?? request.args[0] ?? "";
+        await deps.audit.access(context.caller, { action: "run", target: `service ${response.serviceName}`, detail });
+        return response;
+      },
     };
     this.local = this.#guard(LocalService, deps.local, async (call) => {
       const rule = LOCAL_PERMISSIONS[call.name];

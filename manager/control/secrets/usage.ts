@@ -7,7 +7,7 @@ import type { NormalizedService, NormalizedServiceSpec, NormalizedTaskSpec } fro
 import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { UNTIL_UPDATED, specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { clusterRoutes } from "../../certificates/own.ts";
-import { liveServices } from "../../store/lookups.ts";
+import { deployedServices, liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { clusterRouteTitle } from "../routes/claims.ts";
 import { usesFile } from "../routes/files.ts";
@@ -23,9 +23,8 @@ export function versionsIn(spec: NormalizedTaskSpec | undefined, fileId: string)
 
 /** Returns the services whose spec references it, sorted by name. */
 export function servicesReferencing(view: ReadTx, fileId: string): readonly NormalizedService[] {
-  return view.services
-    .all()
-    .filter(({ pendingDelete, spec }) => !pendingDelete && versionsIn(spec.task, fileId).length > 0)
+  return deployedServices(view)
+    .filter(({ spec }) => versionsIn(spec.task, fileId).length > 0)
     .sort((a, b) => compareText(a.spec.name, b.spec.name));
 }
 

@@ -10,7 +10,7 @@ import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto
 import { DeploymentState, STACK_LABEL, UP_LABEL } from "../../../proto/model/service/stack.ts";
 import { directoryOfVolume, inFirstSlot, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
 import { dataMountsOf, storageKindOf } from "../../../proto/model/volume/storage.ts";
-import { liveServices } from "../../store/lookups.ts";
+import { deployedServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
 type Spec = NormalizedServiceSpec;
@@ -24,7 +24,7 @@ const CHANGES_SHOWN_MAX = 100;
 
 /** Returns one line for each change. `specs` are all that the stack's files have. */
 export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[]): readonly string[] {
-  const live = liveServices(view).flatMap(({ spec }) => (spec.labels[STACK_LABEL] === stack ? [spec] : []));
+  const live = deployedServices(view).flatMap(({ spec }) => (spec.labels[STACK_LABEL] === stack ? [spec] : []));
   const earlier = new Map([...removedSpecs(view, stack), ...live].map((spec) => [spec.name, spec]));
   const others = [...earlier.values()].filter(({ name }) => !specs.some((spec) => spec.name === name));
   return specs.flatMap((spec) => {

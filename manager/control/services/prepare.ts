@@ -48,6 +48,8 @@ export function preparedSpec(
   { before, isResolved = true, store }: PrepareOptions,
 ): NormalizedServiceSpec {
   if (request.spec === undefined) throw fieldError("spec", "a service needs a spec");
+  if (before?.task.oneOff !== undefined)
+    throw fieldError("spec", `${before.name} is a one-off command, which can be removed but not changed`);
   const kept = withEarlierImages(withKeptSettings(normalizeServiceSpec(request.spec), before), before);
   // An invalid policy must not pass for the empty one, which removes autoscaling.
   validateServiceSpec({ ...kept, autoscale: request.spec.autoscale });

@@ -10,6 +10,7 @@ import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { templateFieldsOf } from "../../../proto/model/task/template.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type Overlap, type Write, dataTitle, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
+import { deployedServices } from "../../store/lookups.ts";
 
 interface Change {
   readonly before?: NormalizedServiceSpec;
@@ -76,9 +77,8 @@ function overlapsInStack(view: ReadTx, { before, spec }: Change): readonly Overl
   const stack = spec.labels[STACK_LABEL];
   const ours = stack === undefined ? [] : without(writesOf(spec), writesOf(before));
   if (ours.length === 0) return [];
-  const theirs = view.services
-    .all()
-    .filter((other) => !other.pendingDelete && other.spec.name !== spec.name)
+  const theirs = deployedServices(view)
+    .filter((other) => other.spec.name !== spec.name)
     .flatMap((other) => (other.spec.labels[STACK_LABEL] === stack ? writesOf(other.spec) : []));
   return overlapsOf(view, { ours, theirs });
 }

@@ -40,6 +40,7 @@ import { resolveReferences } from "./references.ts";
 import { checkUnlistedSidecars, sidecarsOf } from "./sidecars.ts";
 import { checkNotSwitched } from "./data-changes.ts";
 import { renewForService } from "../stack/expiry.ts";
+import { isOneOff } from "../../../proto/model/service/one-off.ts";
 
 export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;
@@ -96,7 +97,9 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
 }
 
 export function* listServices(view: ReadTx, { filters }: ListRequest): Generator<ListServicesResponse> {
-  const services = matchingServices(view, filters);
+  // Clients find a stack's services by label, and `docker stack deploy --prune` would remove a one-off job among them.
+  const isByLabel = filters.some(({ key }) => key === "label");
+  const services = matchingServices(view, filters).filter(({ spec }) => !isByLabel || !isOneOff(spec));
   const counted = Iterator.from(services).map((service) => serviceWithCounts(view, service));
   for (const page of paginate(counted, ServiceWithCounts)) yield { services: [...page] };
 }

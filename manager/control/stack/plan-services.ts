@@ -10,7 +10,7 @@ import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { Action, StepKind } from "../../../proto/model/service/stack.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
-import { liveServiceNamed } from "../../store/lookups.ts";
+import { deployedServices, liveServiceNamed } from "../../store/lookups.ts";
 import { currentWrites, overlapsOf } from "../../volumes/shared-data.ts";
 import { mapReferences } from "../secrets/references.ts";
 import { serviceWithCounts } from "../services/counts.ts";
@@ -40,7 +40,7 @@ export async function planServices(
   const ordered = sortByDependencies(services, (warning) => draft.warnings.push(warning));
   const changes = withReruns(draft, await draft.map(ordered, titleOf, (requested) => changeOf(draft, requested)));
   const names = new Set(ordered.map(({ spec }) => spec.name));
-  const others = draft.view.services.all().filter(({ pendingDelete, spec }) => !pendingDelete && !names.has(spec.name));
+  const others = deployedServices(draft.view).filter(({ spec }) => !names.has(spec.name));
   others.sort((a, b) => compareText(a.spec.name, b.spec.name));
   const { pruned = [], staying = [] } = Object.groupBy(others, ({ spec }) =>
     prune && belongsTo(spec, draft.stack) ? "pruned" : "staying",

@@ -12,6 +12,7 @@ import { serviceWithCounts } from "../services/counts.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
 import type { StackObstacle } from "../../../proto/gen/stacks.ts";
+import { deployedServices } from "../../store/lookups.ts";
 
 const RESPONSE_TIMEOUT_MS = 5_000;
 /** The directories through which a container can add a plugin. */
@@ -20,7 +21,7 @@ const PLUGIN_DIR = /\/docker\/plugins(?:\/|$)|\/run(?:\/docker)?\/?$/;
 /** Call this after all steps are simulated. Throws FailedPrecondition. */
 export async function checkVolumeDrivers(deps: NodeQueryDeps, draft: Draft, signal: AbortSignal): Promise<void> {
   const nodes = draft.real.nodes.all();
-  const services = draft.view.services.all().filter(({ pendingDelete }) => !pendingDelete);
+  const services = deployedServices(draft.view);
   const described = nodes.flatMap((node) => (isDown(node) ? [] : (node.description.volumeSupport?.drivers ?? [])));
   const uses = services
     .filter(({ spec }) => belongsTo(spec, draft.stack))

@@ -73,7 +73,9 @@ export function enterTask(
   const task = findTask(deps.store.view(), open.taskId);
   deps.admitExec?.(task, open);
   const name = taskName(task);
-  if (task.status.state !== TaskState.RUNNING && !awaitsPorts(task))
+  // A one-off task waits for its client, and retains its output after it has exited.
+  const isRun = open.kind?.$case === "run" && task.spec.oneOff !== undefined;
+  if (!isRun && task.status.state !== TaskState.RUNNING && !awaitsPorts(task))
     throw preconditionError(`task ${name} is not running (state: ${taskStateName(task.status.state)})`);
   const node = deps.store.view().nodes.get(task.nodeId);
   if (node === undefined) throw unavailable(`the node of task ${name} was removed from the cluster`);
@@ -93,6 +95,9 @@ function checkOpen(open: StreamOpen): StreamOpen {
       checkExec(open.kind.value);
       return open;
     case "attach":
+      return open;
+    case "run":
+      if (open.kind.value.size !== undefined) checkSize(open.kind.value.size);
       return open;
     case "logs":
       throw fieldError("open.logs", "logs are read with the Logs call");
@@ -131,7 +136,7 @@ function checkSize({ columns, rows }: TerminalSize): void {
   checkNumber({ path: "size.rows", value: rows }, { min: 0, max: 65_535 });
 }
 
-/** After the first frame, a client may send only input, end of input and terminal resizes. */
+/** After the first frame, a client may send only input and the frames that control it. */
 export async function* checkedInput(frames: AsyncIterator<StreamFrame>): AsyncGenerator<StreamFrame, void, undefined> {
   for (let next = await frames.next(); next.done !== true; next = await frames.next()) {
     const { frame } = next.value;
@@ -146,6 +151,9 @@ export async function* checkedInput(frames: AsyncIterator<StreamFrame>): AsyncGe
       case "resize":
         checkSize(frame.value);
         break;
+      case "position":
+      case "consumed":
+      case "signal":
       case "stdinClosed":
         break;
       default:

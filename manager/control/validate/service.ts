@@ -70,6 +70,7 @@ const NUMBERS = (Object.keys(SECTIONS) as readonly (keyof Sections)[]).map((name
 
 /** Throws InvalidArgument for the first invalid field. */
 export function validateServiceSpec(spec: NormalizedServiceSpec): void {
+  if (spec.task.oneOff !== undefined) throw fieldError("task.one_off", 'only "service run" creates a one-off job');
   checkName({ path: "name", value: spec.name });
   checkSpecLabels({ path: "labels", value: spec.labels });
   checkRanges(spec);

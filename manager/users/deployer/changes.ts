@@ -36,11 +36,13 @@ export function checkService(review: Review, change: SpecChange, planned: ReadTx
   const { after: spec, before, fallback, restored } = change;
   review.about(`service ${(spec ?? before)?.name ?? ""}`, () => {
     const stack = checkIdentity(review, change);
-    for (const each of [before, spec]) if (each !== undefined) checkNotDnsJob(review, each);
+    // A one-off job may keep what an update of its service could keep.
+    const source = planned.services.get(spec?.task.oneOff?.serviceId ?? "")?.spec;
+    for (const each of [before, spec, source]) if (each !== undefined) checkNotDnsJob(review, each);
     if (stack === undefined || spec === undefined) return;
     checkDockerForm(review, spec);
     if (isReduction(change)) return;
-    applyRules(SERVICE_RULES, spec, { review, stack, planned, spec, before });
+    applyRules(SERVICE_RULES, spec, { review, stack, planned, spec, before: before ?? source });
     checkLimitSettings(review, spec.task);
     try {
       checkImages(review.original, review.user, spec);

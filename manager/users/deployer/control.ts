@@ -32,6 +32,7 @@ import { type Labelled, Review, stackOf } from "./review.ts";
 import { deployOwnStack } from "./stack.ts";
 import { checkExec, logAccess, ownCapsules } from "./streams.ts";
 import { ownVolumes } from "./volumes.ts";
+import { type RunDeps, runService } from "../../control/one-off/handlers.ts";
 
 export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): ClusterControl {
   const deps = { ...unguarded, store: guardedStore(unguarded.store, user) };
@@ -83,6 +84,17 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     },
     removeService: async (request, context) =>
       control.removeService({ ...request, ref: service(request.ref).id }, context),
+    runService: async (request, context) => {
+      const { id, spec } = service(request.ref);
+      const before = { ...spec, dockerForm: undefined };
+      const confineRun: RunDeps["confineRun"] = (job) => confine(job, { view, user, before }).spec;
+      return runService({ ...deps, confineRun }, { ...request, ref: id }, context);
+    },
+    async *watchRun(request, context) {
+      const job = view.services.get(request.ref);
+      if (job !== undefined) own(job);
+      yield* control.watchRun(request, context);
+    },
     steerUpdate: async (request, context) => control.steerUpdate({ ...request, ref: service(request.ref).id }, context),
     setRouteMaintenance: control.setRouteMaintenance,
 

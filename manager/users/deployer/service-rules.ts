@@ -83,6 +83,8 @@ export const TASK_RULES: Rules<TaskSpec> = {
   // A link resolves only what the task could resolve anyway.
   discovery: "any",
   composeLifecycle: "any",
+  // Only the leader sets it.
+  oneOff: "any",
   forceUpdate: "any",
   networks: each(checkAttachment),
   networkOf: fields<SharedNetwork>({ service: checkJoined, awaitsHealth: "any" }),

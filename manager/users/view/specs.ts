@@ -32,6 +32,7 @@ export const resources: Mask<Specs.Resources> = maskOf<Specs.Resources>()(
 export const taskSpec: Mask<Specs.TaskSpec> = maskOf<Specs.TaskSpec>()(["forceUpdate", "composeLifecycle"], {
   container: containerSpec,
   discovery: maskOf<Specs.Discovery>()(["links"], {}),
+  oneOff: maskOf<Specs.OneOff>()(["serviceId", "serviceName", "serviceLabels", "stdin"], { claims: hiddenList }),
   networkOf: maskOf<Specs.SharedNetwork>()(["service", "awaitsHealth"], {}),
   limits: resources,
   reservations: resources,

@@ -12,6 +12,7 @@ import { exitedEarly } from "../task/early-exit.ts";
 import { TaskState, isFailed, wantsToRun } from "../task/state.ts";
 import { noteOf } from "../note.ts";
 import { olderStatusReason } from "../older-reasons.ts";
+import { isOneOff } from "../service/one-off.ts";
 
 /** "undecided" neither raises nor resolves an alert. */
 export type Finding = "well" | "undecided" | AlertCondition;
@@ -67,7 +68,8 @@ export function crashLoop(
   tasks: readonly NormalizedTask[],
   now: UnixMs,
 ): Finding {
-  if (service === undefined || service.pendingDelete || !tasks.some(suggestsCrashLoop)) return "well";
+  if (service === undefined || service.pendingDelete || isOneOff(service.spec) || !tasks.some(suggestsCrashLoop))
+    return "well";
   for (const slot of Map.groupBy(tasks, (task) => task.slot || task.nodeId).values()) {
     const [newest] = slot.sort((a, b) => b.generation - a.generation);
     if (

@@ -15,8 +15,9 @@ export interface TemplateNode {
 
 export function templateContextOf(task: NormalizedTask, node: TemplateNode): TemplateContext {
   const { architecture, os } = node.platform;
+  const { serviceId, serviceLabels, serviceName } = task.spec.oneOff ?? task;
   return {
-    Service: { ID: task.serviceId, Name: task.serviceName, Labels: task.serviceLabels },
+    Service: { ID: serviceId, Name: serviceName, Labels: serviceLabels },
     Node: { ID: task.nodeId, Hostname: node.hostname, Platform: { OS: os, Architecture: architecture } },
     Task: {
       ID: task.id,

@@ -303,7 +303,7 @@ function refusedChanges(): readonly Change[] {
     { path: "backups.schedules", value: [{ volume: "shared", cron: "@daily" }] },
     ...each("task.reservations.", { memorySwapBytes: -1, memorySwappiness: 1 }),
     // Nor can it be a sidecar.
-    ...each("task.", { "placement.follows": ["web"], networkOf: { service: "web" } }),
+    ...each("task.", { "placement.follows": ["web"], networkOf: { service: "web" }, oneOff: { serviceName: "web" } }),
     // The reservation already has a count.
     ...each("task.reservations.", { "generic.0.names": ["a"] }),
   ];

@@ -160,6 +160,7 @@ const REQUESTS: Record<string, Call[]> = {
 const OWN_CALLS: Record<string, string> = {
   "storing registry credentials in the cluster": "SetRegistryLogin",
   "deploying or removing a stack": "DeployStack",
+  "service run": "RunService",
   "a webhook": "SetWebhook",
   "a temporary join token": "CreateJoinToken",
   "a user": "CreateUser",

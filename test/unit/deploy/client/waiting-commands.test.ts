@@ -187,6 +187,6 @@ test("every file that waits through follow.ts has a row", () => {
       /\b(follow|poll|retry|watch)\b[^;]*\} from "[^"]*\/follow\.ts"/.test(text.replace(/^\/\/.*/gm, "")),
     )
     .map(({ path }) => path.replace(/^deploy\/(client\/operations\/)?|\.ts$/g, ""));
-  // port-forward runs until Ctrl-C, so port-forward.test.ts covers its outages.
-  assert.deepEqual(users.sort(), [...ROWS.flatMap(([, , ...files]) => files), "task/forwarder"].sort());
+  // These two carry streams, so port-forward.test.ts and service-run.test.ts cover their outages.
+  assert.deepEqual(users.sort(), [...ROWS.flatMap(([, , ...files]) => files), "task/forwarder", "service/run"].sort());
 });

@@ -19,6 +19,7 @@ import type { Caller } from "../../../../proto/rpc/caller.ts";
 import { memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { newUserKey } from "../../../support/manager/users.ts";
+import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
 
 const OPERATOR: Caller = { kind: "local" };
 const WORKER: Caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.2:1" };
@@ -98,6 +99,8 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   rotateUserCa: {},
   rotateUser: { ref: "user", graceMs: 0, credential: { publicKey: newUserKey().publicKey, lifetimeMs: 0 } },
   removeUser: { ref: "other" },
+  runService: RunServiceRequest.create({ ref: "service" }),
+  watchRun: { ref: "service" },
   dialNode: (async function* () {})(),
   listVolumeOperations: {},
   cancelVolumeOperation: { kind: "move", volume: "data" },

@@ -174,6 +174,21 @@ test("distinguishes a leader that accepts nothing from having no leader", async 
   await outcome;
 });
 
+test("a stream whose requests were taken is not sent again without them", async () => {
+  const clock = new ManualClock();
+  let attempts = 0;
+  async function* exec(frames: AsyncIterable<unknown>): AsyncGenerator {
+    attempts += 1;
+    yield* await Array.fromAsync(frames);
+    throw new SwarmError("NotLeader", "this manager is not the leader");
+  }
+  const answers = followerOf({ exec }, clock).exec((async function* () {})(), LOCAL);
+  const outcome = assert.rejects(Array.fromAsync(answers), { code: "Unavailable" });
+  await clock.advance(5_000);
+  await outcome;
+  assert.equal(attempts, 1);
+});
+
 test("names the full disk that keeps a manager from being elected", () => {
   const clock = new ManualClock();
   const log = {

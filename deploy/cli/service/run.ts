@@ -1,0 +1,79 @@
+// `tsswarm service run`: connects the terminal and its signals to a one-off command.
+
+import { SwarmError, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { signalNumber } from "../../../proto/base/signals.ts";
+import { RUN_FAILED } from "../../../proto/model/service/one-off.ts";
+import { splitWords } from "../../../proto/parse/words.ts";
+import { ResumableStream } from "../../../proto/rpc/resumable-stream.ts";
+import { type RunRequest, runCommand } from "../../client/operations/service/run.ts";
+import { type Context, failureText, warn, writeAll } from "../context.ts";
+import { feedInput } from "../exec/in-task.ts";
+import type { ExecFlags } from "../exec/request.ts";
+import { variablesOf } from "../options.ts";
+import { checkTerminal, terminalSize } from "../terminal.ts";
+
+export interface RunFlags extends Pick<ExecFlags, "env" | "envFile" | "interactive" | "tty" | "user" | "workdir"> {
+  readonly entrypoint?: string;
+  readonly withVolumes?: boolean;
+}
+
+interface RunArguments {
+  readonly ref: string;
+  readonly args: readonly string[];
+  readonly flags: RunFlags;
+}
+
+/** A process with PID 1 ignores signals that it does not handle, so its task is stopped after this time. */
+const INTERRUPT_MS = 3_000;
+
+export async function runInService(context: Context, given: RunArguments): Promise<void> {
+  const request = requestOf(context, given);
+  checkTerminal(context, request);
+  const stream = new ResumableStream();
+  const cancel = new AbortController();
+  const cleanups: (() => void)[] = [];
+  let isStarted = false;
+  context.takeSignals((name) => {
+    if (isStarted) stream.sendSignal(name);
+    if (name.startsWith("SIGUSR")) return;
+    const interrupt = (): void => {
+      context.exit(128 + (signalNumber(name) ?? 0));
+      cancel.abort(new SwarmError("Cancelled", "interrupted"));
+    };
+    cleanups.push(context.clock.after(isStarted ? INTERRUPT_MS : 0, interrupt));
+  });
+  // Set first, because a closed stdout ends the CLI at once.
+  context.exit(RUN_FAILED);
+  const printed = printOutput(context, stream);
+  try {
+    const exited = runCommand(context, { ...request, stream, cancel: cancel.signal }, (event) => {
+      isStarted ||= event.kind === "starting";
+      if (event.kind === "warning") warn(context, event.message);
+      else if (request.stdin) cleanups.push(feedInput(context, { frames: stream, tty: request.tty }));
+    });
+    const finish = async (): Promise<void> => {
+      stream.end();
+      await printed;
+      for (const cleanup of cleanups) cleanup();
+    };
+    context.exit(await exited.finally(finish));
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    if (!cancel.signal.aborted) warn(context, `tsswarm: ${failureText(error)}`);
+  }
+}
+
+function requestOf(context: Context, { args, flags, ref }: RunArguments): Omit<RunRequest, "stream" | "cancel"> {
+  const { interactive: stdin = false, tty = false, user = "", withVolumes = false, workdir: dir = "" } = flags;
+  // This also covers an empty entrypoint, after which the first argument is the program.
+  const line = [...splitWords(flags.entrypoint ?? ""), ...args];
+  if (flags.entrypoint !== undefined && line.length === 0) throw invalid("an empty --entrypoint needs a command");
+  const command = flags.entrypoint === undefined ? { entrypoint: [], args } : { entrypoint: line, args: [] };
+  const size = tty ? terminalSize(context) : undefined;
+  return { ...command, ref, env: variablesOf(flags, context.env), dir, user, tty, size, stdin, withVolumes };
+}
+
+async function printOutput(context: Context, stream: ResumableStream): Promise<void> {
+  for await (const { frame } of stream.read())
+    if (frame?.$case === "stdout" || frame?.$case === "stderr") await writeAll(context[frame.$case], frame.value);
+}
