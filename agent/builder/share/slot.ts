@@ -30,10 +30,11 @@ export async function takeSlot(
     return { isCached: false, id: "" };
   });
   const why = await Promise.race([reason.promise, taken]);
-  if (typeof why === "string")
-    await new Progress(progress, buildId, parent)
-      .step({ name: `${what}: ${why}`, isNotice: true }, () => taken)
-      .finally(() => taken);
+  if (typeof why === "string") {
+    const title = { name: `${what}: ${why}`, isNotice: true };
+    await Promise.allSettled([new Progress(progress, buildId, parent).step(title, () => taken)]);
+  }
+  await taken;
   return held.move();
 }
 
