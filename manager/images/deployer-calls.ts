@@ -1,9 +1,11 @@
 // The calls by which nodes apply the same rules to a deployer's images and builds, whichever node is involved.
 
 import { withDeadline } from "../../proto/base/abort.ts";
-import { preconditionError, unlessCode } from "../../proto/base/errors.ts";
+import { preconditionError, unlessCode, SwarmError } from "../../proto/base/errors.ts";
 import type { ImageSourcesService } from "../../proto/gen/blobs.ts";
+import { NodeRole } from "../../proto/gen/specs.ts";
 import { nodeName } from "../../proto/model/node.ts";
+import type { Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { findNode } from "../control/nodes/nodes.ts";
 import type { SharingCall } from "../dispatcher/images/sources.ts";
@@ -18,16 +20,24 @@ const COPIES_MS = 10_000;
 export function deployerImageHandlers(deps: TransferDeps): DeployerImageHandlers {
   const { clock, sources, store } = deps;
   const leases = new BuildLeases(clock);
+  const requireManager = (caller: Caller): string => {
+    if (caller.kind === "node" && store.view().nodes.get(caller.nodeId)?.role === NodeRole.MANAGER)
+      return caller.nodeId;
+    throw new SwarmError("PermissionDenied", "only managers can act for a deployer");
+  };
   return {
-    leaseBuildSlot: (request) => Promise.resolve({ granted: leases.update(request) }),
     trustsRegistry: (request) => Promise.resolve({ trusted: trustsRegistry(store.view(), request) }),
+    leaseBuildSlot: (request, { caller }) => {
+      requireManager(caller);
+      return Promise.resolve({ granted: leases.update(request) });
+    },
     listTags: ({ tag: name }, { caller }) => {
-      const others = sources.locations
-        .managerTags()
-        .filter(({ nodeId }) => caller.kind === "node" && nodeId !== caller.nodeId);
+      const callerId = requireManager(caller);
+      const others = sources.locations.managerTags().filter(({ nodeId }) => nodeId !== callerId);
       return Promise.resolve({ found: others.filter(({ tag }) => name === "" || tag.tag === name) });
     },
-    remove: async ({ digest, keepsImage, name, nodeId }, { signal }) => {
+    remove: async ({ digest, keepsImage, name, nodeId }, { caller, signal }) => {
+      requireManager(caller);
       const image = { digest, name, isReplica: false, removal: { keepsImage } };
       if (nodeId === "") {
         const nodes = sources.locations.nodesStoring(digest);

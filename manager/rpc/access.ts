@@ -63,9 +63,10 @@ export const ACCESS: AccessTable = {
     needed: NODES,
     findTag: NODES,
     trustsRegistry: NODES,
-    listTags: MANAGERS,
-    remove: MANAGERS,
-    leaseBuildSlot: MANAGERS,
+    // These check the stored role, because a promoted node's session still uses its worker certificate.
+    listTags: NODES,
+    remove: NODES,
+    leaseBuildSlot: NODES,
   },
   nodeCa: {
     getRootCaCertificate: ANYONE,
