@@ -57,6 +57,11 @@ test("the new leader reports the loss of the old one, and the last manager repor
   const leader = /(\w+) Leader/.exec(nodes)?.[1] ?? "";
   const [second = "", last = ""] = ["m1", "m2", "m3"].filter((name) => name !== leader);
   await lab.powerOff(leader);
+  const listed = await lab.tsswarm(last, ["alert", "ls", "-q"]);
+  assert.match(
+    listed.stdout + listed.stderr,
+    new RegExp(`crash-loop/loop.*node-down/${leader}.*update-failed/web`, "s"),
+  );
   await arrives(new RegExp(`node .${leader}. is down`));
   await lab.powerOff(second);
   await arrives(new RegExp(`node .${last}. cannot reach a quorum.*1 of 3`));

@@ -80,7 +80,6 @@ test("a full volume has an alert until space is freed", async () => {
   assert.equal(await full(), "");
   await write("cat /dev/zero >/data/f; true");
   await untilPasses(async () => assert.equal((await full()).trim(), "volume-full/small"));
-  // btrfs frees space one commit after a deletion.
-  await write(": >/data/f; sync; rm /data/f; sync");
+  await write("rm /data/f; sync");
   await untilPasses(async () => assert.equal(await full(), ""));
 });
