@@ -37,7 +37,7 @@ test("a preview's volumes count against the quota until down -v removes every co
   await ci(`down -v -f ${FILE} -p pr-1`);
   assert.equal(await ci("volume ls --cluster -q"), "pr-1_audit\npr-1_kept\n");
   await ci(`up -f ${FILE} -p pr-2 --plan`);
-  await ci("down -v -p pr-1");
+  await ci("volume rm pr-1_kept");
   assert.equal(await ci("volume ls --cluster -q"), "pr-1_audit\n");
   assert.match(await lab.run("audit"), /ci .*volume-rm +pr-1_data/);
 });

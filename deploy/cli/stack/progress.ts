@@ -55,11 +55,19 @@ export async function removeWithVolumes(
   const { name: stack } = project;
   // Invalid files and older managers fail here, before anything is removed.
   await projectVolumes(context, project);
-  await showDeployment(context, (on) => removeStack(context, { name: stack, detach: false }, on));
   const control = await context.control();
-  await forEachRef(context, await projectVolumes(context, project), async (name) => {
-    await control.removeStackVolume({ name, stack }, { signal: context.signal });
-    print(context, `Removed volume ${name}`);
+  await showDeployment(context, async (on) => {
+    await removeStack(context, { name: stack, detach: false }, on);
+    const { deleted = [], kept = [] } = await projectVolumes(context, project);
+    await forEachRef(context, deleted, async (name) => {
+      await control.removeStackVolume({ name, stack }, { signal: context.signal });
+      print(context, `Removed volume ${name}`);
+    });
+    for (const name of kept)
+      warn(
+        context,
+        `volume ${name} stays, because it is a bound directory, external or not used by the file: "tsswarm volume rm" deletes it`,
+      );
   });
 }
 

@@ -1,7 +1,7 @@
 // `tsswarm up` and `tsswarm down`: the stack commands for a Compose project, with the flags of Docker Compose.
 
 import { type Command, Option } from "commander";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import type { StackSource } from "../../client/operations/stack/load.ts";
 import { type Context, warn } from "../context.ts";
 import { addUnsupportedFlags, collect } from "../options.ts";
@@ -43,22 +43,16 @@ export function addUp(command: Command, context: Context): void {
 export function addDown(command: Command, context: Context): void {
   addFileOptions(addProjectOptions(command), [])
     .option("-d, --detach", "Do not wait for stack removal")
-    .addOption(new Option("-v, --volumes", "Also delete the stack's volumes on all nodes").conflicts("detach"))
+    .addOption(new Option("-v, --volumes", "Also delete the file's named and anonymous volumes").conflicts("detach"))
     .addOption(new Option("--remove-orphans", "Remove all of the stack's services, which is the default").hideHelp())
     .action(async (flags: ProjectFlags & { readonly volumes?: boolean }) => {
-      if (flags.volumes === true) return downWithVolumes(context, flags);
+      // An unset variable in a script must not select the default project.
+      if (flags.projectName === "") throw invalid("the project name is empty: pass the stack's name with -p");
+      const { remove, removeWithVolumes } = await import("./progress.ts");
+      if (flags.volumes === true) return removeWithVolumes(context, await projectOf(context, flags));
       const name = flags.projectName ?? (await projectOf(context, flags)).name;
-      await (await import("./progress.ts")).remove(context, [name], flags);
+      await remove(context, [name], flags);
     });
-}
-
-async function downWithVolumes(context: Context, flags: ProjectFlags): Promise<void> {
-  const project = await projectOf(context, flags).catch((error: unknown) => {
-    // A name is enough where there is no Compose file.
-    if (flags.projectName === undefined || flags.file !== undefined || !isSwarmError(error, "NotFound")) throw error;
-    return { name: flags.projectName };
-  });
-  await (await import("./progress.ts")).removeWithVolumes(context, project);
 }
 
 function addProjectOptions(command: Command): Command {

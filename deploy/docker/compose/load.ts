@@ -24,8 +24,6 @@ export interface LoadRequest extends Pick<ReadContext, "obstacles"> {
   readonly profiles: readonly string[];
   readonly interpolates: boolean;
   readonly isUp?: boolean | undefined;
-  /** Keeps the declarations that no enabled service refers to. */
-  readonly keepsUnused?: boolean | undefined;
   /** The stack's name, if the project is to be deployed. */
   readonly name?: string | undefined;
   readonly cwd: string;
@@ -57,7 +55,7 @@ export function loadProject(request: LoadRequest): Project {
     const reading = { ...how.reading, env };
     const model = combineForCompose(files, { ...how, reading });
     attempt(reading, () => checkProject(model));
-    return { model: resolveResources(model, { keepsUnused: request.keepsUnused === true }), reading };
+    return { model: resolveResources(model, { keepsUnused: false }), reading };
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     throw rewrap(error, [error.message, ...how.reading.skipped.lines()].join("\n"));

@@ -57,7 +57,6 @@ export function readProject(
     Pick<ReadContext, "obstacles"> & {
       readonly name?: string;
       readonly interpolates?: boolean;
-      readonly keepsUnused?: boolean;
       readonly isConfined?: boolean;
     },
   onProgress: OnProgress,
@@ -84,7 +83,6 @@ export function readProject(
       name,
       obstacles,
       isUp: source.up,
-      keepsUnused: source.keepsUnused,
       env: source.variables ?? {},
     }),
     paths,

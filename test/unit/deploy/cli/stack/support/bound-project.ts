@@ -60,6 +60,10 @@ export class BoundProject {
     return err + out;
   }
 
+  down(...flags: readonly string[]): Promise<CommandOutcome> {
+    return this.#run(["down", "-f", join(this.dir, "compose.yml"), "-p", "shop", ...flags]);
+  }
+
   stackDeploy(...flags: readonly string[]): Promise<CommandOutcome> {
     return this.#run(["stack", "deploy", "-c", join(this.dir, "compose.yml"), ...flags, "shop"]);
   }
