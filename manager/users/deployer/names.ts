@@ -27,7 +27,9 @@ export class StackNames {
 
   /** Returns why the stack may not use the name, or undefined. "a_b_c" is for stack a_b, if that exists, and not a. */
   problem({ name, stack }: { readonly name: string; readonly stack: string }): string | undefined {
-    if (!name.startsWith(this.#prefix(stack))) return `must begin with "${this.#prefix(stack)}"`;
+    // The stack can come from a label, so it is never read as a pattern.
+    const own = this.#cased(stack + this.#separator);
+    if (!name.startsWith(own)) return `must begin with "${own}"`;
     // DNS and the names of secrets ignore case.
     const folded = name.toLowerCase();
     // A template can continue in any way.
@@ -64,7 +66,10 @@ export class StackNames {
   }
 
   #prefix(granted: string): string {
-    const prefix = patternPrefix(granted) ?? granted + this.#separator;
+    return this.#cased(patternPrefix(granted) ?? granted + this.#separator);
+  }
+
+  #cased(prefix: string): string {
     return this.#separator === "-" ? prefix.toLowerCase() : prefix;
   }
 

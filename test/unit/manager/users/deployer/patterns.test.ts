@@ -61,6 +61,11 @@ test("an invented stack takes no names from another", async () => {
   assert.equal(namingStack(view, bench.user, "shop-web"), undefined);
 });
 
+test("a pattern as a label does not shorten the prefix that names need", async () => {
+  const { bench } = await open(["pr*"]);
+  await assertDenied(bench.create({ ...web("pr*"), name: "proxy" }), /must begin with/);
+});
+
 test("a longer pattern reserves its names", async () => {
   const { ann, bench, view } = await open(["shop_pr*", "shop-pr-*"]);
   await bench.create(web("shop_pr1"));
