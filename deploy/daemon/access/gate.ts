@@ -70,6 +70,18 @@ export class Gate {
         await deps.audit.access(context.caller, { action: "run", target: `service ${response.serviceName}`, detail });
         return response;
       },
+      async *maintainBackupDestination(request, context) {
+        const { action, destination: target } = request;
+        for await (const progress of control.maintainBackupDestination(request, context)) {
+          if (action?.$case === "remove" && progress.removed > 0)
+            await deps.audit.access(context.caller, {
+              action: "backup-rm",
+              target,
+              detail: action.value.refs.join(" "),
+            });
+          yield progress;
+        }
+      },
     };
     this.local = this.#guard(LocalService, deps.local, async (call) => {
       const rule = LOCAL_PERMISSIONS[call.name];

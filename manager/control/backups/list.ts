@@ -38,18 +38,23 @@ export async function* listBackups(
     yield { backups, warnings: [], errors: [] };
 }
 
+interface BackupQuery extends ListBackupsRequest {
+  readonly selects?: (backup: StoredBackup) => boolean;
+}
+
 /** Returns the backups that the caller may see. A destination that cannot be read does not hide the others. */
 export async function findBackups(
   deps: BackupDeps,
-  { destination, volume }: ListBackupsRequest,
+  query: BackupQuery,
   signal: AbortSignal,
 ): Promise<ListBackupsResponse> {
+  const { destination, volume } = query;
   const { backupAccess } = deps;
   const view = deps.store.view();
   if (volume !== undefined) backupAccess?.requireVolume(view, volume);
   if (volume !== undefined && volume !== "") checkVolumeName(volume);
   const listings = await Promise.all(
-    findDestinations(view, destination).map((each) => read(deps, each, { volume, signal })),
+    findDestinations(view, destination).map((each) => read(deps, each, { ...query, signal })),
   );
   const stackOf = backupAccess?.stacksOf(view);
   return {
@@ -65,14 +70,14 @@ export async function findBackups(
 async function read(
   deps: BackupDeps,
   destination: NormalizedBackupDestination,
-  { signal, volume }: { readonly volume: string | undefined; readonly signal: AbortSignal },
+  { selects = () => true, signal, volume }: BackupQuery & { readonly signal: AbortSignal },
 ): Promise<ListBackupsResponse> {
   const { name } = destination;
   try {
     const repository = repositoryOf(destination);
     const { backups, isTruncated } = await repositoriesOf(deps).list(repository, volume, signal);
     return {
-      backups: backups.map((backup) => listed(deps.store.view(), backup, destination)),
+      backups: backups.filter(selects).map((backup) => listed(deps.store.view(), backup, destination)),
       warnings: isTruncated ? [`only the newest ${backups.length} backups in ${name} are listed`] : [],
       errors: [],
     };

@@ -75,7 +75,7 @@ function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
       if (backup.isOwn && ownsStack(user, backup.stack) && isByDeployer(backup)) return;
       throw denied(
         user,
-        `may remove only the manual backups that a deployer made of their volumes: removing ${shortBackupId(backup.id)} requires the admin role`,
+        `may remove only the backups of their volumes that a deployer started or scheduled: removing ${shortBackupId(backup.id)} requires the admin role`,
       );
     },
     requireTestRun: (run) => checkTestRun(user, run),

@@ -54,11 +54,12 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
   const confined = async <Response extends { readonly warnings: readonly string[] }>(
     { before, spec }: { readonly spec: ServiceSpec | undefined; readonly before?: NormalizedService | undefined },
     { signal }: CallContext,
-    handle: (spec: ServiceSpec | undefined) => Promise<Response>,
+    handle: (spec: ServiceSpec | undefined, admitted: ClusterControl) => Promise<Response>,
   ): Promise<Response> => {
     const result = confine(spec, { view, user, before: before?.spec });
-    await admitSchedules({ deps, user }, [result.spec], signal);
-    const response = await handle(result.spec);
+    const admit = await admitSchedules({ deps, user }, [result.spec], signal);
+    const admitted = admit && createControl({ ...deps, store: guardedStore(unguarded.store, user, admit) });
+    const response = await handle(result.spec, admitted ?? control);
     return { ...response, warnings: [...result.warnings, ...response.warnings] };
   };
   const admitPlan: PlanDeps["admitPlan"] = (tx) => checkWrites(tx, user, tx.eventsSince(0));
@@ -68,12 +69,12 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
       throw unrestrictedCall(user);
     }),
     createService: (request, context) =>
-      confined(request, context, (spec) => control.createService({ ...request, spec }, context)),
+      confined(request, context, (spec, admitted) => admitted.createService({ ...request, spec }, context)),
     updateService: async (request, context) => {
       const before = service(request.id);
       const requested = request.rollbackTo === undefined ? request.spec : undefined;
-      return confined({ before, spec: requested }, context, (spec) =>
-        control.updateService({ ...request, id: before.id, spec }, context),
+      return confined({ before, spec: requested }, context, (spec, admitted) =>
+        admitted.updateService({ ...request, id: before.id, spec }, context),
       );
     },
     planService: async (request, context) => {

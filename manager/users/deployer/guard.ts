@@ -16,9 +16,11 @@ import { Review } from "./review.ts";
 import { changeOfService } from "./service-change.ts";
 import { checkStoredSize } from "./stored-size.ts";
 
-export function guardedStore(store: Store, user: NormalizedUser): Store {
+/** `admit` is a further check, on the state before each write. */
+export function guardedStore(store: Store, user: NormalizedUser, admit?: (view: ReadTx) => void): Store {
   const update: Store["update"] = (write, origin) =>
     store.update((tx) => {
+      admit?.(tx);
       const mark = tx.mark();
       const result = write(tx);
       checkWrites(tx, user, tx.eventsSince(mark));

@@ -57,12 +57,15 @@ export async function* deployOwnStack(
     warnings.push(...confined.warnings.map((warning) => `service ${name}: ${warning}`));
     return { ...service, spec: confined.spec };
   });
-  await admitSchedules(
+  const checkSchedules = await admitSchedules(
     { deps, user },
     services.map(({ spec }) => spec),
     context.signal,
   );
-  const admitStack = (now: ReadTx, draft: Draft): void => checkPlan(new Review(now, user), draft, deps.clock.now());
+  const admitStack = (now: ReadTx, draft: Draft): void => {
+    checkPlan(new Review(now, user), draft, deps.clock.now());
+    checkSchedules?.(now);
+  };
   for await (const response of deployStack(
     { ...deps, admitStack },
     stackMessages({ ...stack, services }, options),

@@ -43,6 +43,10 @@ function schedulesOf(tx: ReadTx, service: NormalizedService): readonly OwnedSche
   });
 }
 
+export function isServiceSchedule(id: string): boolean {
+  return id.startsWith("s");
+}
+
 /**
  * Other times make another schedule, because "last 8" of a weekly one must not count hourly backups. The prefix keeps a
  * deployer from finding a name with the hash of an admin's schedule.

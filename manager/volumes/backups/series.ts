@@ -9,7 +9,7 @@ import { isMadeFrom } from "../origin.ts";
 
 /** Nodes truncate a longer tag. */
 const TAG_CHARS_MAX = 255;
-/** In place of the schedules, it marks a backup that a deployer started and so may remove. */
+/** Before the schedules, it marks a backup that only deployers started or scheduled, and so may remove. */
 const BY_DEPLOYER = "d";
 
 export interface SeriesTag {
@@ -51,8 +51,12 @@ export function printSeriesTag({ origin, owner, scheduleIds }: SeriesTag): strin
 /** Returns the repository with the tag for the state's backup in progress. */
 export function repositoryForRun(repository: BackupRepository, state: BackupState | undefined): BackupRepository {
   if (state?.run === undefined) return repository;
-  const scheduleIds = state.manual?.stack && state.run.scheduleIds.length === 0 ? [BY_DEPLOYER] : state.run.scheduleIds;
-  return { ...repository, series: printSeriesTag({ ...state.run, scheduleIds, owner: ownerOf(repository) }) };
+  const { manual, run, schedules } = state;
+  const causes =
+    manual === undefined ? run.scheduleIds.map((id) => schedules.find((each) => each.id === id)) : [manual];
+  const isDeployers = causes.length > 0 && causes.every((cause) => cause?.stack);
+  const scheduleIds = isDeployers ? [BY_DEPLOYER, ...run.scheduleIds] : run.scheduleIds;
+  return { ...repository, series: printSeriesTag({ ...run, scheduleIds, owner: ownerOf(repository) }) };
 }
 
 /** Whether the backup, legacy or not, holds the data with this origin. */

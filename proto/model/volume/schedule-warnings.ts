@@ -19,7 +19,7 @@ export function scheduleWarnings({
     const isReplaced = after.some(
       (each) => each.volume === old.volume && !before.some((had) => isSameSchedule(had, each)),
     );
-    return `${name} ${isReplaced ? "is replaced" : "ends"}: its existing backups are kept until an admin removes them`;
+    return `${name} ${isReplaced ? "is replaced" : "ends"}: its existing backups are kept until they are removed by hand`;
   });
 }
 

@@ -8,8 +8,11 @@ import { REMOVAL_MS, createJob } from "../../../../../manager/volumes/jobs.ts";
 import { BackupSchedules } from "../../../../../proto/gen/backup-specs.ts";
 import { UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import { type Mount, NodeRole } from "../../../../../proto/gen/specs.ts";
+import { DeployOptions, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { User, type UserLimits, UserRole } from "../../../../../proto/gen/users.ts";
+import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { normalizeUser } from "../../../../../proto/model/users/user.ts";
+import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { type SpecOptions, local, specOf } from "../../../../support/clusters/volume-cluster.ts";
@@ -17,8 +20,8 @@ import { SHOP, assertDenied } from "./support/bench.ts";
 
 const GIB = 2 ** 30;
 const sized = (name: string, size = "1G", replicas = "1") => local(name, { volumeOptions: { size, replicas } });
-const schedule = (last: number, cron = "@hourly") => ({
-  backups: BackupSchedules.create({ schedules: [{ volume: "shop_data", destination: "disk", cron, keep: { last } }] }),
+const schedule = (last: number, cron = "@hourly", volume = "shop_data") => ({
+  backups: BackupSchedules.create({ schedules: [{ volume, destination: "disk", cron, keep: { last } }] }),
 });
 
 async function open(t: TestContext, limits: Partial<UserLimits> = {}) {
@@ -140,15 +143,48 @@ test("the backup limit rejects requests, and never stops a schedule", async (t) 
   const ids = cluster.backups.map(({ id }) => id.slice(0, 8));
   assert.deepEqual(ids.map(Number), [1, 2, 4, 5]);
   await deploy(mounts, schedule(2));
-  await assertDenied(deploy(mounts, schedule(2, "@daily")), /the limit is 3/);
-  for (const id of ids.slice(1)) await cluster.fails(`destination rm-backup -f disk ${id}`, /admin role/, "shop");
+  await cluster.fails(`destination rm-backup -f disk ${ids[1]}`, /admin role/, "shop");
   await cluster.fails("destination prune disk", /may not run `volume destination prune`/, "shop");
   await cluster.ok(`destination rm-backup disk ${ids[0]}`, "shop");
-  await cluster.ok(`destination rm-backup disk ${ids[1]}`);
   await cluster.ok("backup shop_data", "shop");
   await undeploy();
   await deploy(mounts, schedule(2));
+  await deploy(mounts, schedule(2, "@daily"));
+  await assertDenied(deploy(mounts, schedule(2, "@weekly")), /the limit is 3/);
 });
+
+test("a deployer can free the quota that an ended schedule fills, but not remove an admin's backups", async (t) => {
+  const { cluster, deploy } = await open(t, { backups: 1 });
+  await deploy([local("shop_data")], schedule(1));
+  await cluster.ok("backup shop_data --schedule @hourly");
+  await cluster.pass(3_600_000);
+  await cluster.ok("backup shop_data --schedule @yearly");
+  await cluster.pass(3_600_000);
+  await deploy([local("shop_data")], { backups: { schedules: [] } });
+  await cluster.fails("backup shop_data", /would total 2,/, "shop");
+  const [shared, own] = cluster.backups.map(({ id }) => id);
+  await cluster.fails(`destination rm-backup -f disk ${shared}`, /admin role/, "shop");
+  await cluster.ok(`destination rm-backup disk ${own}`, "shop");
+  await cluster.ok("backup shop_data", "shop");
+});
+
+for (const limits of [{ backups: 3 }, { volumeBytes: 2 * GIB }])
+  for (const kind of ["service", "stack"])
+    test(`of two concurrent ${kind}s, one fits ${JSON.stringify(limits)}, even with two writers`, async (t) => {
+      const { ci, cluster, deploy } = await open(t, limits);
+      await deploy([sized("shop_data")]);
+      for (let count = 0; count < 2; count += 1) await cluster.ok("backup shop_data", "shop");
+      const create = (name: string) => {
+        const options = { labels: { [STACK_LABEL]: name }, ...schedule(1, "@daily", `${name}_data`) };
+        const services = ["a", "b"].map((key) => ({
+          spec: specOf(`${name}_${key}`, [sized(`${name}_data`)], options),
+        }));
+        if (kind === "service") return ci.createService({ spec: services[0]?.spec }, LOCAL);
+        const messages = stackMessages(StackSpec.create({ name, services }), DeployOptions.create({ requestId: name }));
+        return Array.fromAsync(ci.deployStack(messages, LOCAL));
+      };
+      await Promise.all([create("sh1"), assertDenied(create("sh2"), /would total (4|3GiB),/)]);
+    });
 
 test("a volume that a read-only mount created is not replicated to an excluded manager", async (t) => {
   const { cluster, deploy, undeploy } = await open(t, { excludeManagers: true });
