@@ -1,25 +1,24 @@
 // Compares the digests that services pin with what their tags point to now. It changes nothing.
 
 import { withDeadline } from "../../../proto/base/abort.ts";
+import { cached } from "../../../proto/base/cached.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { type CheckImagesResponse, ImageStatus, ImageStatus_State } from "../../../proto/gen/alerts.ts";
 import type { ListRequest } from "../../../proto/gen/control.ts";
-import { UserRole } from "../../../proto/gen/users.ts";
 import { type ServiceImage, imagesOf } from "../../../proto/model/image/mounted-images.ts";
 import { parseImageReference, tagOfImage } from "../../../proto/model/image/reference.ts";
 import { credentialsForPull } from "../../../proto/model/image/registry-credentials.ts";
 import { imageDigestOf, shortImageName } from "../../../proto/model/image/service-image.ts";
 import type { QueryTag } from "../../../proto/model/image/tag-query.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
-import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { type RegistryRights, mayUseTag } from "../../../proto/model/users/images.ts";
-import { limitedUser, ownsStack } from "../../../proto/model/users/permissions.ts";
+import { limitedUser } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { matchingServices } from "../../control/services/services.ts";
 import type { AdmissionDeps } from "../../users/images/admit.ts";
-import { imageRightsOf } from "../../users/images/rights.ts";
+import { imageRightsOf, trustsRegistry } from "../../users/images/rights.ts";
 
 export interface CompareDeps extends Pick<AdmissionDeps, "store" | "clock" | "managerTags"> {
   readonly queryTag?: QueryTag | undefined;
@@ -30,6 +29,8 @@ interface Subject {
   readonly image: ServiceImage;
   /** The viewer or deployer who asks. */
   readonly user: NormalizedUser | undefined;
+  /** By registry. It is shared within a check, because each entry costs a scan of all services. */
+  readonly trusted: Map<string, boolean>;
 }
 
 type Verdict = Pick<ImageStatus, "state"> & Partial<Pick<ImageStatus, "latestDigest" | "reason">>;
@@ -53,10 +54,11 @@ export function compareImages(
   { services, user }: { readonly services: readonly NormalizedService[]; readonly user?: NormalizedUser | undefined },
   parent: AbortSignal,
 ): Promise<readonly ImageStatus[]> {
+  const trusted = new Map<string, boolean>();
   const subjects = services.flatMap((service) =>
     imagesOf(service.spec.task.container)
       .filter(({ files }) => files === undefined)
-      .map((image) => ({ service, image, user })),
+      .map((image) => ({ service, image, user, trusted })),
   );
   const statusOf = async (subject: Subject, signal: AbortSignal): Promise<ImageStatus> => {
     const verdict = await compare(deps, subject, signal).catch((error: unknown): Verdict => {
@@ -108,16 +110,12 @@ function compareLocal({ managerTags }: CompareDeps, { image, user }: Subject, na
   return { state: newest === own ? CURRENT : OUTDATED, latestDigest: newest.digest };
 }
 
-function rightsFor({ store }: CompareDeps, { service, user }: Subject, tag: string): RegistryRights {
+function rightsFor({ store }: CompareDeps, { service, trusted, user }: Subject, tag: string): RegistryRights {
   const [view, reference] = [store.view(), parseImageReference(tag)];
-  const rightsOf = (each: NormalizedUser): RegistryRights => imageRightsOf(store, each).registry(reference);
-  if (user !== undefined) return rightsOf(user);
-  // A deployer may have chosen this registry, so their rule for local addresses holds whoever asks.
-  const owners = view.users
-    .all()
-    .filter((each) => each.spec.role === UserRole.DEPLOYER && ownsStack(each, service.spec.labels[STACK_LABEL]));
+  if (user !== undefined) return imageRightsOf(store, user).registry(reference);
   return {
-    isTrusted: owners.length === 0 || owners.some((owner) => rightsOf(owner).isTrusted),
+    // A deployer may have chosen this registry, so their rule for local addresses holds whoever asks.
+    isTrusted: cached(trusted, reference.domain, (registry) => trustsRegistry(view, { registry, ifUnused: false })),
     usesHostLogins: true,
     logins: credentialsForPull(view.registryCredentials.all(), { registry: reference.domain, serviceId: service.id }),
   };
