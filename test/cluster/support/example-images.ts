@@ -56,6 +56,16 @@ export function prometheusStandIn(): StandIn {
   return { archive, changes };
 }
 
+/** For node:24, which also has Git and coreutils. */
+export function nodeStandIn(): StandIn {
+  const archive = tarOf([
+    ...programFiles("/", ["usr/bin/git", "usr/bin/env", "usr/bin/timeout", process.execPath.slice(1)]),
+    ...accountFiles({ user: "node", home: "/" }),
+    { path: "bin/node", type: "2", linkPath: process.execPath },
+  ]);
+  return { archive, changes: [] };
+}
+
 function tarOf(members: readonly TarMember[]): Buffer {
   return writeTar([...new Map(members.map((member) => [member.path, member])).values()]);
 }
