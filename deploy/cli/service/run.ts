@@ -51,12 +51,11 @@ export async function runInService(context: Context, given: RunArguments): Promi
       if (event.kind === "warning") warn(context, event.message);
       else if (request.stdin) cleanups.push(feedInput(context, { frames: stream, tty: request.tty }));
     });
-    const finish = async (): Promise<void> => {
-      stream.end();
-      await printed;
-      for (const cleanup of cleanups) cleanup();
-    };
-    context.exit(await exited.finally(finish));
+    await Promise.allSettled([exited]);
+    stream.end();
+    await printed;
+    for (const cleanup of cleanups) cleanup();
+    context.exit(await exited);
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     if (!cancel.signal.aborted) warn(context, `tsswarm: ${failureText(error)}`);
