@@ -7,7 +7,9 @@ import type { TaskStreams } from "../../../../manager/control/streams/exec.ts";
 import { newStep } from "../../../../manager/control/stack/deployments.ts";
 import { updateService } from "../../../../manager/control/services/update-service.ts";
 import { ImageSources } from "../../../../manager/dispatcher/images/sources.ts";
+import { deployerImageHandlers } from "../../../../manager/images/deployer-calls.ts";
 import { ImageCopier, type ImageCopierOptions } from "../../../../manager/leader/image-copier.ts";
+import { ACCESS } from "../../../../manager/rpc/access.ts";
 import { neededAmong } from "../../../../manager/store/image-needs.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
@@ -314,6 +316,17 @@ test("managers learn each other's tags, and workers are excluded", async (t) => 
   await report("m1", [tag]);
   await report("w1", [{ ...tag, digest: NEW }]);
   assert.deepEqual([await digests("m2"), await digests("m1"), await digests("w1")], [[OLD], [], []]);
+  // The stored role decides, because a promoted node calls with its worker certificate.
+  const calls = deployerImageHandlers({
+    store: leader.store,
+    sources: leader.sources,
+    clock: { monotonicMs: () => 0 },
+  } as never);
+  assert.equal((await calls.listTags({ tag: "" }, as("m2"))).found.length, 1);
+  for (const name of ["listTags", "remove", "leaseBuildSlot"] as const) {
+    assert.ok(ACCESS.imageSources[name].includes("worker"));
+    await assert.rejects(async () => calls[name]({} as never, as("w1")), { code: "PermissionDenied" });
+  }
   await report("m1", []);
   assert.deepEqual(await digests("m2"), []);
   await assert.rejects(report("m1", [{ ...tag, tag: "x".repeat(513) }]), { code: "InvalidArgument" });
