@@ -1,7 +1,9 @@
 // Bundles the daemon and its worker threads as ES modules with shared chunks. V8 keeps the source of every loaded chunk
 // on the heap, so the options aim at little text. Names are preserved for stack traces.
 
-import { type BuildOptions, type Plugin, build } from "esbuild";
+import { readFile } from "node:fs/promises";
+import { basename } from "node:path";
+import { type BuildOptions, type Plugin, build, transform } from "esbuild";
 
 /**
  * Importing a built-in module evaluates all its lazy exports: `node:http` loads undici, and `node:tls` the root
@@ -25,6 +27,22 @@ const lazyBuiltins: Plugin = {
   },
 };
 
+/** Generated codecs are a large part of every daemon, and their variables' names add nothing to a stack trace. */
+const shortCodecs: Plugin = {
+  name: "short-codecs",
+  setup(bundler) {
+    bundler.onLoad({ filter: /\/proto\/gen\/[^/]+\.ts$/ }, async ({ path }) => {
+      const options = {
+        loader: "ts",
+        minifyIdentifiers: true,
+        sourcemap: "inline",
+        sourcefile: basename(path),
+      } as const;
+      return { contents: (await transform(await readFile(path), options)).code };
+    });
+  },
+};
+
 export async function bundleDaemon(common: BuildOptions): Promise<void> {
   await build({
     ...common,
@@ -40,7 +58,7 @@ export async function bundleDaemon(common: BuildOptions): Promise<void> {
     format: "esm",
     // grpc-js requires it only for the channelz and ORCA services, whose .proto files are not bundled either.
     external: [...(common.external ?? []), "@grpc/proto-loader"],
-    plugins: [lazyBuiltins],
+    plugins: [lazyBuiltins, shortCodecs],
     minifyWhitespace: true,
     minifySyntax: true,
     // Node prints the source line of an uncaught exception.
