@@ -124,6 +124,11 @@ export function watch<Result>(
   return follow(client, { ...options, open: () => updates(client, options) }, check);
 }
 
+/** Lists objects once, without retries. */
+export function readSnapshot(client: Watcher, kinds: WatchOptions["kinds"]): Promise<readonly StoreChange[]> {
+  return watch(client, { kinds, outageMs: 0 }, ({ changes }) => changes);
+}
+
 async function* updates(client: Watcher, { kinds, serviceId = "", tickMs }: WatchOptions): AsyncGenerator<WatchUpdate> {
   const control = await client.control();
   using watching = childSignal(client.signal);

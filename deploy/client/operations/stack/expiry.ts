@@ -8,6 +8,7 @@ import {
 } from "../../../../proto/gen/stacks.ts";
 import { STACK_EXPIRY } from "../../../../proto/model/service/expiry.ts";
 import { requireFeature } from "../../compatibility.ts";
+import { readSnapshot } from "../../follow.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { sendStack } from "./send.ts";
 
@@ -46,13 +47,6 @@ export function reportExpiry(
 
 export async function listExpiries(client: OperationClient): Promise<readonly StackExpiry[]> {
   await requireFeature(client, STACK_EXPIRY);
-  const control = await client.control();
-  const request = { kinds: ["expiration"], serviceId: "", includePresent: true };
-  const expiries: StackExpiry[] = [];
-  for await (const { changes } of control.watch(request, { signal: client.signal })) {
-    // An empty message marks the end of the snapshot.
-    if (changes.length === 0) break;
-    for (const { object } of changes) if (object?.$case === "expiration") expiries.push(object.value);
-  }
-  return expiries;
+  const objects = await readSnapshot(client, ["expiration"]);
+  return objects.flatMap(({ object }) => (object?.$case === "expiration" ? [object.value] : []));
 }
