@@ -1,4 +1,4 @@
-// Confines a deployer's backups, restores and tests to the volumes of their stacks. The managers know only a
+// Confines a deployer's backups, restores and tests to the volumes of their stacks. Older nodes report only a
 // volume's name, so each job also names the stack that the node must find in the volume's label.
 
 import type { RestoreTestRun } from "../../../proto/gen/restore-tests.ts";
@@ -15,6 +15,7 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { abandonedCopy } from "../../volumes/backups/restores.ts";
 import { isByDeployer } from "../../volumes/backups/series.ts";
+import { currentCopies } from "../../volumes/backups/source.ts";
 import { hostOf } from "../../volumes/copies.ts";
 import type { TestPlan } from "../../volumes/restore-tests/plan.ts";
 import { checkTaskAccess } from "./changes.ts";
@@ -52,7 +53,11 @@ function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
   const requireVolume = (view: ReadTx, volume: string, label?: string): string => {
     const reported = view.volumes.byName(volume).find((copy) => ownsStack(user, copy.stack))?.stack;
     const stack = new StackNames(view, user).stackOf(volume, reported ?? label);
-    if (stack !== undefined) return stack;
+    // The node would reject the job, but its failure would count against the owner's backups.
+    const copies = currentCopies(view, volume);
+    const isForeign =
+      copies.length > 0 && copies.every((copy) => copy.stack !== undefined && !ownsStack(user, copy.stack));
+    if (stack !== undefined && !isForeign) return stack;
     const subject = volume === "" ? "the cluster's state" : "a volume outside their stacks";
     throw denied(user, `has no access to the backups of ${subject}: that requires the admin role`);
   };

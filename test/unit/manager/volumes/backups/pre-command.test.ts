@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { deployerControl } from "../../../../../manager/users/deployer/control.ts";
-import { backupState, listedBackupStates, volumeJob } from "../../../../../manager/users/view/volumes.ts";
+import { backupState, visibleBackupState, volumeJob } from "../../../../../manager/users/view/volumes.ts";
 import { BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
 import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
@@ -101,7 +101,7 @@ test("a deployer sees the output of their own command, but not of an admin's", a
     const state = cluster.state(volume);
     const control = deployerControl(cluster.deps, user);
     const seen: unknown[] = [
-      listedBackupStates({ user, view: cluster.view })({ states: [state] }),
+      visibleBackupState(state, { user, view: cluster.view }),
       await control.startBackup({ volume, destination: "", nodeRef: "" }, LOCAL),
     ];
     const watch = control.watchBackup({ ref: state.id }, LOCAL)[Symbol.asyncIterator]();
