@@ -15,6 +15,7 @@ export function owningStack(view: ReadTx, object: NonNullable<StoreChange["objec
   if (kind === "volumeJob") return hasAdminCommand(value) ? undefined : ofVolumes(value.volume);
   if (kind === "backupState") return value.isErrorPrivate === true ? undefined : ofVolumes(value.volume);
   if (kind === "restoreTest") return value.failed === undefined ? ofVolumes(value.volume) : value.failed.stack;
+  if (kind === "alert") return view.services.get(value.objectId)?.spec.labels[STACK_LABEL];
   if (kind !== "certificate") return undefined;
   return sole(view.services.byRouteHost(value.host).map(({ spec }) => spec.labels[STACK_LABEL]));
 }

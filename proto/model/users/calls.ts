@@ -23,7 +23,7 @@ const ALTERNATIVES = {
   create: ["service ls", "service create IMAGE"],
   update: ["service ps SERVICE", "service update SERVICE"],
   logs: ["why SERVICE", "service logs SERVICE"],
-  exec: ["why SERVICE", "exec SERVICE COMMAND"],
+  exec: ["why SERVICE", "exec SERVICE.1 COMMAND"],
   volumes: ["volume ls --cluster"],
   backups: ["volume ls --cluster", "volume backups"],
   images: ["service ls", "image ls"],
