@@ -1,12 +1,17 @@
 // Calls every RPC and every route on a follower's cluster port with every role, and with no, an expired and a removed
 // credential. The lists below are what the roles are meant to have, so a change of the permission tables must be
-// repeated here.
+// repeated here. A call that deployers may make also needs a request in support/effects/requests.ts.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { ROUTES } from "../../deploy/daemon/http/routes.ts";
+import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { type TestUser, createTestUser } from "../support/manager/users.ts";
+import { createOwners } from "./support/effects/owners.ts";
+import { REQUESTS } from "./support/effects/requests.ts";
+import { walkEffects } from "./support/effects/walk.ts";
+import { startLabRegistry } from "./support/lab-registry.ts";
 import { openTestLab } from "./support/test-lab.ts";
 import { RPCS, relayClusterPort, userClient } from "./support/user-client.ts";
 
@@ -108,6 +113,41 @@ test("the other manager shows the denials, with the manager that took each call"
   const lines = (await lab.run("audit", "--filter", "user=vera", "--format", format)).split("\n");
   assert.ok(lines.includes("m2 vera denied POST /containers/create"), lines.join("\n"));
   assert.equal(await lab.run("--node", "m1", "audit", "--filter", "user=vera", "--format", format), "");
+});
+
+test("the CLI's denial names the command that was run, and an alternative that works", async () => {
+  const as = ({ file }: TestUser, line: string) =>
+    lab.on("m1", ["env", "-u", "TSSWARM_HOST", `${BIN_DIR}/tsswarm`, ...line.split(" ")], {
+      env: { TSSWARM_CONTEXT_DATA: JSON.stringify(file) },
+    });
+  for (const [user, line, command] of [
+    [users.viewer, "volume ls", "volume ls"],
+    [users.viewer, "network rm ingress", "network rm"],
+    [users.deployer, "system prune -f", "system prune"],
+  ] as const) {
+    const { code, stderr } = await as(user, line);
+    const [, named, alternative = ""] = /may not run `(.+)`: .* use `tsswarm (.+)` instead/.exec(stderr) ?? [];
+    assert.deepEqual([code, named], [1, command], stderr);
+    if (!/[A-Z]/.test(alternative)) assert.equal((await as(user, alternative)).code, 0, alternative);
+  }
+});
+
+test("no request of a deployer, accepted or rejected, changes an object of another owner", async (t) => {
+  assert.deepEqual(Object.keys(REQUESTS).sort(), DEPLOYER.toSorted());
+  const registry = await startLabRegistry(lab);
+  t.after(() => registry.close());
+  await lab.run(
+    "user",
+    "update",
+    "--allow-add",
+    "host=*.a.test",
+    "--allow-add",
+    `build=${registry.host}/shop-app`,
+    "ci",
+  );
+  await createOwners(lab);
+  const client = clientOf(t, users.deployer);
+  assert.equal((await walkEffects({ lab, client, calls: CALLS, registry: registry.host })).join("\n"), "");
 });
 
 test("an admin may make every call", async (t) => {

@@ -12,9 +12,10 @@ import { Link, closeOnAbort } from "../../../deploy/client/transport/remote/link
 import { createRemoteClient, reconnecting } from "../../../deploy/client/transport/remote/rpc.ts";
 import { upgradeToRpc } from "../../../deploy/client/transport/remote/upgrade.ts";
 import { labNodePaths } from "../../../deploy/lab/lab.ts";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
+import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import { USER_SERVER_NAME } from "../../../proto/model/users/user.ts";
 import type { Service } from "../../../proto/rpc/methods.ts";
 import type { TestLab } from "./test-lab.ts";
@@ -46,8 +47,16 @@ export async function relayPort(lab: TestLab, node: string, port: number): Promi
 
 export interface UserClient {
   /** Takes a route such as "GET /nodes/{ref}", or an RPC. Resolves with "ok" or "CODE: message". */
-  call(name: string, signal?: AbortSignal): Promise<string>;
+  call(name: string, signal?: AbortSignal, request?: object): Promise<string>;
+  /** Like `call`, but reads a stream to its end, and reports an error in it. */
+  complete(name: string, request: object): Promise<string>;
   close(): void;
+}
+
+interface Sent {
+  readonly request: object;
+  readonly signal: AbortSignal;
+  readonly toEnd: boolean;
 }
 
 export function userClient(path: string, tls: { ca: string; cert?: string; key?: string }): UserClient {
@@ -60,33 +69,41 @@ export function userClient(path: string, tls: { ca: string; cert?: string; key?:
   const link = new Link("the manager", dial, new AbortController().signal);
   const session = reconnecting(link.peer, () => upgradeToRpc(link, 30_000));
   const client = createRemoteClient(SERVICE, session);
-  const send = async (name: string, signal: AbortSignal): Promise<void> => {
+  const send = async (name: string, { request, signal, toEnd }: Sent): Promise<void> => {
     const method = SERVICE[name];
     if (method === undefined) {
-      const http = new HttpTransport(link, signal);
-      const response = await http.stream(name as never, { ref: MISSING });
+      const response = await new HttpTransport(link, signal).stream(name as never, { ref: MISSING, ...request });
       // Other responses are read to their end, so that the connection is reused.
-      if (name !== "GET /events") await buffer(response);
+      const body = name === "GET /events" ? "" : String(await buffer(response));
+      if (toEnd && body.includes('"errorDetail"')) throw preconditionError(body);
       return;
     }
-    const empty = method.requestDeserialize(Buffer.alloc(0));
-    const call = client[name] as (input: unknown, options: object) => Promise<unknown> | AsyncIterable<unknown>;
-    const answer = call(method.requestStream ? Readable.from([empty]) : empty, { signal });
-    await (answer instanceof Promise ? answer : answer[Symbol.asyncIterator]().next());
+    const message = { ...(method.requestDeserialize(Buffer.alloc(0)) as object), ...request };
+    const call = client[name] as (input: unknown, options: object) => Promise<unknown> | AsyncIterable<StreamFrame>;
+    const stream = Symbol.asyncIterator in request ? request : Readable.from([message]);
+    const answer = call(method.requestStream ? stream : message, { signal });
+    if (answer instanceof Promise) await answer;
+    else
+      for await (const { frame } of answer) {
+        if (!toEnd || frame?.$case === "exit") return;
+        if (frame?.$case === "error") throw preconditionError(frame.value.message);
+      }
+  };
+  const answerTo = async (name: string, sent: Sent): Promise<string> => {
+    const over = new AbortController();
+    try {
+      await send(name, { ...sent, signal: AbortSignal.any([sent.signal, over.signal]) });
+      return "ok";
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      return `${error.code}: ${error.message}`;
+    } finally {
+      over.abort();
+    }
   };
   return {
-    async call(name, parent = link.signal) {
-      const over = new AbortController();
-      try {
-        await send(name, AbortSignal.any([parent, over.signal]));
-        return "ok";
-      } catch (error) {
-        if (!isSwarmError(error)) throw error;
-        return `${error.code}: ${error.message}`;
-      } finally {
-        over.abort();
-      }
-    },
+    call: (name, signal = link.signal, request = {}) => answerTo(name, { request, signal, toEnd: false }),
+    complete: (name, request) => answerTo(name, { request, signal: AbortSignal.timeout(30_000), toEnd: true }),
     close: link.close,
   };
 }
