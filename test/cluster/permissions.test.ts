@@ -37,6 +37,7 @@ const DEPLOYER = words(`createNetwork, removeNetwork, createService, updateServi
   POST /secrets/{ref}/update, DELETE /secrets/{ref}, POST /configs/create, POST /configs/{ref}/update,
   DELETE /configs/{ref}, POST /services/create, POST /services/{ref}/update, DELETE /services/{ref},
   GET /services/{ref}/logs, GET /tasks/{ref}/logs, listImages, inspectImage, tagImage, removeImage, pushImage,
+  imageHistory, GET /images/{ref}/history,
   checkLogin, GET /images/json, GET /images/{ref}/json, POST /images/{ref}/tag, DELETE /images/{ref},
   POST /images/{ref}/push, POST /auth, GET /distribution/{ref}/json, POST /build, POST /grpc, POST /session`);
 

@@ -18,6 +18,7 @@ const NAME_FIELDS = ["serviceName", "name", "volume", "stack", "host", "objectNa
 const ACTIVITY: Readonly<Record<string, readonly string[]>> = {
   node: ["meta", "imageTags", "ingressAddresses"],
   cluster: ["meta", "needsLevel"],
+  backupDestination: ["meta", "needsPrune", "prunedAtMs"],
 };
 
 /** One line per object. */

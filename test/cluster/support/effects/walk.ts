@@ -29,7 +29,8 @@ export async function walkEffects({ calls, client, lab, registry }: Walk): Promi
   let before = await foreignState(lab);
   const compare = async (cause: string): Promise<void> => {
     const now = await foreignState(lab);
-    for (const line of before.symmetricDifference(now)) problems.push(`${cause}: ${now.has(line) ? "+" : "-"} ${line}`);
+    for (const line of [...before, ...now])
+      if (before.has(line) !== now.has(line)) problems.push(`${cause}: ${now.has(line) ? "+" : "-"} ${line}`);
     before = now;
   };
   const bank = await targetOf(BANK);
@@ -78,7 +79,6 @@ async function untilIdle(lab: TestLab): Promise<void> {
       return busy === undefined ? true : undefined;
     },
     () => `the end of ${JSON.stringify(busy)}`,
-    { boundMs: 20_000 },
   );
 }
 

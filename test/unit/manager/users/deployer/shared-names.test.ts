@@ -45,7 +45,7 @@ for (const [theirs, ours, grant] of [
   test(`beside another stack's ${theirs}, the route ${ours} needs host=${grant}`, async () => {
     const bench = await open();
     await bench.createAsAdmin(routed(theirs, THEIRS));
-    const denial = new RegExp(`requires the grant host=${RegExp.escape(grant)}\n`);
+    const denial = new RegExp(`requires the grant host=${grant.replaceAll(/[*.]/g, "\\$&")}\n`);
     await assertDenied(bench.create(routed(ours)), denial);
     await assertDenied(bench.submit(stackOf("shop", routed(ours))), denial);
     await assertDenied(bench.ci.planService({ id: "", spec: routed(ours) }, LOCAL), denial);
