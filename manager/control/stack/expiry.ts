@@ -2,12 +2,12 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { notFound, preconditionError } from "../../../proto/base/errors.ts";
-import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { ExpiryState, type NormalizedExpiry, hasExpired } from "../../../proto/model/service/expiry.ts";
 import { DeploymentState, STACK_LABEL, hasEnded } from "../../../proto/model/service/stack.ts";
-import { liveServices } from "../../store/lookups.ts";
+import { deployedServices } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { deploymentOf } from "./deployments.ts";
+import { isHome } from "../../volumes/copies.ts";
 import { belongsTo } from "./members.ts";
 
 export type Requester = Pick<NormalizedExpiry, "author" | "byDeployer" | "stack">;
@@ -42,7 +42,7 @@ export function renewForService(tx: WriteTx, { labels }: NormalizedServiceSpec):
   const expiry = expiryOf(tx, labels[STACK_LABEL] ?? "");
   if (expiry === undefined) return;
   checkNotExpired(expiry);
-  putExpiry(tx, expiry.stack, wasRemoved(tx, expiry.stack) ? undefined : renewed(expiry, tx.atMs));
+  putExpiry(tx, expiry.stack, hasServices(tx, expiry.stack) ? renewed(expiry, tx.atMs) : undefined);
 }
 
 /** Throws FailedPrecondition for a stack without an expiry, or NotFound if it has no services either. */
@@ -62,14 +62,14 @@ export function checkNotExpired(expiry: NormalizedExpiry): void {
   if (hasExpired(expiry)) throw preconditionError(`stack ${expiry.stack} has expired and is being removed: ${fix}`);
 }
 
-/** Whether the next deploy begins another stack of that name. One whose first deploy failed was not removed. */
-export function wasRemoved(view: ReadTx, stack: string): boolean {
-  const last = deploymentOf(view, { stack, requestId: "" });
-  return !hasServices(view, stack) && (last?.isRemoval !== false || last.state === DeploymentState.COMPLETE);
+/** Without any, the next deploy begins another stack of that name, which inherits no expiry. */
+export function hasServices(view: ReadTx, stack: string): boolean {
+  return deployedServices(view).some(({ spec }) => belongsTo(spec, stack));
 }
 
-export function hasServices(view: ReadTx, stack: string): boolean {
-  return liveServices(view).some(({ spec }) => belongsTo(spec, stack));
+/** A deployer's `volume restore --as` gives a volume the stack's label, although the stack did not create it. */
+export function isRestoredAside(view: ReadTx, { name, restoredFrom }: NormalizedVolumeCopy): boolean {
+  return restoredFrom !== undefined && !view.volumes.byName(name).some(isHome);
 }
 
 function isBeingForced({ deploymentId, lifetimeBeforeMs, sinceMs }: NormalizedExpiry): boolean {

@@ -11,7 +11,7 @@ import { LIFETIME_MS, type NormalizedExpiry } from "../../../proto/model/service
 import { STACK_LABEL, withMeta } from "../../../proto/model/service/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkNumber } from "../validate/fields.ts";
-import { type Requester, checkNotExpired, expiryOf, hasServices, renewed, wasRemoved } from "./expiry.ts";
+import { type Requester, checkNotExpired, expiryOf, hasServices, isRestoredAside, renewed } from "./expiry.ts";
 
 /** Older builds are left to `image prune`. */
 const IMAGES_MAX = 100;
@@ -33,7 +33,7 @@ export function plannedExpiry(view: ReadTx, deploy: Deploy, now: UnixMs): Normal
   const before = expiryOf(view, stack);
   if (before !== undefined) checkNotExpired(before);
   if (forceExpiry && (expiresMs ?? 0) === 0) throw invalid("--force-expiry needs --expires with a duration");
-  if (expiresMs === 0 || (expiresMs === undefined && (before === undefined || wasRemoved(view, stack))))
+  if (expiresMs === 0 || (expiresMs === undefined && (before === undefined || !hasServices(view, stack))))
     return undefined;
   if (expiresMs !== undefined) checkNumber({ path: "expires_ms", value: expiresMs }, LIFETIME_MS);
   const expiry = {
@@ -49,14 +49,16 @@ function firstExpiry(view: ReadTx, { id, options, stack }: Deploy, now: UnixMs):
   // An older node reports the label only after its upgrade.
   const mayBeOwn = (copy: NormalizedVolumeCopy): boolean =>
     copy.stack === undefined ? !copy.shared && copy.hasData && copy.name.startsWith(`${stack}_`) : copy.stack === stack;
-  const volume = view.volumes.all().find((copy) => copy.expiryId === undefined && mayBeOwn(copy));
+  const copies = view.volumes.all().filter((copy) => copy.expiryId === undefined && mayBeOwn(copy));
+  const externalVolumes = copies.filter((copy) => isRestoredAside(view, copy)).map(({ name }) => name);
+  const volume = copies.find(({ name }) => !externalVolumes.includes(name));
   const found = hasServices(view, stack) ? "exists" : volume && `still has volume ${volume.name}`;
   if (found !== undefined && options.forceExpiry !== true)
     throw preconditionError(
       `stack ${stack} ${found} and has no expiry: --expires would schedule its data for deletion, so choose another name, or add --force-expiry`,
     );
   const sinceMs = found === undefined ? Math.max(1, now - CLOCK_SKEW_MS) : 0;
-  return withMeta(StackExpiry.create({ id: `${id}-expiry`, stack, sinceMs }));
+  return withMeta(StackExpiry.create({ id: `${id}-expiry`, stack, sinceMs, externalVolumes }));
 }
 
 function withContents(expiry: NormalizedExpiry, { options, specs, stack }: Deploy): NormalizedExpiry {

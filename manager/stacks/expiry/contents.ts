@@ -5,13 +5,15 @@ import { tagOfImage } from "../../../proto/model/image/reference.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import type { NormalizedExpiry } from "../../../proto/model/service/expiry.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
+import { isRestoredAside } from "../../control/stack/expiry.ts";
 import { imageNeeds } from "../../store/image-needs.ts";
 import { isOnDownNode } from "../../store/lookups.ts";
-import type { ReadTx } from "../../store/tx.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId } from "../../volumes/copies.ts";
 import { operationOn } from "../../volumes/epochs/busy.ts";
 import { createJob } from "../../volumes/jobs.ts";
 import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../../volumes/names.ts";
+import { originOf } from "../../volumes/origin.ts";
 import { type Turn, write } from "../turn.ts";
 
 /** A node that stays down keeps the images of any further stacks. */
@@ -32,7 +34,18 @@ export function markVolumes(turn: Turn, expiry: NormalizedExpiry): void {
   const { tx } = turn;
   const mark = { expiryId: expiry.id, stale: true, homeOf: [], activation: undefined, inConflict: false };
   for (const copy of ownCopies(tx, expiry))
-    if (!isChanging(tx, copy.name)) write(turn, () => tx.volumes.update({ ...copy, ...mark }));
+    if (!isChanging(tx, copy.name))
+      write(turn, () => {
+        tx.volumes.update({ ...copy, ...mark });
+        endBackupSeries(tx, copy);
+      });
+}
+
+/** The next stack of that name is meant to start empty, so that raises no alert. */
+function endBackupSeries(tx: WriteTx, copy: NormalizedVolumeCopy): void {
+  for (const state of tx.backupStates.all())
+    if (state.volume === copy.name && state.origin === originOf(copy))
+      tx.backupStates.update({ ...state, origin: "", earlier: undefined });
 }
 
 export function removeImages(turn: Turn, { id, images: built }: NormalizedExpiry): void {
@@ -64,7 +77,7 @@ function ownCopies(tx: ReadTx, expiry: NormalizedExpiry): readonly NormalizedVol
     !homeOf.every(hasPrefix) ||
     names.on(tx.nodes.get(nodeId) ?? { id: nodeId })(name).length > 0;
   const copies = tx.volumes.all().filter((copy) => copy.stack === stack && !copy.shared && copy.expiryId === undefined);
-  const staying = new Set(copies.filter(mustStay).map(({ name }) => name));
+  const staying = new Set(copies.filter((copy) => mustStay(copy) || isRestoredAside(tx, copy)).map(({ name }) => name));
   return copies.filter(({ name }) => !staying.has(name));
 }
 

@@ -5,16 +5,18 @@ import { test } from "node:test";
 import { pauseExpiries } from "../../../../manager/backup/pause-expiries.ts";
 import { expireNow, expiryOf } from "../../../../manager/control/stack/expiry.ts";
 import { storeReports } from "../../../../manager/volumes/reports.ts";
+import { BackupDestination } from "../../../../proto/gen/backups.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import type { Mount } from "../../../../proto/gen/specs.ts";
 import { StackFile, StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { VolumeJobStatus_State } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeDisk, VolumeDisk_State, VolumeReport } from "../../../../proto/gen/volumes.ts";
 import { hasExpired } from "../../../../proto/model/service/expiry.ts";
-import { DeploymentState, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+import { DeploymentState, STACK_LABEL, withMeta } from "../../../../proto/model/service/stack.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { local, specOf } from "../../../support/clusters/volume-cluster.ts";
+import { backupState } from "../../../support/fixtures/volume-activity.ts";
 
 const LABELS = { [STACK_LABEL]: "shop" };
 const TEN_SECONDS = { expiresMs: 10_000 };
@@ -112,6 +114,38 @@ test("a failed deploy neither forces nor shortens an expiry, but a failed first 
     assert.equal(cluster.lifetimeMs, expiresMs);
   }
   (await deployed(TEN_SECONDS, shop({ image: "sick:1" }))).assertGoes(15);
+});
+
+test("a first deploy that was rolled back leaves no expiry to a deploy without one", async () => {
+  const cluster = await deployed(TEN_SECONDS, shop({ image: "sick:1" }));
+  await cluster.deploy(shop());
+  cluster.assertStays(20);
+});
+
+test("a backup restored under another name stays, and is no obstacle to the next preview", async () => {
+  const cluster = await deployed();
+  cluster.report("n1", "shop_saved");
+  cluster.fake.commit((tx) => tx.volumes.all().map((copy) => tx.volumes.update({ ...copy, restoredFrom: "abc" })));
+  cluster.assertGoes(15);
+  await cluster.deploy(shop({ mounts: [own("shop_saved")] }), TEN_SECONDS);
+  cluster.assertGoes(15);
+});
+
+test("a preview that starts empty after its expiry raises no alert about its backups", async () => {
+  const cluster = await deployed();
+  const state = backupState({ volume: "shop_data", destinationName: "s3", snapshotId: "abc", succeededAtMs: 1 });
+  cluster.fake.commit((tx) => {
+    tx.backupDestinations.create(withMeta(BackupDestination.create({ id: "s3", name: "s3" })));
+    tx.backupStates.create(state);
+  });
+  cluster.assertGoes(15);
+  await cluster.deploy(shop());
+  cluster.report("n1", "shop_data");
+  cluster.wait(2);
+  assert.deepEqual(
+    cluster.fake.view.backupStates.all().map(({ earlier }) => earlier),
+    [undefined],
+  );
 });
 
 test("a deploy in progress holds the expiry", async () => {
