@@ -1,7 +1,5 @@
 // Opens the agent's components with the daemon's flags, this host's registry settings and its stored credentials.
 
-import { statfs } from "node:fs/promises";
-import { join } from "node:path";
 import { type AgentComponents, type AgentComponentsOptions, openAgentComponents } from "../../agent/index.ts";
 import type { ImageLookupState } from "../../manager/index.ts";
 import { storageDriver } from "../../native/index.ts";
@@ -13,7 +11,7 @@ import type { RegistryLogin } from "../../proto/gen/specs.ts";
 import type { ReservedPort } from "../../proto/model/network/reserved-ports.ts";
 import { VERSION } from "../version.ts";
 import { readCredentials } from "../docker/credentials/credentials.ts";
-import { DiskPressure } from "./host/disk-pressure.ts";
+import { stateDiskCheck } from "./host/disk-pressure.ts";
 import { claimStorage } from "./host/storage.ts";
 import type { DaemonOptions } from "./settings/options.ts";
 import { registryOptions } from "./settings/registry-settings.ts";
@@ -40,7 +38,6 @@ export async function openComponents(
 ): Promise<AgentComponents> {
   const { options, lookupState, ...shared } = context;
   const registryLogger = shared.logger.child("registries");
-  const diskPressure = new DiskPressure(() => statfs(join(options.stateDir, "images")));
   const { driver, reason } = await claimStorage(options, shared.clock, signal);
   shared.logger.info("storage driver", { driver, reason });
   return openAgentComponents(
@@ -57,7 +54,7 @@ export async function openComponents(
       hostCredentials: (registry, until) => readHostCredentials(registry, registryLogger, until),
       managerCredentials: (registry, serviceId) => lookupState()?.loginsFor(registry, serviceId) ?? [],
       pinnedAs: (tag) => lookupState()?.pinnedAs(tag) ?? [],
-      isDiskNearlyFull: () => diskPressure.check(),
+      isDiskNearlyFull: stateDiskCheck(options.stateDir),
     },
     signal,
   );

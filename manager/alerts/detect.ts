@@ -28,6 +28,7 @@ import type { AlertEvent } from "../../proto/model/monitoring/webhook.ts";
 import { overdueAtMs } from "../../proto/model/volume/backup-health.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
+import { shortList } from "../../proto/base/text.ts";
 import { redactReason } from "../../proto/model/monitoring/redact-reason.ts";
 import { certificateTrouble, nextTrouble } from "../certificates/health.ts";
 import { deploymentOf } from "../control/stack/deployments.ts";
@@ -42,6 +43,7 @@ import { choices } from "../volumes/remedies/options.ts";
 import { adviceText } from "../volumes/remedies/remedies.ts";
 
 const REASON_LENGTH_MAX = 1_000;
+const VOLUMES_NAMED_MAX = 5;
 
 export interface Check {
   readonly event: AlertEvent;
@@ -56,7 +58,7 @@ export interface Check {
 
 export const CHECKS: readonly Check[] = [
   { event: "node-down", objectType: "node", find: nodeDownWithHomes },
-  { event: "disk", objectType: "node", find: (view, id) => diskFull(view.nodes.get(id)) },
+  { event: "disk", objectType: "node", find: diskFullWithVolumes },
   { event: "memory", objectType: "node", find: (view, id) => memoryFull(view.nodes.get(id)) },
   { event: "volume-full", objectType: "volume", find: (view, name) => volumeFull(view.volumes.byName(name)) },
   { event: "image-outdated", objectType: "service", find: imageOutdated },
@@ -129,6 +131,15 @@ function nodeDownWithHomes(view: ReadTx, id: string): Finding {
   if (typeof finding === "string") return finding;
   const reasons = [finding.reason, ...lostHomes(view, view.volumes.byNode(id), 1)];
   return { ...finding, reason: reasons.filter((reason) => reason !== "").join("; ") };
+}
+
+/** A volume without a size is as full as its node's disk. */
+function diskFullWithVolumes(view: ReadTx, id: string): Finding {
+  const finding = diskFull(view.nodes.get(id));
+  if (typeof finding === "string") return finding;
+  const plain = view.volumes.byNode(id).filter(({ disk, shared, stale }) => !shared && !stale && !disk?.capacityBytes);
+  const names = shortList(plain.map(({ name }) => name).sort(), VOLUMES_NAMED_MAX);
+  return plain.length === 0 ? finding : { ...finding, reason: `these volumes may run out of space: ${names}` };
 }
 
 function volumeNamed(view: ReadTx, name: string): NamedVolume {

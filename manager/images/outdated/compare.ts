@@ -11,6 +11,7 @@ import { credentialsForPull } from "../../../proto/model/image/registry-credenti
 import { imageDigestOf, shortImageName } from "../../../proto/model/image/service-image.ts";
 import type { QueryTag } from "../../../proto/model/image/tag-query.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { isOneOff } from "../../../proto/model/service/one-off.ts";
 import { type RegistryRights, mayUseTag } from "../../../proto/model/users/images.ts";
 import { limitedUser } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
@@ -55,7 +56,8 @@ export function compareImages(
   parent: AbortSignal,
 ): Promise<readonly ImageStatus[]> {
   const trusted = new Map<string, boolean>();
-  const subjects = services.flatMap((service) =>
+  const deployed = services.filter(({ spec }) => !isOneOff(spec));
+  const subjects = deployed.flatMap((service) =>
     imagesOf(service.spec.task.container)
       .filter(({ files }) => files === undefined)
       .map((image) => ({ service, image, user, trusted })),

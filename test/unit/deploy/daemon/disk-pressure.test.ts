@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
-import { DiskPressure } from "../../../../deploy/daemon/host/disk-pressure.ts";
+import { DiskPressure, stateDiskCheck } from "../../../../deploy/daemon/host/disk-pressure.ts";
 import { ListNodesResponse } from "../../../../proto/gen/control.ts";
 import { InfoResponse } from "../../../../proto/gen/local.ts";
 import { Node } from "../../../../proto/gen/objects.ts";
@@ -25,6 +25,14 @@ test("a disk with free space and few free inodes is nearly full", async () => {
   const look = (ffree: number): Promise<boolean> =>
     new DiskPressure(() => Promise.resolve({ blocks: 100, bfree: 90, bavail: 90, files: 1_000, ffree })).check();
   assert.deepEqual([await look(101), await look(100)], [false, true]);
+});
+
+test("a separate disk for volumes counts too", async () => {
+  const check = (full: string): Promise<boolean> =>
+    stateDiskCheck("/state", (dir) =>
+      Promise.resolve({ blocks: 100, bfree: 50, bavail: dir === full ? 0 : 50, files: 0, ffree: 0 }),
+    )();
+  assert.deepEqual(await Promise.all(["/state/images", "/state/volumes", "/"].map(check)), [true, true, false]);
 });
 
 test("managers store disk pressure in a cluster that uses no other feature of its level", async () => {

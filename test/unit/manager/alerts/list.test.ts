@@ -4,9 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ListAlertsDeps, listAlerts } from "../../../../manager/alerts/list.ts";
 import { listedAlerts } from "../../../../manager/users/view/alerts.ts";
+import { storeReports } from "../../../../manager/volumes/reports.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { NodeDescription, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { Deployment } from "../../../../proto/gen/stacks.ts";
+import { VolumeReport } from "../../../../proto/gen/volumes.ts";
 import { DeploymentState, withMeta } from "../../../../proto/model/service/stack.ts";
 import { TunnelCluster } from "../../../support/clusters/tunnel-cluster.ts";
 import { backupState } from "../../../support/fixtures/volume-activity.ts";
@@ -25,6 +27,19 @@ test("a new leader lists what is firing, and the nodes that it knows nothing abo
   assert.deepEqual(listed({ ...deps, hasSession: (id) => id !== "n2" }).sort(), ["node-down n1", "node-down n2?"]);
   fake.setState("n1", NodeStatus_State.UNKNOWN);
   assert.deepEqual(listed(deps), ["node-down n1?"]);
+});
+
+test("a full disk's alert names the volumes that have no space of their own", async () => {
+  const { fake } = await Bench.open();
+  const volumes = [
+    { name: "plain" },
+    { name: "nfs", shared: true },
+    { name: "sized", disk: { capacityBytes: 2 ** 30 } },
+  ];
+  const reports = volumes.map((each) => VolumeReport.create({ ...each, present: true }));
+  fake.commit((tx) => storeReports(tx, "n1", reports));
+  fake.changeNode("n1", (node) => ({ ...node, description: { ...node.description, diskNearlyFull: true } }));
+  assert.match(alertsOf({ store: fake.store, clock: systemClock })[0]?.reason ?? "", /space: plain$/);
 });
 
 test("a deployer sees errors only in their own stacks", async () => {
