@@ -250,8 +250,8 @@ const EVENTS: readonly Mutant[] = [
     it: "has no events for what is removed",
     edits: [
       edit("events/commit-events.ts", {
-        find: "drafts.push(draftOf(change, find));",
-        replace: 'if (change.action !== "remove") drafts.push(draftOf(change, find));',
+        find: "drafts.push(stack === undefined",
+        replace: 'if (change.action !== "remove") drafts.push(stack === undefined',
       }),
     ],
   },
