@@ -58,7 +58,7 @@ function firstExpiry(view: ReadTx, { id, options, stack }: Deploy, now: UnixMs):
       `stack ${stack} ${found} and has no expiry: --expires would schedule its data for deletion, so choose another name, or add --force-expiry`,
     );
   const sinceMs = found === undefined ? Math.max(1, now - CLOCK_SKEW_MS) : 0;
-  return withMeta(StackExpiry.create({ id: `${id}-expiry`, stack, sinceMs, externalVolumes }));
+  return withMeta({ ...StackExpiry.create({ id: `${id}-expiry`, stack, sinceMs }), externalVolumes });
 }
 
 function withContents(expiry: NormalizedExpiry, { options, specs, stack }: Deploy): NormalizedExpiry {
