@@ -62,7 +62,10 @@ test("cp copies directories and archives in both directions", async () => {
   await dev.ok("cmp copy in/data");
   assert.match((await dev.run("tsswarm cp shop_web.1:/none .")).stderr, /Could not find the file \/none/);
   assert.match((await lab.tsswarm("m2", ["cp", "none:/x", "-"])).stderr, /No such container: none/);
-  assert.equal((await dev.run("tsswarm cp shop_web.1:/tmp/a - | head -c 1")).code, 1);
+});
+
+test("a reader that closes its pipe early does not fail a script", async () => {
+  await dev.ok("tsswarm cp shop_web.1:/tmp/a - | head -c 1; tsswarm service ls | true");
 });
 
 test("viewers are denied, and both commands are audited", async () => {

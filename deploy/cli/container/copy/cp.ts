@@ -48,14 +48,11 @@ export function addCp(command: Command, context: Context): void {
         }
       };
       const copy = { ...flags, container, files, inside, counted, outside: linuxPath(source === null ? from : to) };
-      // A closed pipe ends the process at once, and must not look like a complete copy.
-      context.exit(1);
       try {
         await (source === null ? copyIn : copyOut)(context, copy);
       } finally {
         if (from === "-") releaseInput(context);
       }
-      context.exit(0);
       if (flags.quiet !== true && to !== "-" && context.stdout.isTTY === true)
         warn(context, `Successfully copied ${printDecimalBytes(sizeBytes)} to ${to}`);
     });

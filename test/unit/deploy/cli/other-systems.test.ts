@@ -59,7 +59,7 @@ async function cp(words: readonly string[], members: readonly string[] = []): Pr
   };
   const command = new Command();
   const client = { containers: () => Promise.resolve(containers), isLimitedUser: () => Promise.resolve(false) };
-  windows.addCp(command, { ...client, stdout: {}, exit: () => undefined } as unknown as Context);
+  windows.addCp(command, { ...client, stdout: {} } as unknown as Context);
   await command.parseAsync(words, { from: "user" });
   return received;
 }
