@@ -38,7 +38,9 @@ export class OneOffRelay {
     const { existing } = this.#unit;
     if (existing.kind !== "created") return this.#unit.lost();
     const { container } = existing;
-    const { size } = await abortable(this.#client.promise, signal);
+    const { resumes, size } = await abortable(this.#client.promise, signal);
+    // A power failure can erase the record of the first container.
+    if (resumes) throw streamLost();
     const session = await container.attach({ stdin: true, stallTimeoutMs: STALL_TIMEOUT_MS }, signal);
     try {
       if (size !== undefined) container.resize(size);

@@ -61,7 +61,8 @@ export function isAwaitedWriter(tx: ReadTx, task: NormalizedTask): boolean {
   const service = tx.services.get(task.serviceId);
   const node = tx.nodes.get(task.nodeId);
   if (service === undefined || node === undefined || isGlobal(service.spec) || !mayRun(task)) return false;
-  if (exclusiveMounts(service.spec, task.spec.container.mounts).length === 0) return false;
+  const exclusive = task.spec.oneOff?.claims ?? exclusiveMounts(service.spec, task.spec.container.mounts);
+  if (exclusive.length === 0) return false;
   return isAwaitedHost(tx, service, node) || (wantsToRun(task.desiredState) && waitsForVolumes(tx, service));
 }
 

@@ -42,6 +42,7 @@ import { type Requester, expireNow, expiryOf, putExpiry } from "./expiry.ts";
 import { plannedExpiry } from "./plan-expiry.ts";
 import { STACK_EXPIRY, hasExpired } from "../../../proto/model/service/expiry.ts";
 import { limitedUser } from "../../../proto/model/users/permissions.ts";
+import { isOneOff } from "../../../proto/model/service/one-off.ts";
 
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
   /** Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it. */
@@ -139,7 +140,8 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
       else if (members.length === 0 && keepsData) throw notFound(`nothing found in stack: ${stack}`);
       const steps = members.map((member, at) => {
         const spec = keepsData ? tx.services.get(member.objectId)?.spec : undefined;
-        return { step: newStep(id, at, { ...member, action: Action.REMOVE, specBefore: spec && dataRecordOf(spec) }) };
+        const specBefore = spec === undefined || isOneOff(spec) ? undefined : dataRecordOf(spec);
+        return { step: newStep(id, at, { ...member, action: Action.REMOVE, specBefore }) };
       });
       return { deployment: nextDeployment(tx, { ...info, isRemoval: true }), steps };
     });

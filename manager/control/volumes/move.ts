@@ -18,6 +18,7 @@ import { GROUP_MOVES, VOLUME_JOBS } from "../../../proto/model/volume/features.t
 import { isMoveActive, volumesText, CANCELLED } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
+import { isOneOff } from "../../../proto/model/service/one-off.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, hostOf, isHome } from "../../volumes/copies.ts";
@@ -117,6 +118,12 @@ function movesOf(tx: ReadTx, { fromRef, name }: CancelVolumeMoveRequest): readon
   return moves.filter((move) => isMoveActive(move) && move.volumes.includes(name));
 }
 
+/** Other tasks start again after a move, but a one-off command would stay half done. */
+function whyInterrupts({ members }: MoveGroup): string | undefined {
+  const name = members.find(({ service }) => isOneOff(service.spec))?.service.spec.name;
+  return name && `that would stop a one-off command: wait until it has exited, or run "tsswarm service rm ${name}"`;
+}
+
 function checked(
   tx: ReadTx,
   request: Request,
@@ -137,6 +144,7 @@ function checked(
   const reason =
     explainLost(tx, copyOn(tx, source, name)) ??
     whyStuck(tx, group) ??
+    whyInterrupts(group) ??
     whyUnfit(tx, group, target) ??
     whyNotTogether(group.volumes, allowsGroups);
   if (reason === undefined) return { group, target };

@@ -3,7 +3,7 @@
 import { childSignal } from "../../../../proto/base/abort.ts";
 import { type ErrorCode, SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import type { RunServiceRequest, RunStatus } from "../../../../proto/gen/one-off.ts";
-import type { StreamFrame, StreamOpen, TerminalSize } from "../../../../proto/gen/streams.ts";
+import type { StreamFrame, TerminalSize } from "../../../../proto/gen/streams.ts";
 import { type NormalizedTask, normalizeTask } from "../../../../proto/model/objects.ts";
 import { ONE_OFF } from "../../../../proto/model/service/one-off.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
@@ -92,9 +92,9 @@ function checkDetached({ desiredState, status }: NormalizedTask): undefined {
 
 /** Always connects to the same task, because connecting to another would start the command again. */
 function connect(client: OperationClient, taskId: string, { size, stream }: RunRequest): Promise<number> {
-  const value: StreamOpen = { taskId, kind: { $case: "run", value: { size } } };
+  let resumes = false;
   async function* requests(signal: AbortSignal): AsyncGenerator<StreamFrame> {
-    yield { frame: { $case: "open", value } };
+    yield { frame: { $case: "open", value: { taskId, kind: { $case: "run", value: { size, resumes } } } } };
     yield* stream.outgoing(signal);
   }
   async function* open(): AsyncGenerator<StreamFrame> {
@@ -106,6 +106,7 @@ function connect(client: OperationClient, taskId: string, { size, stream }: RunR
         signal,
       )) {
         if (frame?.$case === "error") throw new SwarmError(frame.value.code as ErrorCode, frame.value.message);
+        resumes = true;
         yield { frame };
       }
     } finally {

@@ -43,8 +43,9 @@ test("input and output arrive exactly once over connections that lose frames", a
   let connections = 0;
   const control: CommandSetup["control"] = {
     async *exec(frames, { signal }) {
+      // The first connection breaks before the node has responded.
       assert.partialDeepStrictEqual(await frames[Symbol.asyncIterator]().next(), {
-        value: { frame: { value: { taskId: STARTING.id } } },
+        value: { frame: { value: { taskId: STARTING.id, kind: { value: { resumes: connections > 1 } } } } },
       });
       void Array.fromAsync(node.incoming(frames, signal)).catch(() => undefined);
       let left = (connections++ * 7) % 40;

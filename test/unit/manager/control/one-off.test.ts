@@ -2,18 +2,22 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { watchRun } from "../../../../manager/control/one-off/handlers.ts";
+import { runService, watchRun } from "../../../../manager/control/one-off/handlers.ts";
 import { RunLeases } from "../../../../manager/control/one-off/leases.ts";
+import { dataChanges } from "../../../../manager/control/services/data-changes.ts";
+import { isAwaitedWriter } from "../../../../manager/volumes/writers.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
 import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
-import { Mount_Type, RegistryLogin } from "../../../../proto/gen/specs.ts";
+import { type Mount, Mount_Type, RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { credentialsForPull } from "../../../../proto/model/image/registry-credentials.ts";
-import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+import { STACK_LABEL, UP_LABEL } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { MoveCluster } from "../../../support/clusters/move-cluster.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
+import { NFS, local } from "../../../support/clusters/volume-cluster.ts";
 import { shop } from "../../../support/fixtures/shop.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { Bench, HOST_BIND, SHOP, assertDenied, replicas, service } from "../users/deployer/support/bench.ts";
@@ -132,6 +136,47 @@ test("of a service and two jobs that want a volume at once, one runs at a time, 
     return task.nodeId;
   });
   assert.equal(new Set(nodes).size, 1);
+});
+
+/** Stops the service `db`, and runs a command with its volume. */
+async function runOn(mount: Mount) {
+  const cluster = new MoveCluster();
+  cluster.jobEnd = () => undefined;
+  cluster.start("db", [mount]);
+  cluster.scale("db", 0);
+  cluster.settle();
+  const deps = { clock: new ManualClock(), store: cluster.store, random: seededRandom(1) };
+  const { jobId } = await runService(deps, RunServiceRequest.create({ ref: "db", withVolumes: true }), LOCAL);
+  cluster.settle();
+  return { cluster, task: cluster.first(jobId) };
+}
+
+test("a volume can be moved only after the command", async () => {
+  const { cluster, task } = await runOn(local("data"));
+  assert.throws(() => cluster.move("data", "c"), /would stop a one-off command: .*service rm db-run-/);
+  cluster.removeService(task.serviceId);
+  cluster.move("data", "c");
+  cluster.settle();
+  assert.deepEqual(cluster.copies("data"), ["a: stale", "c: db"]);
+});
+
+test("a command on shared storage that outlives its daemon keeps the service waiting, and is not orphaned", async () => {
+  const { cluster, task } = await runOn(NFS);
+  cluster.lose(task.nodeId, true);
+  cluster.removeService(task.serviceId);
+  cluster.scale("db", 1);
+  cluster.settle();
+  assert.match(cluster.reasonOf("db"), /volume share may still be in use/);
+  assert.ok(cluster.tasksOf(task.serviceId).some((each) => isAwaitedWriter(cluster.view, each)));
+});
+
+test("after down, up does not take a new service for a renamed job", async () => {
+  const labels = { ...SHOP, [UP_LABEL]: "" };
+  const bench = await benchWith({ mounts: [local("shop_data", { volumeShared: true })] }, {}, { labels });
+  const specs = [bench.service("shop_web").spec, service({}, {}, { name: "shop_worker", labels })];
+  await run(bench);
+  await bench.remove();
+  assert.deepEqual(dataChanges(bench.fake.view, "shop", specs), []);
 });
 
 test("a deployer's job needs the stack and the grants, and obeys the limits", async () => {
