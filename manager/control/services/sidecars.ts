@@ -6,6 +6,7 @@ import { HOST_DRIVER } from "../../../proto/model/network/driver.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
 import { completionsOf, isJob, replicasOf } from "../../../proto/model/service/mode.ts";
+import { isOneOff } from "../../../proto/model/service/one-off.ts";
 import { STACK_LABEL, StepState, hasEnded, isRemoval } from "../../../proto/model/service/stack.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -49,13 +50,17 @@ export function checkUnlistedSidecars(
   { before, spec }: { readonly before?: Spec | undefined; readonly spec: Spec },
   listed: readonly string[] = [],
 ): readonly string[] {
-  const names = sidecarsOf(view, spec).flatMap(({ name }) => (listed.includes(name) ? [] : [name]));
+  const unlisted = sidecarsOf(view, spec).filter(({ name }) => !listed.includes(name));
+  const names = unlisted.map(({ name }) => name);
   if (before === undefined && names.length > 0)
     throw preconditionError(
       `${names.join(", ")} would share the network of the new service ${spec.name}: deploy them together with "tsswarm up", or run "service rm ${names.join(" ")}"`,
     );
   const isChanged = (): boolean => !equalValues([before?.task, before?.endpoint], [spec.task, spec.endpoint]);
-  return names.filter(isChanged).map((name) => `service ${name} shares its networks and ports, and restarts with it`);
+  return unlisted.filter(isChanged).map((sidecar) => {
+    const effect = isOneOff(sidecar) ? "its one-off command is stopped" : "restarts with it";
+    return `service ${sidecar.name} shares its networks and ports, and ${effect}`;
+  });
 }
 
 /** This also covers services that share only volumes. */

@@ -76,6 +76,8 @@ test("a sidecar's job joins its target, which must be running, and a target's jo
   await bench.createAsAdmin(service({}, shares, { name: "shop_side" }));
   const { id } = bench.service("shop_web");
   assert.equal((await run(bench, { ref: "shop_side" })).task?.nodeId, bench.fake.running(id)[0]?.nodeId);
+  const { warnings } = await bench.update(service({ env: ["A=1"] }), {}, bench.control);
+  assert.match(warnings.join(), /shop_side-run-\w+ shares its networks and ports, and its one-off command is stopped/);
   bench.fake.scale(id, 0);
   assert.ok((await run(bench)).task);
   await assert.rejects(run(bench, { ref: "shop_side" }), /shares the network of shop_web: start/);
