@@ -87,7 +87,10 @@ test("input and output continue exactly after the leader is killed", async () =>
   await lab.kill("m1");
   await shell("echo > killed");
   const hash = createHash("sha256").update(Array.from({ length: 2e6 }, (_, at) => `${at + 1}\n`).join(""));
-  assert.deepEqual(await ran, { code: 0, stdout: `${hash.digest("hex")}  -\n`, stderr: "" });
+  const { code, stderr, stdout } = await ran;
+  // A client that was connected to the leader says that it has switched to another manager.
+  assert.match(stderr, /^(WARNING: using tcp:.*\n)?$/);
+  assert.deepEqual([code, stdout], [0, `${hash.digest("hex")}  -\n`]);
   await lab.start("m1");
 });
 
