@@ -83,7 +83,7 @@ export async function openAgentComponents(
     containers: () => engine.list(),
     fetchSeed: async (seed, until) =>
       (await imageParts.imageProvider.provide(seedImageOf(seed), () => undefined, until)).layers,
-    removeImages: (images, until) => imageParts.images.removeExpired(images, until),
+    removeImages: (images, until) => imageParts.images.removeBuilt(images, until),
     runTestCommand: (...args) => testCommandRunner({ engine, images: imageParts.imageProvider, clock })(...args),
   });
   const resources = {

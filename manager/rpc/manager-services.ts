@@ -50,7 +50,7 @@ export function managerServices({ leadership, log, peers, store }: Deps): Manage
     admit: (context) => checkOperator(store.view(), context),
     repeatable: [...CONTROL_READS, "replicateFiles"],
     // These may list a repository.
-    slow: /backup|restore|recover/i,
+    slow: /backup|restore|recover|^(create|update|plan)Service$/i,
     checkPassed: (call, { addr, raftId }) => {
       const reported = log.members().find((member) => member.raftId === raftId)?.program;
       if (reported !== undefined) checkLeaderSupports(call, { ...reported, addr });

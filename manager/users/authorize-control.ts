@@ -4,6 +4,7 @@
 import { ControlService } from "../../proto/gen/control.ts";
 import { permissionOf, requirePermission } from "../../proto/model/users/calls.ts";
 import { limitedUser } from "../../proto/model/users/permissions.ts";
+import type { NormalizedUser } from "../../proto/model/users/user.ts";
 import { intercept, invoke } from "../../proto/rpc/intercept.ts";
 import type { ClusterControl } from "../control/cluster-control.ts";
 import type { ControlDeps } from "../control/create-control.ts";
@@ -19,12 +20,18 @@ export function authorizeControl(control: ClusterControl, deps: ControlDeps & Ad
   return intercept(ControlService, (call) => {
     const { caller } = call.context;
     if (caller.kind !== "user") return invoke(control, call);
-    const user = findUser(deps.store.view(), caller.keyHash, deps.clock.now());
     const rule = CONTROL_PERMISSIONS[call.name];
-    requirePermission(user, rule);
+    const authorized = (): NormalizedUser => {
+      const found = findUser(deps.store.view(), caller.keyHash, deps.clock.now());
+      requirePermission(found, rule);
+      return found;
+    };
+    const user = authorized();
     const context = { ...call.context, user };
     if (limitedUser(context) === undefined) return invoke(control, { ...call, context });
-    const handlers = permissionOf(rule) === "deploy" ? admitImages(deployerControl(deps, user), deps, user) : control;
+    // Admitting an image can take minutes, in which the user may lose their rights.
+    const own = intercept(ControlService, (admitted) => invoke(deployerControl(deps, authorized()), admitted));
+    const handlers = permissionOf(rule) === "deploy" ? admitImages(own, deps, user) : control;
     return invoke(restrictReads(handlers, deps, user), { ...call, context });
   });
 }

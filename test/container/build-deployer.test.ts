@@ -13,6 +13,7 @@ import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { imageRightsOf } from "../../manager/users/images/rights.ts";
 import { systemClock as clock } from "../../proto/base/clock.ts";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
+import { InventoryTag } from "../../proto/gen/blobs.ts";
 import { User, UserRole } from "../../proto/gen/users.ts";
 import { normalizeUser } from "../../proto/model/users/user.ts";
 import { BASE, type Built, openBuildNode } from "../build/support/node.ts";
@@ -33,6 +34,9 @@ const node = await openBuildNode("deployer");
 const registry = await startMockRegistry();
 after(() => registry.close());
 
+/** The tags of other managers. */
+const elsewhere: object[] = [];
+
 function imagesOf(stack: string, ...allow: string[]): RestrictedImages {
   const user = normalizeUser(
     User.fromPartial({ spec: { name: "ci", role: UserRole.DEPLOYER, stacks: [stack], allow } }),
@@ -46,7 +50,7 @@ function imagesOf(stack: string, ...allow: string[]): RestrictedImages {
       untrusted: client,
       clock,
       hostname: "m1",
-      callLeader: () => Promise.resolve(undefined),
+      callLeader: () => Promise.resolve({ found: elsewhere, granted: true } as never),
       peers: { begin: () => () => undefined, origins: none },
       proofs: new LayerProofs(clock),
       hostCredentials: none,
@@ -303,6 +307,17 @@ test("a preview uses the cache, but leaves no image, tag, cached step or cache m
   assert.deepEqual(await images(), before);
   assert.deepEqual(registry.calls(/^PUT .*fresh/), []);
   assert.equal((await node.build(step("new"))).log, "good\n");
+});
+
+test("a build replaces the tag of a manager whose clock is ahead, also when it is cached", async (t) => {
+  t.after(() => elsewhere.splice(0));
+  const name = "shop-skew:latest";
+  for (const aheadMs of [3_600_000, 7_200_000]) {
+    const tag = InventoryTag.create({ tag: name, isLocal: true, taggedAtMs: Date.now() + aheadMs });
+    elsewhere[0] = { nodeId: "m2", hostname: "m2", tag: { ...tag, stacks: ["shop"] } };
+    await buildAs("shop", `FROM ${BASE}\nLABEL skew=1`, { output: { kind: "image", tags: [name] } });
+    assert.equal((await imagesOf("shop").tags.held(name, t.signal))[0]?.hostname, "m1");
+  }
 });
 
 test("a tag keeps its stacks through a restart, until it moves to another image", async () => {

@@ -13,7 +13,7 @@ import type { ImagePeers } from "./peers.ts";
 export interface ReceiveOptions {
   readonly store: Pick<
     ImageStore,
-    "digests" | "find" | "inherit" | "manifest" | "ownership" | "pull" | "remove" | "tag" | "untag"
+    "digests" | "find" | "inherit" | "manifest" | "ownership" | "pull" | "remove" | "removeBuilt" | "tag" | "untag"
   >;
   readonly peers: Pick<ImagePeers, "begin" | "origins">;
   readonly clock: Clock;
@@ -40,11 +40,11 @@ async function remove(
   { digest, name, removal }: ImageOpen,
   signal: AbortSignal,
 ): Promise<void> {
+  if (name.includes("@")) return store.removeBuilt([{ digest, tag: "" }], signal);
   const found = store.ownership(name);
   if (found === undefined || found.id !== store.ownership(digest)?.id) return;
   if (removal?.keepsImage === true) await store.untag(name);
-  else if (!name.includes("@")) await store.remove(name, { force: false }, signal);
-  else if (found.tags.length === 0) await store.remove(found.id, { force: false }, signal);
+  else await store.remove(name, { force: false }, signal);
 }
 
 async function* receive(

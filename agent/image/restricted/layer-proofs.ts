@@ -36,10 +36,31 @@ export class LayerProofs {
     this.#clock = clock;
   }
 
+  /** Accepts the layers of an image that its user has access to. This spares a new leader from downloading them all. */
+  async assume(
+    origin: Origin,
+    digest: string,
+    read: () => Promise<{ readonly layers: readonly ListedLayer[] }>,
+  ): Promise<void> {
+    const key = `${origin.repository} ${digest}`;
+    if (this.#isProven(key)) return;
+    try {
+      for (const layer of (await read()).layers) this.#proven.set(keyOf(origin, layer), true);
+      this.#proven.set(key, true);
+    } catch (error) {
+      // The registry may have deleted that image. Its layers are then downloaded like any others.
+      if (!isSwarmError(error)) throw error;
+    }
+  }
+
+  #isProven(key: string): boolean {
+    return key.startsWith(OFFICIAL) || this.#proven.has(key);
+  }
+
   /** A download outlives its caller, so that a request that timed out succeeds when it is repeated. */
   async prove(userId: string, origin: Origin, layer: ListedLayer): Promise<void> {
-    const key = `${origin.repository} ${layer.blob.digest} ${layer.diffId}`;
-    if (key.startsWith(OFFICIAL) || this.#proven.has(key)) return;
+    const key = keyOf(origin, layer);
+    if (this.#isProven(key)) return;
     const { pending, slots } = cached(this.#ofUser, userId, () => ({
       slots: new Semaphore(DOWNLOADS_MAX),
       pending: new Map<string, Promise<void>>(),
@@ -57,6 +78,10 @@ export class LayerProofs {
       }
     });
   }
+}
+
+function keyOf({ repository }: Origin, { blob, diffId }: ListedLayer): string {
+  return `${repository} ${blob.digest} ${diffId}`;
 }
 
 async function check(origin: Origin, { blob, diffId }: ListedLayer, signal: AbortSignal): Promise<void> {

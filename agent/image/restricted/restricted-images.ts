@@ -1,7 +1,7 @@
 // The managers' images and the registries as one deployer may use them. proto/model/users/images.ts has the rules.
 
-import { withDeadline, abortable, childSignal } from "../../../proto/base/abort.ts";
-import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { withDeadline, abortable } from "../../../proto/base/abort.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { type ImageReference, parseImageReference } from "../../../proto/model/image/reference.ts";
 import {
@@ -56,7 +56,11 @@ export class RestrictedImages {
 
   /** Like `claim`, but also respects whoever assigned these tags last on another manager. */
   async claimEverywhere(tags: readonly string[], signal: AbortSignal): Promise<TagStacks> {
-    for (const name of tags) this.rights.claim(name, (await this.tags.held(name, signal))[0]?.tag);
+    for (const name of tags) {
+      const latest = (await this.tags.held(name, signal))[0]?.tag;
+      this.rights.claim(name, latest);
+      if (latest !== undefined) this.#options.images.tagClock.observe(latest);
+    }
     return this.claim(tags);
   }
 
@@ -74,14 +78,10 @@ export class RestrictedImages {
   }
 
   /** Throws PermissionDenied unless the registry serves the image to the user. */
-  async verify({ image, logins, timeoutMs, ...query }: ServedImageQuery, parent: AbortSignal): Promise<ServedImage> {
-    const { clock } = this.#options;
+  async verify({ image, logins, deployed, ...query }: ServedImageQuery, parent: AbortSignal): Promise<ServedImage> {
+    const { clock, proofs } = this.#options;
     const reference = parseImageReference(image);
     const limit = { clock, ms: VERIFY_MS, what: `the request to ${reference.domain}`, parent };
-    using wait = childSignal(parent);
-    const slow = `the layers of ${image} are still being downloaded to verify them: run the command again`;
-    const cancel =
-      timeoutMs === undefined ? undefined : clock.after(timeoutMs, () => wait.abort(preconditionError(slow)));
     try {
       const { layers, origin, ...served } = await withDeadline(limit, async (signal) => {
         const all = [...logins, ...(await this.logins(reference, signal))];
@@ -89,12 +89,15 @@ export class RestrictedImages {
         const digest = reference.digest ?? (await registry.resolve(signal)).digest;
         return { digest, origin: registry, ...(await verifyServed({ ...query, digest, registry }, signal)) };
       });
-      await this.verifyLayers(origin, layers, wait.signal);
+      if (deployed !== undefined) {
+        const earlier = { ...query, digest: deployed, registry: origin };
+        await proofs.assume(origin, deployed, () => withDeadline(limit, (signal) => verifyServed(earlier, signal)));
+      }
+      await this.verifyLayers(origin, layers, parent);
+      await proofs.assume(origin, served.digest, () => Promise.resolve({ layers }));
       return served;
     } catch (error) {
-      throw wait.signal.aborted || !isSwarmError(error) ? error : imageDenied(this.rights.user, image, error);
-    } finally {
-      cancel?.();
+      throw parent.aborted || !isSwarmError(error) ? error : imageDenied(this.rights.user, image, error);
     }
   }
 

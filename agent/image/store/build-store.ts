@@ -245,7 +245,7 @@ export class LayerLease implements AsyncDisposable {
       (naming.tagStacks === undefined || equalValues(naming.tagStacks[tag], known.tagStacks?.[tag]));
     const isRecorded = Object.keys(naming.tagStacks ?? {}).every((key) => known?.tagStacks?.[key] !== undefined);
     if (known !== undefined && isRecorded && naming.tags.every(isNamed)) {
-      const renewed = { ...naming, atMs: this.#storage.clock.now() };
+      const renewed = { ...naming, atMs: this.#storage.tagClock.now(naming.tags) };
       // A deployer may have assigned the tags on another manager in the meantime.
       if (naming.tagStacks !== undefined && naming.isDryRun !== true)
         await this.#storage.change((images) => withTags(images, images.get(id) ?? known, naming.tags, renewed));

@@ -17,6 +17,7 @@ import type { Descriptor } from "../content.ts";
 import { contentOf } from "./image-metadata.ts";
 import { ImageIndex, type Images, type StoredImage } from "./image-index.ts";
 import { LayerStore } from "./layer-store.ts";
+import { TagClock } from "./tag-clock.ts";
 
 /** How long an idle worker thread is retained. */
 const WORKER_IDLE_MS = 5_000;
@@ -60,6 +61,7 @@ export class ImageStorage {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly tagClock: TagClock;
   readonly content: ContentStore;
   readonly layers: LayerStore;
   readonly #index: ImageIndex;
@@ -81,6 +83,7 @@ export class ImageStorage {
     const { dir, clock, random, logger, storage = OVERLAY } = options;
     this.dir = dir;
     this.clock = clock;
+    this.tagClock = new TagClock(clock);
     this.random = random;
     this.logger = logger;
     this.#keptLayers = options.keptLayers;

@@ -244,6 +244,10 @@ export class ImageStore {
     return { id: found.image.id, tags };
   }
 
+  get tagClock(): ImageStorage["tagClock"] {
+    return this.#storage.tagClock;
+  }
+
   metadata(id: string): ImageMetadata | undefined {
     return this.#storage.images.get(id);
   }
@@ -356,7 +360,7 @@ export class ImageStore {
     };
   }
 
-  removeExpired(built: readonly BuiltImage[], signal: AbortSignal): Promise<void> {
+  removeBuilt(built: readonly BuiltImage[], signal: AbortSignal): Promise<void> {
     const { inUse, named = () => [], needed = () => Promise.resolve([]) } = this.#options;
     return removeExpiredImages({ inUse, named, needed, storage: this.#storage }, built, signal);
   }
@@ -421,7 +425,7 @@ export class ImageStore {
   /** Adds a tag, moving it from any other image that has it. Rejects with NotFound or InvalidArgument. */
   async tag(ref: string, target: string, tagStacks?: TagStacks): Promise<void> {
     const tag = parseNewTag(target);
-    const naming = { tagStacks, atMs: this.#options.clock.now() };
+    const naming = { tagStacks, atMs: this.tagClock.now([tag]) };
     await this.#storage.change((images) => withTags(images, requireImage(images, ref).image, [tag], naming));
   }
 

@@ -134,7 +134,7 @@ export class ImageIngester {
           renamed = [...images.values()]
             .filter((other) => other.id !== image.id)
             .flatMap((other) => other.tags.filter((tag) => tags.includes(tag)).map((tag) => ({ tag, id: other.id })));
-          return withTags(images, image, tags, { ...arrival, atMs: now });
+          return withTags(images, image, tags, { ...arrival, atMs: storage.tagClock.now(tags) });
         });
         return { id: image.id, renamed };
       });

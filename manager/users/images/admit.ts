@@ -31,7 +31,7 @@ import {
 } from "../../../proto/model/users/images.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { Store } from "../../store/store.ts";
-import { isDeployed, nameOf } from "./deployed.ts";
+import { deployedDigest, isDeployed, nameOf } from "./deployed.ts";
 import { claimTag, namingStack } from "./names.ts";
 import { imageRightsOf } from "./rights.ts";
 import { PLANNED_DIGEST } from "../../../proto/model/image/project-files.ts";
@@ -60,7 +60,6 @@ export class Admission {
   readonly #logins: readonly RegistryLogin[];
   readonly #signal: AbortSignal;
   readonly #isDryRun: boolean;
-  readonly #timeoutMs: number | undefined;
   readonly #pins = new Map<string, Promise<Pin>>();
   readonly #lookups = new Semaphore(LOOKUPS_AT_ONCE);
 
@@ -72,15 +71,12 @@ export class Admission {
       readonly logins: readonly RegistryLogin[];
       readonly signal: AbortSignal;
       readonly dryRun?: boolean;
-      /** See ServedImageQuery. */
-      readonly timeoutMs?: number;
     },
   ) {
     this.#deps = deps;
     this.#user = request.user;
     this.#logins = request.logins;
     this.#signal = request.signal;
-    this.#timeoutMs = request.timeoutMs;
     this.#isDryRun = request.dryRun === true;
   }
 
@@ -173,7 +169,7 @@ export class Admission {
       variant: "",
     }));
     const logins = sent === undefined ? [] : [{ ...sent, registry }];
-    const query = { image, logins, targets, architectures, timeoutMs: this.#timeoutMs };
+    const query = { image, logins, targets, architectures, deployed: deployedDigest(store.view(), user, image) };
     return verifyImage(imageRightsOf(store, user), query, this.#signal);
   }
 }

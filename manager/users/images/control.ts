@@ -25,9 +25,6 @@ import type { StackObstacle } from "../../../proto/gen/stacks.ts";
 import { PLANNED_DIGEST } from "../../../proto/model/image/project-files.ts";
 import { imageDigestOf, withPinnedImage } from "../../../proto/model/image/service-image.ts";
 
-/** Shorter than the timeout of a unary call. */
-const LAYERS_MS = 45_000;
-
 /** `control` checks everything else, including that the user owns the service. */
 export function admitImages(
   control: ClusterControl,
@@ -45,7 +42,7 @@ export function admitImages(
     if (before !== undefined) requireStack(user, before.labels[STACK_LABEL]);
     else if (!ownsStack(user, spec.labels[STACK_LABEL]))
       throw denied(user, `may not create service ${spec.name} without ${stackLabelHint(user)}`);
-    const admission = new Admission(deps, { user, logins: logins?.logins ?? [], signal, timeoutMs: LAYERS_MS });
+    const admission = new Admission(deps, { user, logins: logins?.logins ?? [], signal });
     return { ...request, spec: await admission.admit(spec, before) };
   };
   return {

@@ -1,7 +1,7 @@
 // The services of a deployer's stacks, and the images that they have been given, by the deployer or by an admin.
 
 import { type ServiceImage, imagesOf } from "../../../proto/model/image/mounted-images.ts";
-import { tagOfImage } from "../../../proto/model/image/reference.ts";
+import { tagOfImage, repositoryOfImage } from "../../../proto/model/image/reference.ts";
 import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
@@ -29,4 +29,14 @@ export function isDeployed(view: ReadTx, user: NormalizedUser, wanted: ServiceIm
       imagesOf(task.container).some(isSame),
     ),
   );
+}
+
+/** The digest that the user's services last got from this image's repository. */
+export function deployedDigest(view: ReadTx, user: NormalizedUser, image: string): string | undefined {
+  const latest = ownServices(view, user)
+    .toSorted((a, b) => b.meta.version - a.meta.version)
+    .flatMap(({ spec }) => imagesOf(spec.task.container))
+    // The digest of project files is not verified.
+    .find((each) => each.files === undefined && repositoryOfImage(each.image) === repositoryOfImage(image));
+  return latest && imageDigestOf(latest);
 }

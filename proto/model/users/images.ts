@@ -56,8 +56,8 @@ export interface ServedImageQuery {
   readonly targets: readonly (Platform & { readonly variant: string })[];
   /** The architectures whose layers are verified too. Defaults to all of `targets`. */
   readonly architectures?: readonly string[];
-  /** How long the caller can wait for that. */
-  readonly timeoutMs?: number | undefined;
+  /** The digest of an image in the same repository that the user already runs. Its layers need no verification. */
+  readonly deployed?: string | undefined;
 }
 
 /** An image that a registry has served to the user. */

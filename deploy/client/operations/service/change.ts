@@ -8,7 +8,7 @@ import { type OnProgress, type OperationClient, reportWarnings } from "../../ope
 import { retryOnConflict } from "../../retry-conflict.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
 import { type ConvergeProgress, convergeService } from "./converge.ts";
-import type { ImageKept } from "./images.ts";
+import { type ImageKept, specCall } from "./images.ts";
 import type { ConvergeRequest } from "./progress/tracker.ts";
 
 export interface ChangeRequest {
@@ -43,7 +43,7 @@ export async function changeService(
       knowsUserns: true,
       knowsApparmor: true,
     });
-    return control.updateService({ ...request, ...(await change(service)) }, { signal: client.signal });
+    return control.updateService({ ...request, ...(await change(service)) }, specCall(client));
   });
 }
 

@@ -6,7 +6,7 @@ import { withPinnedImage } from "../../../../proto/model/image/service-image.ts"
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type ChangeRequest, type ServiceProgress, followChange } from "./change.ts";
-import { type ImageKept, UNPINNED } from "./images.ts";
+import { type ImageKept, UNPINNED, specCall } from "./images.ts";
 import { type TaskPlan, planService } from "./plan.ts";
 import { type ImageOptions, prepareSpecs } from "./prepare.ts";
 
@@ -25,7 +25,7 @@ export async function createService(
   onProgress: OnProgress<ServiceProgress>,
 ): Promise<NormalizedService> {
   const prepared = await prepare(client, request, onProgress);
-  const response = await (await client.control()).createService(prepared, { signal: client.signal });
+  const response = await (await client.control()).createService(prepared, specCall(client));
   return followChange(client, { ...response, detach: request.detach }, onProgress);
 }
 

@@ -5,6 +5,8 @@ import type { ResolveImageRequest, ResolveImageResponse } from "../../../../prot
 import type { ImageVolumes, RegistryLogin, ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
 import { type VolumesLookup, VOLUMES_LOOKUP_MS, lookUpImageVolumes } from "../../../../proto/rpc/image-volumes.ts";
+import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
+import type { CallOptions } from "../../../../proto/rpc/methods.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type CredentialEnv, findCredentials } from "../registry/credentials.ts";
 
@@ -20,6 +22,11 @@ export const UNPINNED: Pinned = { digest: "", platforms: [] };
 export interface ImageKept {
   readonly kind: "image-kept";
   readonly image: string;
+}
+
+/** The options of a call that carries a spec. The leader may first have to download the layers of a deployer's image. */
+export function specCall({ signal }: OperationClient): CallOptions {
+  return { signal, timeoutMs: LONG_TIMEOUT_MS };
 }
 
 /** Throws InvalidArgument for an invalid name. */

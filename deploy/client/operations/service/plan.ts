@@ -8,6 +8,7 @@ import {
 } from "../../../../proto/gen/control.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { OperationClient } from "../../operation.ts";
+import { specCall } from "./images.ts";
 
 export interface TaskPlan extends PlanServiceResponse {
   /** Host names by node ID. */
@@ -22,7 +23,7 @@ export const TASK_ACTIONS: Readonly<Record<PlannedTask_Action, { readonly sign: 
 };
 
 export async function planService(client: OperationClient, change: PlanServiceRequest): Promise<TaskPlan> {
-  return withNodeNames(client, await (await client.control()).planService(change, { signal: client.signal }));
+  return withNodeNames(client, await (await client.control()).planService(change, specCall(client)));
 }
 
 export async function withNodeNames(client: OperationClient, plan: PlanServiceResponse): Promise<TaskPlan> {

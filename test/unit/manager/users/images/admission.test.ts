@@ -3,10 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isNodeLocal } from "../../../../../agent/image/registry/address-rule.ts";
+import { authorizeControl } from "../../../../../manager/users/authorize-control.ts";
 import { trustsRegistry } from "../../../../../manager/users/images/rights.ts";
+import { systemClock } from "../../../../../proto/base/clock.ts";
 import { Mount_Type, type RegistryLogin } from "../../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { SetRegistryLoginRequest } from "../../../../../proto/gen/control.ts";
+import { User } from "../../../../../proto/gen/users.ts";
 import { CredentialState } from "../../../../../proto/model/image/registry-credentials.ts";
 import { normalizeServiceSpec } from "../../../../../proto/model/objects.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
@@ -14,7 +17,7 @@ import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { loginOf, testClient } from "../../../../support/registry/client.ts";
 import { sampleIndex, TYPES, partOf, referenceTo, sampleImage } from "../../../../support/registry/sample-image.ts";
-import { BANK, type Fields, assertDenied, replicas, service } from "../deployer/support/bench.ts";
+import { BANK, SHOP, type Fields, assertDenied, replicas, service } from "../deployer/support/bench.ts";
 import { type Images, PRIVATE, PUBLIC, openImages } from "./support.ts";
 
 const SECRET = PRIVATE.root.digest;
@@ -208,4 +211,42 @@ test("nodes trust a deployer's registry only once a grant covers it", async (t) 
   assert.equal(trusts(true), false);
   bench.changeUser({ allow: [`image=${open.host}/*`] });
   assert.equal(trusts(false), true);
+});
+
+test("a new leader downloads only the layers that the deployer's services do not already run", async (t) => {
+  for (const [labels, downloads] of [
+    [SHOP, 0],
+    [BANK, 1],
+  ] as const) {
+    const images = await openImages(t);
+    const { bench, open } = images;
+    const [base, added] = [Buffer.alloc(1_024), Buffer.alloc(2_048)];
+    const [first, second] = [sampleImage({ layers: [base] }), sampleImage({ layers: [base, added] })];
+    open.content.add("app", "1", first);
+    open.content.add("app", "2", second);
+    await bench.createAsAdmin(service({ image: `${open.host}/app:1`, imageDigest: first.root.digest }, {}, { labels }));
+    await run(images, { image: `${open.host}/app:2` });
+    const counts = second.blobs.slice(1).map(({ digest }) => open.calls(new RegExp(digest)).length);
+    assert.deepEqual(counts, [downloads, 1]);
+  }
+});
+
+test("a deployer whose credential is revoked while their image is verified creates nothing", async (t) => {
+  const { bench } = await openImages(t);
+  const setKey = (keyHash: string): void => {
+    const { credentials } = User.fromPartial({ credentials: [{ keyHash, expiresAtMs: Date.now() + 60_000 }] });
+    bench.fake.commit((tx) => tx.users.update({ ...bench.user, credentials }));
+  };
+  const verifyImage = (): Promise<unknown> => {
+    setKey("rotated");
+    return Promise.resolve({ digest: SECRET, platforms: [] });
+  };
+  setKey("key");
+  const control = authorizeControl(bench.control, {
+    store: bench.fake.store,
+    clock: systemClock,
+    verifyImage,
+  } as never);
+  const context = { ...LOCAL, caller: { kind: "user", keyHash: "key" } } as never;
+  await assert.rejects(control.createService({ spec: service() }, context), { code: "Unauthenticated" });
 });
