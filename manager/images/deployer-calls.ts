@@ -11,15 +11,24 @@ import { findNode } from "../control/nodes/nodes.ts";
 import type { SharingCall } from "../dispatcher/images/sources.ts";
 import { BuildLeases } from "../users/images/build-leases.ts";
 import { trustsRegistry } from "../users/images/rights.ts";
-import { type TransferDeps, transferImage } from "./transfer.ts";
+import { type TransferDeps, awaitReports, transferImage } from "./transfer.ts";
 
 export type DeployerImageHandlers = Omit<Handlers<ImageSourcesService>, SharingCall>;
 
 const COPIES_MS = 10_000;
+/** How long a new leader waits for the managers' tags. The one that it replaces may never report. */
+const TAGS_MS = 5_000;
 
 export function deployerImageHandlers(deps: TransferDeps): DeployerImageHandlers {
   const { clock, sources, store } = deps;
   const leases = new BuildLeases(clock);
+  const startMs = clock.monotonicMs();
+  const hasTags = (): boolean =>
+    clock.monotonicMs() - startMs >= TAGS_MS ||
+    store
+      .view()
+      .nodes.all()
+      .every(({ id, role }) => role !== NodeRole.MANAGER || sources.takesPart(id));
   const requireManager = (caller: Caller): string => {
     if (caller.kind === "node" && store.view().nodes.get(caller.nodeId)?.role === NodeRole.MANAGER)
       return caller.nodeId;
@@ -31,10 +40,11 @@ export function deployerImageHandlers(deps: TransferDeps): DeployerImageHandlers
       requireManager(caller);
       return Promise.resolve({ granted: leases.update(request) });
     },
-    listTags: ({ tag: name }, { caller }) => {
+    listTags: async ({ tag: name }, { caller, signal }) => {
       const callerId = requireManager(caller);
+      await awaitReports(deps, signal, hasTags);
       const others = sources.locations.managerTags().filter(({ nodeId }) => nodeId !== callerId);
-      return Promise.resolve({ found: others.filter(({ tag }) => name === "" || tag.tag === name) });
+      return { found: others.filter(({ tag }) => name === "" || tag.tag === name) };
     },
     remove: async ({ digest, keepsImage, name, nodeId }, { caller, signal }) => {
       requireManager(caller);

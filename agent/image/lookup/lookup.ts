@@ -3,10 +3,12 @@
 // resolved by its registry. If that fails, a service never switches to a copy that may be older than the image it runs.
 
 import { errorText, preconditionError } from "../../../proto/base/errors.ts";
+import type { TagOnNode } from "../../../proto/gen/blobs.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../../proto/gen/local.ts";
 import type { LocalImage } from "../../../proto/gen/specs.ts";
 import { parseImageReference, registryOfImage, tagOfImage } from "../../../proto/model/image/reference.ts";
 import { isSameTag, localImageWarning } from "../../../proto/model/image/service-image.ts";
+import { EVERY_STACK } from "../../../proto/model/users/images.ts";
 import type { Descriptor } from "../content.ts";
 import type { ImageStore } from "../store/image-store.ts";
 import { type ClusterNames, localElsewhere, localImageAt } from "./local-names.ts";
@@ -52,7 +54,8 @@ export class ImageLookup {
     // An image may have several digests. The one in the name takes precedence.
     if (held?.from === "here") {
       const found = await this.#local(name, named ?? held.digest, signal);
-      return { ...found, warning: found.warning || (await this.#surpriseOf(found, request)) };
+      const warning = found.warning || (await this.#surpriseOf(found, request));
+      return { ...found, warning: warning || (await this.#newerElsewhere(name, found, signal)) };
     }
     const [elsewhere] =
       held === undefined && latest === undefined ? await localElsewhere(this.#options, { name, current }, signal) : [];
@@ -88,13 +91,12 @@ export class ImageLookup {
   ): Promise<ResolveImageResponse | "pushed" | undefined> {
     const tag = tagOfImage(name);
     const all = (tag === undefined ? undefined : await this.#options.assignments?.(tag, signal)) ?? [];
+    const running = current?.local !== undefined && isSameTag(current.image, name) ? current : undefined;
+    if (running !== undefined && isAheadOf(running, all))
+      return onlyIfRebuilt === true ? UNPINNED : { ...answerWith(running), warning: say.localElsewhere(running) };
     if (all[0]?.nodeId === undefined) return undefined;
     const [found] = localImageAt(name, all[0]).map(answerWith);
     if (found === undefined) return "pushed";
-    const running = current?.local !== undefined && isSameTag(current.image, name) ? current : undefined;
-    // The manager with the latest assignment may be down.
-    if (running && mayBeEarlierBuild(found, running) && !all.some(({ hostname }) => hostname === running.local?.node))
-      return undefined;
     if (onlyIfRebuilt !== true) return found;
     return running === undefined || running.digest === found.digest
       ? UNPINNED
@@ -130,6 +132,17 @@ export class ImageLookup {
       return "";
     if (mayBeEarlierBuild(found, current)) return say.leavesOtherBuild(current);
     return (await this.#isLocal(current)) ? "" : say.leavesRegistry(current);
+  }
+
+  /** An admin gets this manager's image, even if a deployer has since built the name on another. */
+  async #newerElsewhere(name: string, { local }: ResolveImageResponse, signal: AbortSignal): Promise<string> {
+    const wanted = tagOfImage(name);
+    if (wanted === undefined || local === undefined || this.#options.assignments !== undefined) return "";
+    const newer = (await this.#options.findTag(wanted, signal)).find(
+      ({ tag }) =>
+        tag !== undefined && tag.createdAtMs > local.createdAtMs && tag.stacks.some((each) => each !== EVERY_STACK),
+    );
+    return newer === undefined ? "" : say.newerElsewhere(name, newer);
   }
 
   async #isLocal({ digest, local }: PinnedImage): Promise<boolean> {
@@ -169,6 +182,15 @@ export class ImageLookup {
     const { hostname, images } = this.#options;
     return { node: hostname, createdAtMs: (await images.inspect(name)).createdAtMs };
   }
+}
+
+/** Whether the image was built after all these assignments, by a manager that reports none and may be down. */
+function isAheadOf({ local }: PinnedImage, assignments: readonly TagOnNode[]): boolean {
+  const isEarlier = ({ hostname, tag }: TagOnNode): boolean =>
+    hostname !== local?.node &&
+    tag?.isLocal === true &&
+    (tag.taggedAtMs ?? tag.createdAtMs) < (local?.createdAtMs ?? 0);
+  return assignments.length > 0 && assignments.every(isEarlier);
 }
 
 /** Another manager may still have an earlier build under the name. */

@@ -56,6 +56,10 @@ export function leavesOtherBuild({ image, local }: PinnedImage): string {
   return `the service switches from the image ${image} on ${local?.node ?? ""} to this node's image of that name, which is not newer.`;
 }
 
+export function newerElsewhere(name: string, { hostname }: { readonly hostname: string }): string {
+  return `using this node's image ${name}, although a deployer built a newer one on ${hostname}. To run that one, deploy through ${hostname}.`;
+}
+
 export function leavesRegistry({ image }: PinnedImage): string {
   return `the service switches to the image ${image} that was built, loaded or tagged on this node. To use the registry's, run "tsswarm pull ${image}" first.`;
 }

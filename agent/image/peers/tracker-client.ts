@@ -201,13 +201,17 @@ export class TrackerClient {
   readonly callLeader: CallLeader = (call, signal) => {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + ELECTION_MS;
-    const retryIf = (error: unknown): boolean =>
-      isSwarmError(error, "Unavailable", "NotLeader", "DeadlineExceeded") && clock.monotonicMs() < endMs;
+    const isOutage = (error: unknown): boolean => isSwarmError(error, "Unavailable", "NotLeader", "DeadlineExceeded");
+    const retryIf = (error: unknown): boolean => isOutage(error) && clock.monotonicMs() < endMs;
     return retry({ clock, signal, delay: ELECTION_RETRY_MS, retryIf }, async () =>
       call(await this.#connected(signal), { signal, timeoutMs: REPLY_TIMEOUT_MS }),
     ).catch((error: unknown) => {
       if (hasReason(error, "unimplemented")) return undefined;
-      throw error;
+      if (signal.aborted || !isOutage(error)) throw error;
+      // With this code, a task retries its pull.
+      throw new SwarmError("Unavailable", `this node cannot reach the cluster's leader: ${errorText(error)}`, {
+        cause: error,
+      });
     });
   };
 

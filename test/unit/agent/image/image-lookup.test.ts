@@ -7,7 +7,7 @@ import { sha256 } from "../../../../agent/image/image-config.ts";
 import { ImageLookup, type ImageLookupOptions, type LookupResult } from "../../../../agent/image/lookup/lookup.ts";
 import type { FoundImage } from "../../../../agent/image/store/api.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
-import type { TagOnNode } from "../../../../proto/gen/blobs.ts";
+import { InventoryTag, type TagOnNode } from "../../../../proto/gen/blobs.ts";
 import type { PinnedImage } from "../../../../proto/gen/local.ts";
 import { RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
@@ -355,4 +355,26 @@ test("--force follows a rebuild, but not a registry's tag or another manager's e
   assert.equal(await force(builtOn("m2", 9), "here"), "");
   assert.equal(await force(builtOn("m1", 4), "registry"), "");
   assert.equal(await force(running(), "here"), "");
+});
+
+test("an outdated tag does not replace a deployer's build whose manager is down, but a new assignment does", async () => {
+  const local = { node: "m2", createdAtMs: 20 };
+  const current = { image: "web:1", digest: sha256("running"), platforms: [], serviceId: "", local };
+  for (const [taggedAtMs, digest] of [
+    [10, current.digest],
+    [30, LOCAL],
+  ] as const) {
+    const tag = InventoryTag.create({ tag: "web:1", digest: LOCAL, isLocal: true, taggedAtMs });
+    const assignments = (): Promise<TagOnNode[]> => Promise.resolve([{ hostname: "m1", tag }]);
+    const own = lookup(SILENT, { id: "", digest: LOCAL, from: "here" }, { assignments });
+    assert.equal((await own.resolve({ ...WEB, current }, signal)).digest, digest);
+  }
+});
+
+test("warns an admin that a deployer built a newer image on another manager", async () => {
+  const tag = { ...InventoryTag.create({ tag: "web:1", isLocal: true, createdAtMs: 1 }), stacks: ["shop"] };
+  const findTag = (): Promise<TagOnNode[]> => Promise.resolve([{ hostname: "m2", tag }]);
+  const found = await lookup(SILENT, { id: "", digest: LOCAL, from: "here" }, { findTag }).resolve(WEB, signal);
+  assert.equal(found.digest, LOCAL);
+  assert.match(found.warning, /a deployer built a newer one on m2/);
 });

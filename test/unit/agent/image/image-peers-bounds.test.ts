@@ -371,3 +371,12 @@ test("reports all local images to a leader first, then changes, including the en
   again.abort(new Error("the session is over"));
   await older;
 });
+
+test("a call that finds no leader fails with the code for which a task retries its pull", async () => {
+  const clock = new ManualClock();
+  const tracker = new TrackerClient({ images: () => [], clock, logger: silentLogger });
+  const call = tracker.callLeader(() => assert.fail(), new AbortController().signal);
+  const failed = assert.rejects(call, { code: "Unavailable", message: /cannot reach the cluster's leader/ });
+  for (let second = 0; second < 40; second++) await clock.advance(1_000);
+  await failed;
+});

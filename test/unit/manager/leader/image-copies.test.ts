@@ -320,8 +320,10 @@ test("managers learn each other's tags, and workers are excluded", async (t) => 
   const calls = deployerImageHandlers({
     store: leader.store,
     sources: leader.sources,
-    clock: { monotonicMs: () => 0 },
+    // A new leader answers only once every manager has reported.
+    clock: { monotonicMs: () => 0, sleep: () => report("m2", [{ ...tag, digest: NEW }]) },
   } as never);
+  assert.equal((await calls.listTags({ tag: "" }, as("m1"))).found[0]?.tag?.digest, NEW);
   assert.equal((await calls.listTags({ tag: "" }, as("m2"))).found.length, 1);
   for (const name of ["listTags", "remove", "leaseBuildSlot"] as const) {
     assert.ok(ACCESS.imageSources[name].includes("worker"));
