@@ -61,7 +61,7 @@ import type { FoundImage, HistoryLine, Pruned, PruneOptions, PullRequest, StoreU
 import { bytesOf, type MakeRoom } from "../transfer/fetch-image.ts";
 import { usageOf } from "../cleanup/usage.ts";
 import { ProjectFileStore } from "./project-files.ts";
-import { removeExpiredImages } from "../cleanup/expired.ts";
+import { removeBuiltImages } from "../cleanup/built-images.ts";
 import type { BuiltImage } from "../../../proto/gen/volume-jobs.ts";
 
 export interface ImageStoreOptions extends Pick<ImageStorageOptions, "keptLayers" | "storage"> {
@@ -362,7 +362,7 @@ export class ImageStore {
 
   removeBuilt(built: readonly BuiltImage[], signal: AbortSignal): Promise<void> {
     const { inUse, named = () => [], needed = () => Promise.resolve([]) } = this.#options;
-    return removeExpiredImages({ inUse, named, needed, storage: this.#storage }, built, signal);
+    return removeBuiltImages({ inUse, named, needed, storage: this.#storage }, built, signal);
   }
 
   async #removeSpareTags(used: readonly StoredImage[], signal: AbortSignal): Promise<readonly string[]> {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
-import { removeExpiredImages } from "../../../../agent/image/cleanup/expired.ts";
+import { removeBuiltImages } from "../../../../agent/image/cleanup/built-images.ts";
 import { LocalVolumes } from "../../../../agent/volume/local.ts";
 import { removeHandler } from "../../../../agent/volume/remove-job.ts";
 import { systemClock as clock } from "../../../../proto/base/clock.ts";
@@ -52,7 +52,7 @@ test("an image stays if it is pulled, needed, tagged otherwise or from another b
   ];
   const storage = { clock, images, change, discard: () => [] };
   const deps = { storage, inUse: () => new Map(), named: () => [], needed: () => needs };
-  await removeExpiredImages(
+  await removeBuiltImages(
     deps as never,
     ids.map((id) => ({ tag: `${id}:1`, digest: id })),
     signal,

@@ -1,4 +1,5 @@
-// Removes the images that an expired stack built. One stays if it has another tag, a registry has it, or something uses it.
+// Removes the images that a stack built, after its expiry or a deployer's `image rm`. One stays if it has another tag, a
+// registry has it, or something uses it.
 
 import { unavailable } from "../../../proto/base/errors.ts";
 import { retry } from "../../../proto/base/retry.ts";
@@ -9,7 +10,7 @@ import { findImage, imagesByDigest } from "../store/naming.ts";
 import type { CleanerOptions } from "./cleaner.ts";
 import { type ClusterNeeds, heldImage } from "./service-images.ts";
 
-interface ExpiredImagesDeps extends Pick<CleanerOptions, "inUse" | "named" | "storage"> {
+interface BuiltImagesDeps extends Pick<CleanerOptions, "inUse" | "named" | "storage"> {
   readonly needed: ClusterNeeds;
 }
 
@@ -17,8 +18,8 @@ const RETRY = { delay: 1_000, attemptsMax: 600 };
 /** A task's container is removed shortly after the task. */
 const LINGER_MS = 3_000;
 
-export async function removeExpiredImages(
-  { inUse, named, needed, storage }: ExpiredImagesDeps,
+export async function removeBuiltImages(
+  { inUse, named, needed, storage }: BuiltImagesDeps,
   built: readonly BuiltImage[],
   signal: AbortSignal,
 ): Promise<void> {
