@@ -50,6 +50,7 @@ export async function cancelRestore(deps: BackupDeps, volume: string, signal: Ab
     checkVolumeName(volume);
     const restore = activeRestoreOf(tx, volume);
     if (restore === undefined) throw notFound(`volume ${volume} is not being restored`);
+    deps.backupAccess?.requireCancel(tx, restore);
     const sibling = groupOf(tx, restore).find(
       (each) => each.id !== restore.id && (each.phase === Phase.INSTALLING || each.phase === Phase.COMPLETE),
     );

@@ -3,6 +3,7 @@
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { MaintenanceRequest } from "../../../proto/gen/backup-maintenance.ts";
+import type { VolumeRestore } from "../../../proto/gen/backups.ts";
 import type { RestoreTestRun } from "../../../proto/gen/restore-tests.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import type { Repositories, StoredBackup } from "../../../proto/model/volume/repository.ts";
@@ -38,6 +39,8 @@ export interface BackupAccess {
   readonly stacksOf: (view: ReadTx) => (volume: string, label: string) => string | undefined;
   /** Returns the volume's stack. Throws PermissionDenied unless it is the caller's. */
   readonly requireVolume: (view: ReadTx, volume: string) => string;
+  /** Throws PermissionDenied if the restore creates a volume for another owner. */
+  readonly requireCancel: (view: ReadTx, restore: VolumeRestore) => void;
   /** Throws PermissionDenied unless the caller may run the test's command. */
   readonly requireTest: (view: ReadTx, plan: TestPlan) => void;
   /** Throws PermissionDenied unless the caller may watch and cancel it. */

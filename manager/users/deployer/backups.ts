@@ -13,7 +13,7 @@ import type { BackupAccess, BackupDeps } from "../../control/backups/types.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { abandonedCopy } from "../../volumes/backups/restores.ts";
+import { abandonedCopy, jobOf } from "../../volumes/backups/restores.ts";
 import { isByDeployer } from "../../volumes/backups/series.ts";
 import { currentCopies } from "../../volumes/backups/source.ts";
 import { hostOf } from "../../volumes/copies.ts";
@@ -71,6 +71,16 @@ function accessOf(deps: BackupDeps, user: NormalizedUser): BackupAccess {
       return (volume, label) => names.stackOf(volume, label);
     },
     requireVolume,
+    requireCancel: (view, restore) => {
+      if (currentCopies(view, restore.volume).length > 0) return;
+      // Until the volume exists, only the download has its label.
+      const work = jobOf(view, restore, "restore")?.work;
+      if (work?.$case === "restore" && ownsStack(user, work.value.labels[STACK_LABEL])) return;
+      throw denied(
+        user,
+        `may not cancel the restore of volume ${restore.volume}, which is not theirs or is already being installed: wait, or ask an admin`,
+      );
+    },
     requireTest: (view, plan) => checkTest(new Review(view, user), plan),
     requireMaintenance: ({ action }) => {
       if (action !== undefined && action.$case !== "remove")

@@ -245,3 +245,14 @@ test("an update after which a schedule cannot work says so", async (t) => {
   assert.match(await warningsOf(2), /scheduled backups of volume data may now fail: .*one copy of it on each node/);
   assert.doesNotMatch(await warningsOf(1), /backups/);
 });
+
+test("a deployer cannot cancel an admin's restore into a new volume that only has their prefix", async (t) => {
+  const cluster = await BackupCluster.open(t);
+  for (const stack of ["shop", "bank"]) cluster.addBackup({ volume: `${stack}_data`, stack });
+  for (const id of ["a", "b", "c"]) cluster.silent.add(id);
+  await cluster.ok("restore bank_data --as shop_audit --detach");
+  await cluster.fails("restore shop_audit --cancel", /may not cancel the restore/, "shop");
+  await cluster.ok("restore shop_audit --cancel");
+  await cluster.ok("restore shop_data --as shop_copy --detach", "shop");
+  await cluster.ok("restore shop_copy --cancel", "shop");
+});
