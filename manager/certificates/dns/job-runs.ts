@@ -86,9 +86,13 @@ export class DnsJobRuns {
         const statuses = tasks.filter((task) => task.jobIteration === run.iteration).map(({ status }) => status);
         if (statuses.some(({ state }) => state === TaskState.COMPLETE)) return;
         const failure = statuses.find(({ state }) => state === TaskState.FAILED || state === TaskState.REJECTED);
-        // The host's deployers see this error, and the job's own may quote its command.
-        if (failure !== undefined)
-          throw failed(errorOfTask(failure).shown, failure.state === TaskState.FAILED ? "service logs" : "service ps");
+        if (failure !== undefined) {
+          // The host's deployers see this error, and the job's own may quote its command. The task keeps the full text.
+          const { shown, text } = errorOfTask(failure);
+          throw shown === text
+            ? failed(text, "service logs")
+            : failed("its task has an error", "service ps --no-trunc");
+        }
         if (serviceOf(store.view(), run) === undefined) throw failed("its service was changed", "service ps");
         if (clock.monotonicMs() < untilMs) continue;
         const limit = `within ${DNS_LIMITS_MS.job / 60_000} minutes`;

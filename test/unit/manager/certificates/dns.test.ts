@@ -138,6 +138,20 @@ test("a failed removal is repeated", async (t) => {
   await untilClean(s, MINUTE_MS);
 });
 
+test("an error that may quote the job's command stays on its task, and the message says where", async (t) => {
+  const s = await dnsStage(t);
+  s.dns.outcome = TaskState.REJECTED;
+  await s.cluster.route("shop", {});
+  assert.match(await failure(s), /\.com: its task has an error; see `tsswarm service ps --no-trunc dns`/);
+  await s.clock.advance(10 * MINUTE_MS);
+  assert.ok(
+    s.cluster.store
+      .view()
+      .tasks.all()
+      .some(({ status }) => status.error.includes("hunter2")),
+  );
+});
+
 test("a job that fails, hangs or does not start is reported and retried", async (t) => {
   for (const [outcome, message] of [
     [TaskState.FAILED, /failed to set _acme-challenge\S+: task: non-zero exit \(2\); see `tsswarm service logs dns`/],

@@ -50,6 +50,11 @@ export class FakeDns {
   }
 }
 
+const ERRORS: Partial<Record<TaskState, string>> = {
+  [TaskState.FAILED]: "task: non-zero exit (2)",
+  [TaskState.REJECTED]: 'exec: "update --token hunter2": not found',
+};
+
 export interface DnsStage extends Stage {
   readonly dns: FakeDns;
   readonly createJob: () => Promise<unknown>;
@@ -67,7 +72,7 @@ export async function dnsStage(t: TestContext, settings: Partial<AcmeDns> = {}):
       for (const task of tx.tasks.all().filter((each) => stateFor(each) !== each.status.state)) {
         const state = stateFor(task);
         if (state === TaskState.COMPLETE) dns.apply(task);
-        const error = state === TaskState.FAILED ? "task: non-zero exit (2)" : "";
+        const error = ERRORS[state] ?? "";
         tx.tasks.update({ ...task, status: { ...task.status, state, error } });
       }
     });
