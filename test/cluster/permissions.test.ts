@@ -7,12 +7,17 @@ import { type TestContext, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { ROUTES } from "../../deploy/daemon/http/routes.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
+import { RestoreTestSpec } from "../../proto/gen/backup-specs.ts";
+import { SteerUpdateRequest_Action } from "../../proto/gen/control.ts";
+import { StackSpec } from "../../proto/gen/stacks.ts";
+import { stackMessages } from "../../proto/rpc/stack-messages.ts";
 import { type TestUser, createTestUser } from "../support/manager/users.ts";
-import { createOwners } from "./support/effects/owners.ts";
+import { ADMIN, BANK, createOwners, mounting, specOf } from "./support/effects/owners.ts";
 import { REQUESTS } from "./support/effects/requests.ts";
 import { walkEffects } from "./support/effects/walk.ts";
 import { startLabRegistry } from "./support/lab-registry.ts";
 import { openTestLab } from "./support/test-lab.ts";
+import { bound, eventually } from "./support/timeouts.ts";
 import { RPCS, relayClusterPort, userClient } from "./support/user-client.ts";
 
 const words = (text: string): string[] => text.split(/,\s+/);
@@ -149,6 +154,28 @@ test("no request of a deployer, accepted or rejected, changes an object of anoth
   await createOwners(lab);
   const client = clientOf(t, users.deployer);
   assert.equal((await walkEffects({ lab, client, calls: CALLS, registry: registry.host })).join("\n"), "");
+});
+
+test("a deployer cannot pause or cancel another owner's work in progress", async (t) => {
+  const [deployer, admin] = [clientOf(t, users.deployer), clientOf(t, users.admin)];
+  const update = { monitorMs: 3_600_000 };
+  const services = [{ spec: specOf(BANK, "web", { ...mounting(BANK), env: ["A=1"] }, { update }) }];
+  const check = { volume: `${ADMIN.name}_data`, spec: RestoreTestSpec.create({ command: ["sleep", "1d"] }) };
+  const deploy = stackMessages(StackSpec.fromPartial({ name: BANK.name, services }), {});
+  assert.equal(await admin.complete("deployStack", deploy), "ok");
+  assert.equal(await admin.complete("startRestoreTest", check), "ok");
+  const stop = async (call: string, request: object): Promise<void> => {
+    assert.match(await deployer.complete(call, request), /^PermissionDenied/, call);
+    // The admin's success shows that the work was still in progress.
+    assert.equal(await admin.complete(call, request), "ok", call);
+  };
+  await stop("cancelRestoreTest", { ref: check.volume });
+  await stop("cancelDeployment", { stack: BANK.name });
+  await lab.run("service", "update", "-d", "--update-monitor", "1h", "--force", `${ADMIN.name}_web`);
+  await eventually(
+    async () => (await lab.control.getService({ ref: `${ADMIN.name}_web` }, { signal: bound() })).updateStatus,
+  );
+  await stop("steerUpdate", { ref: `${ADMIN.name}_web`, action: SteerUpdateRequest_Action.PAUSE });
 });
 
 test("an admin may make every call", async (t) => {
