@@ -41,5 +41,8 @@ test("commands that show an admin confidential values show a viewer placeholders
     assert.match(masked, /<hidden>/);
   }
   const token = await lab.tsswarm("m1", ["--context", "viewer", "swarm", "join-token", "worker"], { env });
-  assert.deepEqual([token.code, token.stderr], [1, "reading a join token requires the admin role\n"]);
+  assert.deepEqual(
+    [token.code, token.stderr],
+    [1, "reading a join token requires the admin role: ask an admin to run `tsswarm swarm join-token`\n"],
+  );
 });

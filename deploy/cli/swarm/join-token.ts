@@ -78,6 +78,10 @@ async function permanentToken(context: Context, role: Role, { rotate = false }: 
   const rotated = { rotateWorkerToken: role === "worker", rotateManagerToken: role === "manager" };
   const { after: cluster } = await changeCluster(context, () => (rotate ? rotated : undefined));
   const token = (role === "worker" ? cluster.rootCa?.joinTokenWorker : cluster.rootCa?.joinTokenManager) ?? "";
-  if (token === HIDDEN) throw new SwarmError("PermissionDenied", "reading a join token requires the admin role");
+  if (token === HIDDEN)
+    throw new SwarmError(
+      "PermissionDenied",
+      "reading a join token requires the admin role: ask an admin to run `tsswarm swarm join-token`",
+    );
   return { token, note: rotate ? `Successfully rotated ${role} join token.` : undefined };
 }

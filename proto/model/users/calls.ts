@@ -24,6 +24,8 @@ const ALTERNATIVES = {
   update: ["service ps SERVICE", "service update SERVICE"],
   logs: ["why SERVICE", "service logs SERVICE"],
   exec: ["why SERVICE", "exec SERVICE.1 COMMAND"],
+  copy: ["why SERVICE", "cp SERVICE.1:PATH PATH"],
+  run: ["service ls", "service run SERVICE COMMAND"],
   volumes: ["volume ls --cluster"],
   backups: ["volume ls --cluster", "volume backups"],
   images: ["service ls", "image ls"],
@@ -33,7 +35,9 @@ const ALTERNATIVES = {
 type Topic = keyof typeof ALTERNATIVES;
 
 /** `command` is the usual one that makes the call, without the program's name. */
-export type CallRule = "view" | readonly [permission: "deploy" | "admin", command: string, topic: Topic];
+export type CallRule =
+  | "view"
+  | readonly [permission: "deploy" | "admin", command: string, topic: Topic, ...more: Topic[]];
 
 /** The rule for each method of a service. */
 export type Permissions<S> = { readonly [K in keyof S]: CallRule };
@@ -50,14 +54,14 @@ export function requirePermission({ spec }: NormalizedUser, rule: CallRule): voi
     if (spec.role === UserRole.VIEWER) return;
     throw new SwarmError("PermissionDenied", `user ${spec.name} has a role that this manager does not know`);
   }
-  const [permission, command, topic] = rule;
-  const [forViewer, forDeployer = forViewer] = ALTERNATIVES[topic];
+  const [permission, command, ...topics] = rule;
+  const alternatives = new Set(topics.map((topic) => `\`tsswarm ${ALTERNATIVES[topic].at(isDeployer ? -1 : 0)}\``));
   const fields = {
     user: spec.name,
     role: ROLE_NAMES[spec.role],
     command,
     required: permission === "admin" ? "admin" : "deployer or admin",
-    alternative: isDeployer ? forDeployer : forViewer,
+    alternative: [...alternatives].join(" or "),
   };
   throw new SwarmError("PermissionDenied", denialText(fields), { reason: because("role-required", fields) });
 }
@@ -77,5 +81,5 @@ export function namingCommand(error: unknown, command: string): unknown {
 }
 
 function denialText({ alternative, command, required, role, user }: Partial<Record<string, string>>): string {
-  return `user ${user} (${role}) may not run \`${command}\`: it requires the ${required} role; use \`tsswarm ${alternative}\` instead, or ask an admin`;
+  return `user ${user} (${role}) may not run \`${command}\`: it requires the ${required} role; use ${alternative} instead, or ask an admin`;
 }

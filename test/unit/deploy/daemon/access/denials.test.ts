@@ -31,14 +31,17 @@ function denial(role: UserRole, rule: CallRule): SwarmError | undefined {
 
 for (const role of ["VIEWER", "DEPLOYER"] as const)
   test(`a ${role.toLowerCase()}'s denials name commands, and suggest none that is denied too`, () => {
-    const named = RULES.flatMap((rule) => denial(UserRole[role], rule) ?? []).map(({ message }) => {
-      const [, command = "", alternative = ""] =
+    const named = RULES.flatMap((rule) => denial(UserRole[role], rule) ?? []).flatMap(({ message }) => {
+      const [, command = "", alternatives = ""] =
         /may not run `(.+)`: .*; use `tsswarm (.+)` instead/.exec(message) ?? assert.fail(message);
-      return { command, alternative };
+      return alternatives.split("` or `tsswarm ").map((alternative) => ({ command, alternative }));
     });
     assert.ok(named.length > 100);
     for (const { alternative, command } of named) {
-      const words = command.replace(/--schedule$/, "$&=@daily").split(" ");
+      const words = command
+        .replace(/\|.*/, "")
+        .replace(/--schedule$/, "$&=@daily")
+        .split(" ");
       if (!ONLY_IN_DOCKER.test(command)) readCommandLine(program, [...words, "--help"]);
       assert.equal(readCommandLine(program, alternative.split(" ")).wantsHelp, false, alternative);
       assert.ok(!named.some((other) => other.command === alternative.replace(/ [A-Z].*/, "")), alternative);
@@ -49,4 +52,10 @@ test("the CLI names the command that was run, unless only one form of it is deni
   const text = (rule: CallRule): string => errorText(namingCommand(denial(UserRole.VIEWER, rule), "service scale"));
   assert.match(text(CONTROL_PERMISSIONS.updateService), /^user ann \(viewer\) may not run `service scale`: /);
   assert.match(text(CONTROL_PERMISSIONS.dialNode), /may not run `--node NODE`/);
+});
+
+test("the lookup that precedes a container's logs or exec suggests those of a service", () => {
+  const error = denial(UserRole.DEPLOYER, ROUTE_PERMISSIONS["GET /containers/{ref}/json"]);
+  assert.match(errorText(error), /`tsswarm service logs SERVICE` or `tsswarm exec SERVICE\.1 COMMAND`/);
+  assert.match(errorText(namingCommand(error, "logs")), /may not run `logs`: .* `tsswarm service logs SERVICE`/);
 });

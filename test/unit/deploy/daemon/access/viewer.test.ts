@@ -199,7 +199,7 @@ test("a viewer's diff names the hidden fields that changed", async () => {
 });
 
 test("the lookups that `docker inspect` tries before services are not found, and say why", async () => {
-  const expected = { code: "NotFound", message: /^user viewer \(viewer\) may not run `\w+ inspect`/ };
+  const expected = { code: "NotFound", message: /^user viewer \(viewer\) may not run `\w+ (logs\|exec\|)?inspect`/ };
   for (const path of ["containers/c1/json", "images/web/json", "volumes/data", "plugins/p/json"])
     await assert.rejects(call("viewer", `GET /${path}`), expected);
   await assert.rejects(call("viewer", "GET /containers/c1/logs"), { code: "PermissionDenied" });
