@@ -9,6 +9,7 @@ import { Action, DeploymentState, StepState, hasEnded } from "../../../proto/mod
 import { newStep, newestDeployment, withDeploymentState, withFailure } from "../../control/stack/deployments.ts";
 import { membersOf } from "../../control/stack/members.ts";
 import { nextDeployment } from "../../control/stack/submit.ts";
+import { stackCopies } from "../../control/volumes/stack-volumes.ts";
 import { isOnDownNode } from "../../store/lookups.ts";
 import { isFinished } from "../../volumes/jobs.ts";
 import { finish, hasStopped } from "../remove.ts";
@@ -62,10 +63,12 @@ function finishDeletion(turn: Turn, { id, meta, stack }: NormalizedExpiry): void
   });
   const hasJobs = tx.volumeJobs.byOwner(id).some((job) => !isFinished(job) && !isOnDownNode(tx, job));
   if ((pending !== undefined || hasJobs) && Math.abs(now - meta.updatedAtMs) < DELETION_MS) return;
+  const unlabeled = stackCopies(tx, { name: "", stack }).filter((copy) => copy.stack === undefined);
   const lines = [
     ...describe(pending, 'volumes that are not deleted yet (see "tsswarm events --filter type=volume_job --since 5m")'),
     ...describe(down, "volumes that are deleted when their nodes return"),
     ...describe(kept, "volumes that stay, because they are in use or not the stack's own"),
+    ...describe(unlabeled, 'volumes that stay, because their nodes run an older tsswarm (use "volume rm" there)'),
   ];
   const deployment = withFailure(turn.deployment, compose(lines.join("\n")));
   write(turn, () => {
@@ -75,6 +78,6 @@ function finishDeletion(turn: Turn, { id, meta, stack }: NormalizedExpiry): void
 }
 
 function describe(copies: readonly NormalizedVolumeCopy[] | undefined, what: string): readonly string[] {
-  const names = copies?.map(({ hostname, name }) => `${name} on ${hostname}`).sort();
-  return names === undefined ? [] : [`${what}: ${shortList(names, NAMES_MAX)}`];
+  const names = copies?.map(({ hostname, name }) => `${name} on ${hostname}`).sort() ?? [];
+  return names.length === 0 ? [] : [`${what}: ${shortList(names, NAMES_MAX)}`];
 }
