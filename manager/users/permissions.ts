@@ -86,6 +86,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   deployStack: ["deploy", "stack deploy", "stacks"],
   removeStack: ["deploy", "stack rm", "stacks"],
   cancelDeployment: ["deploy", "stack cancel", "stacks"],
+  postponeExpiry: ["deploy", "stack deploy", "stacks"],
   watchDeployment: "view",
   listTasks: "view",
   getTask: "view",

@@ -1,7 +1,7 @@
 // A deployer's preview goes with its volumes and images, also from a node that was down, and takes nothing else.
 
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { untilPasses } from "../support/time/until-passes.ts";
@@ -55,6 +55,23 @@ test("a preview expires, and leaves the nodes as they were", async () => {
   assert.match(await lab.run("audit", "-f", "user=ci"), /expiry +stack pr-1 +expired/);
   assert.match(await ci("events", "--since", "5m", "--until", "0s", "-f", "type=expiry"), /expiry expired .*name=pr-1/);
   assert.match(await ci("stack", "expire", "pr-1"), /Nothing found/);
+});
+
+test("a build postpones the expiry before the deploy is sent, and a preview's build does not", async () => {
+  const up = ["up", "-f", FILE, "-p", "pr-1", "--expires", "30m"];
+  await ci(...up);
+  const listed = await ci("stack", "ls", "--expiring");
+  const dockerfile = `${lab.scratch}/app/Dockerfile`;
+  const original = readFileSync(dockerfile);
+  writeFileSync(dockerfile, "FROM tsswarm/demo:1\nRUN sleep 1; exit 7\n");
+  try {
+    assert.match((await attempt(...up, "--build", "--plan")).stderr, /exit code: 7/);
+    assert.equal(await ci("stack", "ls", "--expiring"), listed);
+    assert.match((await attempt(...up, "--build")).stderr, /exit code: 7/);
+    assert.notEqual(await ci("stack", "ls", "--expiring"), listed);
+  } finally {
+    writeFileSync(dockerfile, original);
+  }
 });
 
 test("stack expire spares a container's volume, and a node that was down catches up", async () => {

@@ -13,6 +13,7 @@ import { IMAGE, type Output } from "../build/values.ts";
 import { type Context, warn } from "../context.ts";
 import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../../client/operations/service/images.ts";
+import { postponeExpiry } from "../../client/operations/stack/expiry.ts";
 
 const PREVIEW_LEVEL = 4;
 
@@ -35,6 +36,7 @@ export async function buildImages(
     );
   const output: Output = plan ? { kind: "preview", planId: newId(systemRandom) } : IMAGE;
   for (const { service, image: name, job } of builds) {
+    if (!plan) await postponeExpiry(context, stack);
     if (!quiet) warn(context, `Building ${name} for service ${service}`);
     const { exported, imageId } = await solve(context, withOwnCacheMounts(job, stack), { mode, output }).catch(
       (error: unknown) => {

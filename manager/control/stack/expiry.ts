@@ -10,6 +10,8 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHome } from "../../volumes/copies.ts";
 import { belongsTo } from "./members.ts";
 
+const BUILD_MS = 3_600_000;
+
 export type Requester = Pick<NormalizedExpiry, "author" | "byDeployer" | "stack">;
 
 /** Applies the outcome of the last deploy. One that failed neither forces an expiry on a stack nor shortens one. */
@@ -35,6 +37,17 @@ export function putExpiry(tx: WriteTx, stack: string, expiry: NormalizedExpiry |
 export function renewed(expiry: NormalizedExpiry, now: UnixMs): NormalizedExpiry {
   const { lifetimeMs, renewals } = expiry;
   return { ...expiry, remainingMs: lifetimeMs, expiresAtMs: now + lifetimeMs, renewals: renewals + 1 };
+}
+
+/** A deploy renews the expiry only after its builds, and the data must last until then. */
+export function postponeExpiry(tx: WriteTx, stack: string): void {
+  const expiry = expiryOf(tx, stack);
+  if (expiry === undefined) return;
+  checkNotExpired(expiry);
+  const remainingMs = Math.min(expiry.lifetimeMs, BUILD_MS);
+  const expiresAtMs = tx.atMs + remainingMs;
+  if (remainingMs > 0 && expiresAtMs > expiry.expiresAtMs)
+    putExpiry(tx, stack, { ...renewed(expiry, tx.atMs), remainingMs, expiresAtMs });
 }
 
 /** `docker stack deploy` writes services one by one, so each such write counts as a deploy. Call it before the write. */

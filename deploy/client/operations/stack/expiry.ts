@@ -1,5 +1,6 @@
 // The expiry in a deploy's request and response, and the list of all expiries.
 
+import { hasReason } from "../../../../proto/base/errors.ts";
 import {
   type DeployOptions,
   type DeployStackResponse,
@@ -8,7 +9,7 @@ import {
 } from "../../../../proto/gen/stacks.ts";
 import { STACK_EXPIRY } from "../../../../proto/model/service/expiry.ts";
 import { requireFeature } from "../../compatibility.ts";
-import { readSnapshot } from "../../follow.ts";
+import { isTransient, readSnapshot } from "../../follow.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { sendStack } from "./send.ts";
 
@@ -35,6 +36,15 @@ export async function checkedExpiry(
   if ((expiresMs ?? 0) > 0 || forceExpiry === true)
     await sendStack(client, StackSpec.create({ name }), { ...options, dryRun: true }, () => undefined);
   return options;
+}
+
+/** Call it before each build of a deploy. No stack expires under an older manager. */
+export async function postponeExpiry(client: OperationClient, stack: string): Promise<void> {
+  const control = await client.control();
+  await control.postponeExpiry({ stack, requestId: "" }, { signal: client.signal }).catch((error: unknown) => {
+    // Lifetimes stand still without a leader, and a build needs none.
+    if (!hasReason(error, "unimplemented") && !isTransient(error)) throw error;
+  });
 }
 
 export function reportExpiry(

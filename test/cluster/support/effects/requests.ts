@@ -164,6 +164,7 @@ const CHANGES: Requests = {
   steerUpdate: web,
   setRouteMaintenance: (t) => ({ ref: t.host, enabled: true }),
   cancelDeployment: stack,
+  postponeExpiry: stack,
   deployStack: (t) =>
     [...new Set([t.name, OWN.name])].map((name) =>
       stackMessages(

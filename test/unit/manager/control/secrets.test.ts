@@ -160,6 +160,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   deployStack: (async function* () {})(),
   removeStack: { stack: "shop", requestId: "" },
   cancelDeployment: { stack: "shop", requestId: "" },
+  postponeExpiry: { stack: "shop", requestId: "" },
   watchDeployment: { stack: "shop", requestId: "" },
   listTasks: { filters: [] },
   getTask: { ref: "task" },

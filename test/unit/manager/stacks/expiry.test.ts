@@ -94,6 +94,20 @@ test("unchanged deploys and service updates renew the expiry, but plans and reje
   cluster.assertGoes(7);
 });
 
+test("a build postpones an expiry that is near, and leaves a distant one unchanged", async () => {
+  const request = { stack: "shop", requestId: "" };
+  const near = await deployed();
+  near.assertStays(8);
+  await near.control.postponeExpiry(request, LOCAL);
+  near.assertStays(8);
+  near.assertGoes(7);
+  const distant = await deployed({ expiresMs: 86_400_000 });
+  distant.assertStays(8);
+  const before = expiryOf(distant.fake.view, "shop");
+  await distant.control.postponeExpiry(request, LOCAL);
+  assert.deepEqual(expiryOf(distant.fake.view, "shop"), before);
+});
+
 test("never makes a stack permanent, and it or its volumes then get an expiry only by force", async () => {
   const cluster = await deployed();
   await cluster.deploy(shop(), { expiresMs: 0 });

@@ -38,6 +38,7 @@ test("every call on another stack's object is denied, even one that would change
     () => ci.removeFile(file, LOCAL),
     () => ci.removeStack(stack, LOCAL),
     () => ci.cancelDeployment(stack, LOCAL),
+    () => ci.postponeExpiry(stack, LOCAL),
   ];
   for (const call of calls) await assertDenied(call(), /^user ci \(deployer\) has no access to stack bank; [^\n]*$/);
   await assertDenied(ci.removeFile({ kind, ref: "shop_loose" }, LOCAL), /outside a stack/);
