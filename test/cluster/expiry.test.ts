@@ -65,9 +65,9 @@ test("a build postpones the expiry before the deploy is sent, and a preview's bu
   const original = readFileSync(dockerfile);
   writeFileSync(dockerfile, "FROM tsswarm/demo:1\nRUN sleep 1; exit 7\n");
   try {
-    assert.match((await attempt(...up, "--build", "--plan")).stderr, /exit code: 7/);
+    assert.match((await attempt(...up, "--plan")).stderr, /exit code: 7/);
     assert.equal(await ci("stack", "ls", "--expiring"), listed);
-    assert.match((await attempt(...up, "--build")).stderr, /exit code: 7/);
+    assert.match((await attempt(...up)).stderr, /exit code: 7/);
     assert.notEqual(await ci("stack", "ls", "--expiring"), listed);
   } finally {
     writeFileSync(dockerfile, original);
