@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { untilPasses } from "../support/time/until-passes.ts";
 import type { Ran } from "./support/program.ts";
@@ -57,15 +58,17 @@ test("a preview expires, and leaves the nodes as they were", async () => {
   assert.match(await ci("stack", "expire", "pr-1"), /Nothing found/);
 });
 
-test("a build postpones the expiry before the deploy is sent, and a preview's build does not", async () => {
+test("a build postpones the expiry before the deploy is sent, and a plan does not", async () => {
   const up = ["up", "-f", FILE, "-p", "pr-1", "--expires", "30m"];
   await ci(...up);
   const listed = await ci("stack", "ls", "--expiring");
   const dockerfile = `${lab.scratch}/app/Dockerfile`;
   const original = readFileSync(dockerfile);
-  writeFileSync(dockerfile, "FROM tsswarm/demo:1\nRUN sleep 1; exit 7\n");
+  writeFileSync(dockerfile, "FROM tsswarm/demo:1\nRUN exit 7\n");
   try {
-    assert.match((await attempt(...up, "--plan")).stderr, /exit code: 7/);
+    // The listing shows whole seconds.
+    await sleep(1_000);
+    assert.match(await ci(...up, "--plan"), /Would build/);
     assert.equal(await ci("stack", "ls", "--expiring"), listed);
     assert.match((await attempt(...up)).stderr, /exit code: 7/);
     assert.notEqual(await ci("stack", "ls", "--expiring"), listed);
