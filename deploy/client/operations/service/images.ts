@@ -24,7 +24,7 @@ export interface ImageKept {
   readonly image: string;
 }
 
-/** The options of a call that carries a spec. The leader may first have to download the layers of a deployer's image. */
+/** @internal For a call that carries a spec. The leader may first have to download the layers of a deployer's image. */
 export function specCall({ signal }: OperationClient): CallOptions {
   return { signal, timeoutMs: LONG_TIMEOUT_MS };
 }
