@@ -123,7 +123,7 @@ test("the other manager shows the denials, with the manager that took each call"
 
 test("the CLI's denial names the command that was run, and an alternative that works", async () => {
   const as = ({ file }: TestUser, line: string) =>
-    lab.on("m1", ["env", "-u", "TSSWARM_HOST", `${BIN_DIR}/tsswarm`, ...line.split(" ")], {
+    lab.on("m1", ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, ...line.split(" ")], {
       env: { TSSWARM_CONTEXT_DATA: JSON.stringify(file) },
     });
   for (const [user, line, command] of [

@@ -53,7 +53,8 @@ test("commands and exit codes follow Docker", async () => {
 test("-it gives the command a terminal of the client's size", async () => {
   const line = `stty rows 33 cols 111; exec ${RUN} -it shop_web sh -c 'stty size; exit 5'`;
   const { code, stdout } = await lab.on("m2", ["script", "-qec", line, "/dev/null"]);
-  assert.match(stdout, /33 111\r\n$/);
+  // script(1) sends its own EOF, which the terminal echoes.
+  assert.match(stdout.replace("^@", ""), /33 111\r\n$/);
   assert.equal(code, 5);
 });
 
