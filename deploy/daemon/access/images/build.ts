@@ -70,11 +70,6 @@ export function restrictBuild(request: BuildRequest, images: RestrictedImages): 
 
 function shareOf(user: NormalizedUser): BuildShare {
   const { builds = DEFAULT_BUILDS, memoryBytes, nanoCpus } = user.spec.limits;
-  if (builds === 0)
-    throw denied(
-      user,
-      "may not build, because their limit is 0 builds: use an image from a registry, or ask an admin to raise --limit-builds",
-    );
   const enforced = (limit: number | undefined): number => (limit === undefined ? 0 : Math.max(1, limit));
   return {
     userId: user.id,
