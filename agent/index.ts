@@ -23,6 +23,7 @@ export type * from "./image/store/api.ts";
 export { type ImageHandlers, createImageHandlers } from "./image/handlers.ts";
 export { ImageStore, type ImageStoreOptions } from "./image/store/image-store.ts";
 export { ImagePeers } from "./image/peers/peers.ts";
+export { newestFirst } from "./image/store/describe.ts";
 export { receiveImage } from "./image/peers/receive.ts";
 export { RegistryClient, type RegistryClientOptions } from "./image/registry/client.ts";
 export { type Environment, proxyFor } from "./image/registry/proxy.ts";

@@ -9,12 +9,9 @@ import { PENDING_VERSION } from "../../store/transaction.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { withUpdate } from "../../store/with-update.ts";
 import { checkFile, checkNetwork, checkService } from "./changes.ts";
-import { checkTotals } from "./limits.ts";
-import { checkBackupQuota } from "./quotas/backups.ts";
-import { checkVolumeQuota } from "./quotas/volumes.ts";
+import { checkQuotas } from "./quotas/check.ts";
 import { Review } from "./review.ts";
 import { changeOfService } from "./service-change.ts";
-import { checkStoredSize } from "./stored-size.ts";
 
 /** `admit` is a further check, on the state before each write. */
 export function guardedStore(store: Store, user: NormalizedUser, admit?: (view: ReadTx) => void): Store {
@@ -34,10 +31,7 @@ export function checkWrites(view: ReadTx, user: NormalizedUser, events: readonly
   const review = new Review(view, user, withoutServiceWrites(view, events));
   for (const event of events) checkEvent(review, event);
   const changes = events.flatMap((event) => (event.kind === "service" ? changeOfService(event) : []));
-  checkTotals(review, changes);
-  checkStoredSize(review, changes);
-  checkVolumeQuota(review, changes);
-  checkBackupQuota(review, changes);
+  checkQuotas(review, changes);
   review.finish("make this change");
 }
 

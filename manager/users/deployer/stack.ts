@@ -25,12 +25,10 @@ import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkFile, checkNetwork, checkService } from "./changes.ts";
 import { confine } from "./confine.ts";
-import { checkTotals } from "./limits.ts";
-import { admitSchedules, checkBackupQuota } from "./quotas/backups.ts";
-import { checkVolumeQuota } from "./quotas/volumes.ts";
+import { admitSchedules } from "./quotas/backups.ts";
+import { checkQuotas } from "./quotas/check.ts";
 import { Review } from "./review.ts";
 import { type SpecChange, changeOfService } from "./service-change.ts";
-import { checkStoredSize } from "./stored-size.ts";
 
 const WARNINGS_MAX = 50;
 
@@ -121,10 +119,7 @@ function checkPlan(review: Review, draft: Draft, nowMs: number): void {
       checkFile(review, { noun, before: view[`${noun}s`].get(step.objectId), after }, draft.view);
     }
   }
-  checkTotals(review, changes);
-  checkStoredSize(review, changes);
-  checkVolumeQuota(review, changes);
-  checkBackupQuota(review, changes);
+  checkQuotas(review, changes);
   if (draft.obstacles === undefined) review.finish(`deploy stack ${draft.stack}`);
   else for (const obstacle of review.obstacles()) draft.obstacles.push(obstacle);
 }

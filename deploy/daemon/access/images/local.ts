@@ -4,6 +4,7 @@ import {
   type ImageHandlers,
   type RestrictedImages,
   Transfers,
+  newestFirst,
   parseNewTag,
   type HeldTag,
 } from "../../../../agent/index.ts";
@@ -80,7 +81,7 @@ function reads(
       const visible = all
         .map((image) => shown(image, current))
         .filter(({ id, tags }) => tags.length > 0 || images.tags.localId(id) !== undefined);
-      return { images: visible.sort((a, b) => b.createdAtMs - a.createdAtMs || a.id.localeCompare(b.id)) };
+      return { images: visible.sort(newestFirst) };
     },
     checkLogin: ({ login }, { signal }) => {
       if (login === undefined) throw invalid("no credentials to check");
