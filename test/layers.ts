@@ -302,7 +302,7 @@ const LAYERS: readonly Layer[] = [
     name: "deploy/dashboard/web",
     files: /^deploy\/dashboard\/web\//,
     may: /^(deploy\/dashboard\/api\/|proto\/(base\/(errors|text|units)|model\/routes\/latency)\.ts$)/,
-    packages: /^(preact|uplot|@xterm\/)/,
+    packages: /^(preact|uplot|@xterm\/|@codemirror\/|@lezer\/)/,
     forbidden: [MARKUP],
   },
   {
