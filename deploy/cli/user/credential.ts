@@ -1,12 +1,10 @@
-// Obtains a credential and prints it as a context file. The private key is generated here and is never sent.
+// Prints a credential as a context file.
 
-import { generateKeyPairSync } from "node:crypto";
-import { errorText, invalid, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
+import { errorText, invalid, unavailable } from "../../../proto/base/errors.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import { NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
-import type { IssuedCredential } from "../../../proto/gen/users.ts";
 import { type Context, warn } from "../context.ts";
-import type { ContextFile } from "../../client/contexts/file.ts";
+import { type Credential, rotateHint } from "../../client/operations/user/credential.ts";
 
 /** Parses a positive duration that may include days and weeks. Throws InvalidArgument. */
 export function parsePeriod(text: string): number {
@@ -15,32 +13,12 @@ export function parsePeriod(text: string): number {
   return ms;
 }
 
-/** Writes only the context file to stdout. `request` sends the public key to the managers. */
-export async function printCredential(
-  context: Context,
-  ref: string,
-  request: (publicKey: Uint8Array) => Promise<IssuedCredential>,
-): Promise<void> {
-  const recovery = `\`tsswarm user rotate ${ref}\` prints a new context file`;
-  const { privateKey: key, publicKey } = generateKeyPairSync("ec", {
-    namedCurve: "P-256",
-    publicKeyEncoding: { type: "spki", format: "der" },
-    privateKeyEncoding: { type: "pkcs8", format: "pem" },
-  });
-  const { caPem, certPem, endpoints, user } = await request(publicKey).catch((error: unknown) => {
-    if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "Cancelled"))
-      warn(context, `The change may have been stored. If \`tsswarm user ls\` lists ${ref}, ${recovery}.`);
-    throw error;
-  });
-  const file: ContextFile = {
-    version: 1,
-    endpoints: endpoints.map((endpoint) => `tcp://${endpoint}`),
-    tls: { ca: caPem, cert: certPem, key },
-  };
+/** Writes only the context file to stdout. */
+export async function printCredential(context: Context, ref: string, { file, user }: Credential): Promise<void> {
   const failure = await writeOutput(context, `${JSON.stringify(file, null, 2)}\n`);
   if (failure !== undefined)
     throw unavailable(
-      `the credential of user ${ref} was issued but cannot be written (${errorText(failure)}); ${recovery}`,
+      `the credential of user ${ref} was issued but cannot be written (${errorText(failure)}); ${rotateHint(ref)}`,
     );
   const [newest, ...earlier] = user?.credentials ?? [];
   warn(context, `The credential of user ${ref} expires at ${printUtc(newest?.expiresAtMs ?? 0)}.`);

@@ -2,7 +2,7 @@
 
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
-import { type NormalizedUser, ROLE_NAMES } from "../../../proto/model/users/user.ts";
+import { type NormalizedUser, ROLE_NAMES, userStatus } from "../../../proto/model/users/user.ts";
 import type { Json } from "../../docker/json/value.ts";
 import type { Columns, Row } from "../format/list.ts";
 
@@ -24,7 +24,7 @@ export function userRow(user: NormalizedUser, nowMs: number): Row {
     Name: spec.name,
     Role: ROLE_NAMES[spec.role],
     Stacks: spec.stacks.join(","),
-    Status: statusOf(user, nowMs),
+    Status: userStatus(user, nowMs),
     Expires: leftMs > 0 ? `in ${span.toLowerCase()}` : `${span} ago`,
     ExpiresAt: printUtc(expiresAtMs),
   };
@@ -55,15 +55,10 @@ export function userJson(user: NormalizedUser, nowMs: number): Json {
       },
       Endpoints: spec.endpoints,
     },
-    Status: statusOf(user, nowMs),
+    Status: userStatus(user, nowMs),
     Credentials: credentials.map(({ expiresAtMs, keyHash }) => ({
       KeyHash: keyHash,
       ExpiresAt: printUtc(expiresAtMs),
     })),
   };
-}
-
-function statusOf({ credentials, suspended, unconfirmed }: NormalizedUser, nowMs: number): string {
-  if (suspended) return unconfirmed ? "unconfirmed" : "suspended";
-  return credentials.some(({ expiresAtMs }) => expiresAtMs > nowMs) ? "active" : "expired";
 }

@@ -2,21 +2,22 @@
 
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
-import { User } from "../../../proto/gen/users.ts";
 import { DEFAULT_LIFETIME_DAYS, SELF, normalizeUser } from "../../../proto/model/users/user.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, print, warn, warnAll } from "../context.ts";
+import { type Context, print, warn } from "../context.ts";
 import { type ListOptions, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { forEachRef } from "../refs.ts";
-import { patternWarnings } from "../../client/queries/stack-patterns.ts";
-import { retryOnConflict } from "../../client/retry-conflict.ts";
+import type { Warning } from "../../client/operation.ts";
+import { createUser, rotateUser } from "../../client/operations/user/credential.ts";
+import type { UserChange } from "../../client/operations/user/spec.ts";
+import { removeUser, updateUser } from "../../client/operations/user/update.ts";
 import { parsePeriod, printCredential } from "./credential.ts";
-import { type SpecOptions, addSpecFlags, changedSpec } from "./flags.ts";
+import { addSpecFlags } from "./flags.ts";
 import { COLUMNS, userJson, userRow } from "./format.ts";
 
-interface UpdateOptions extends SpecOptions {
+interface UpdateOptions extends UserChange {
   readonly suspend?: true;
   readonly resume?: true;
 }
@@ -28,19 +29,14 @@ export function addUser(command: Command, context: Context): void {
 }
 
 function addCredentialCommands(command: Command, context: Context): void {
-  const { signal } = context;
+  const onProgress = ({ message }: Warning): void => warn(context, message);
   addSpecFlags(command.command("create"), "create")
     .description("Create a user and print its context file")
     .argument("<name>")
     .option("--expires <duration>", `Lifetime of the credential (default ${DEFAULT_LIFETIME_DAYS}d)`, parsePeriod)
-    .action(async (name: string, options: SpecOptions & { readonly expires?: number }) => {
-      const spec = changedSpec(normalizeUser(User.create({ spec: { name } })).spec, options);
-      const control = await context.control();
-      const warnings = await patternWarnings(context, name, options.stack);
-      await printCredential(context, name, (publicKey) =>
-        control.createUser({ spec, credential: { publicKey, lifetimeMs: options.expires ?? 0 } }, { signal }),
-      );
-      warnAll(context, warnings);
+    .action(async (name: string, options: UserChange & { readonly expires?: number }) => {
+      const request = { name, change: options, lifetimeMs: options.expires };
+      await printCredential(context, name, await createUser(context, request, onProgress));
     });
 
   command
@@ -50,10 +46,8 @@ function addCredentialCommands(command: Command, context: Context): void {
     .option("--expires <duration>", "Lifetime of the credential (default: that of the previous one)", parsePeriod)
     .option("--grace <duration>", "Keep earlier credentials valid for this long (default: revoke them)", parsePeriod)
     .action(async (ref: string, { expires = 0, grace = 0 }: { readonly expires?: number; readonly grace?: number }) => {
-      const control = await context.control();
-      await printCredential(context, ref, (publicKey) =>
-        control.rotateUser({ ref, credential: { publicKey, lifetimeMs: expires }, graceMs: grace }, { signal }),
-      );
+      const request = { ref, lifetimeMs: expires, graceMs: grace };
+      await printCredential(context, ref, await rotateUser(context, request, onProgress));
     });
 }
 
@@ -101,34 +95,19 @@ function addChanges(command: Command, context: Context): void {
     .description("Remove one or more users and revoke their credentials")
     .argument("<user...>")
     .action(async (refs: readonly string[]) => {
-      const control = await context.control();
       await forEachRef(context, refs, async (ref) => {
-        await control.removeUser({ ref }, { signal: context.signal });
+        await removeUser(context, { ref });
         print(context, ref);
       });
     });
 }
 
 async function update(context: Context, refs: readonly string[], options: UpdateOptions): Promise<void> {
-  const { signal } = context;
   if (Object.keys(options).length === 0) throw invalid("nothing to update: see `tsswarm user update --help`");
   if (options.suspend && options.resume) throw invalid("conflicting options: specify either --suspend or --resume");
   const suspended = options.resume ? false : options.suspend;
-  const control = await context.control();
   await forEachRef(context, refs, async (ref) => {
-    await retryOnConflict(async () => {
-      const { id, meta, spec } = normalizeUser(await control.getUser({ ref }, { signal }));
-      const request = {
-        ref: id,
-        version: meta.version,
-        spec: changedSpec(spec, options),
-        suspended,
-        replacesQuotas: true,
-      };
-      const warnings = await patternWarnings(context, spec.name, options.stackAdd);
-      await control.updateUser(request, { signal });
-      warnAll(context, warnings);
-    });
+    await updateUser(context, { ref, change: options, suspended }, ({ message }) => warn(context, message));
     print(context, ref);
     if ((options.endpointAdd ?? options.endpointRm) !== undefined)
       warn(context, `Existing context files keep their endpoints. \`tsswarm user rotate ${ref}\` prints a new one.`);

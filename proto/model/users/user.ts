@@ -34,3 +34,10 @@ export function normalizeUser(user: User): NormalizedUser {
   const spec = user.spec ?? UserSpec.create();
   return { ...user, meta: user.meta ?? Meta.create(), spec: { ...spec, limits: spec.limits ?? UserLimits.create() } };
 }
+
+export type UserStatus = "active" | "expired" | "suspended" | "unconfirmed";
+
+export function userStatus({ credentials, suspended, unconfirmed }: NormalizedUser, nowMs: number): UserStatus {
+  if (suspended) return unconfirmed ? "unconfirmed" : "suspended";
+  return credentials.some(({ expiresAtMs }) => expiresAtMs > nowMs) ? "active" : "expired";
+}

@@ -1,0 +1,74 @@
+// Creates users and rotates their credentials. The private key is generated here and is never sent to the managers.
+
+import { generateKeyPairSync } from "node:crypto";
+import { isSwarmError } from "../../../../proto/base/errors.ts";
+import type { IssuedCredential, User } from "../../../../proto/gen/users.ts";
+import type { ContextFile } from "../../contexts/file.ts";
+import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { patternWarnings } from "../../queries/stack-patterns.ts";
+import { type UserChange, newSpec } from "./spec.ts";
+
+export interface Credential {
+  /** Holds the only copy of the private key. */
+  readonly file: ContextFile;
+  readonly user: User | undefined;
+}
+
+export async function createUser(
+  client: OperationClient,
+  {
+    name,
+    change,
+    lifetimeMs = 0,
+  }: { readonly name: string; readonly change: UserChange; readonly lifetimeMs?: number | undefined },
+  onProgress: OnProgress,
+): Promise<Credential> {
+  const spec = newSpec(name, change);
+  const control = await client.control();
+  const warnings = await patternWarnings(client, name, spec.stacks);
+  const credential = await issue(name, onProgress, (publicKey) =>
+    control.createUser({ spec, credential: { publicKey, lifetimeMs } }, { signal: client.signal }),
+  );
+  reportWarnings(onProgress, warnings);
+  return credential;
+}
+
+export async function rotateUser(
+  client: OperationClient,
+  { ref, lifetimeMs, graceMs }: { readonly ref: string; readonly lifetimeMs: number; readonly graceMs: number },
+  onProgress: OnProgress,
+): Promise<Credential> {
+  const control = await client.control();
+  return issue(ref, onProgress, (publicKey) =>
+    control.rotateUser({ ref, credential: { publicKey, lifetimeMs }, graceMs }, { signal: client.signal }),
+  );
+}
+
+export function rotateHint(ref: string): string {
+  return `\`tsswarm user rotate ${ref}\` prints a new context file`;
+}
+
+async function issue(
+  ref: string,
+  onProgress: OnProgress,
+  request: (publicKey: Uint8Array) => Promise<IssuedCredential>,
+): Promise<Credential> {
+  const { privateKey: key, publicKey } = generateKeyPairSync("ec", {
+    namedCurve: "P-256",
+    publicKeyEncoding: { type: "spki", format: "der" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
+  const { caPem, certPem, endpoints, user } = await request(publicKey).catch((error: unknown) => {
+    if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "Cancelled"))
+      reportWarnings(onProgress, [
+        `The change may have been stored. If \`tsswarm user ls\` lists ${ref}, ${rotateHint(ref)}.`,
+      ]);
+    throw error;
+  });
+  const file: ContextFile = {
+    version: 1,
+    endpoints: endpoints.map((endpoint) => `tcp://${endpoint}`),
+    tls: { ca: caPem, cert: certPem, key },
+  };
+  return { file, user };
+}

@@ -1,0 +1,40 @@
+// Updates, suspends, resumes and removes users.
+
+import { normalizeUser } from "../../../../proto/model/users/user.ts";
+import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { patternWarnings } from "../../queries/stack-patterns.ts";
+import { retryOnConflict } from "../../retry-conflict.ts";
+import { type UserChange, changedSpec } from "./spec.ts";
+
+interface UserUpdate {
+  readonly ref: string;
+  readonly change: UserChange;
+  /** Absent means unchanged. */
+  readonly suspended?: boolean | undefined;
+}
+
+export async function updateUser(
+  client: OperationClient,
+  { ref, change, suspended }: UserUpdate,
+  onProgress: OnProgress,
+): Promise<void> {
+  const { signal } = client;
+  const control = await client.control();
+  await retryOnConflict(async () => {
+    const { id, meta, spec } = normalizeUser(await control.getUser({ ref }, { signal }));
+    const request = {
+      ref: id,
+      version: meta.version,
+      spec: changedSpec(spec, change),
+      suspended,
+      replacesQuotas: true,
+    };
+    const warnings = await patternWarnings(client, spec.name, change.stackAdd);
+    await control.updateUser(request, { signal });
+    reportWarnings(onProgress, warnings);
+  });
+}
+
+export async function removeUser(client: OperationClient, { ref }: { readonly ref: string }): Promise<void> {
+  await (await client.control()).removeUser({ ref }, { signal: client.signal });
+}
