@@ -62,6 +62,8 @@ import { listStackVolumes } from "./volumes/stack-volumes.ts";
 import { useVolume } from "./volumes/use.ts";
 import { watch } from "./streams/watch.ts";
 import { getRouteCa, retryCertificate } from "./certificates.ts";
+import { certifySignIn, signIn, signOut } from "./users/sign-ins.ts";
+import { setSso, ssoStatus } from "./users/sso.ts";
 import { rotateUserCa } from "./users/user-ca.ts";
 import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook } from "./webhooks.ts";
 import { type WhyDeps, why } from "./why/why.ts";
@@ -124,6 +126,11 @@ export function createControl(deps: ControlDeps): ClusterControl {
     rotateUser: (request, context) => rotateUser(deps, request, context),
     rotateUserCa: (_request, context) => rotateUserCa(deps, context),
     removeUser: ({ ref }) => removeUser(store, ref),
+    setSso: (request) => setSso(deps, request),
+    getSso: asHandler(() => ssoStatus(store.view())),
+    signIn: (request, context) => signIn(deps, request, context),
+    certifySignIn: (request, context) => certifySignIn(deps, request, context),
+    signOut: (request, context) => signOut(deps, request, context),
 
     listAlerts: (request, context) => defined(deps.checks, "the checks").listAlerts(request, context),
     setWebhook: (request, context) => setWebhook(deps, request, context),

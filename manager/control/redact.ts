@@ -38,9 +38,9 @@ export function redactFor<K extends Kind>(
     .reduce((shown, { steps }) => emptied(shown, steps) as Objects[K], object);
 }
 
-/** The user CA, issuers and the credentials of services and stacks are omitted from events, history and watches. */
+/** Whether the object is omitted from events, history and watches. */
 export function isHidden({ kind, object }: Pick<StoreEvent, "kind" | "object">): boolean {
-  if (kind === "userCa" || kind === "issuer") return true;
+  if (kind === "userCa" || kind === "signIn" || kind === "issuer") return true;
   return kind === "registryCredential" && !isClusterCredential(object as Objects["registryCredential"]);
 }
 

@@ -197,6 +197,8 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     },
     details: { role: ROLE_NAMES[spec.role] },
   }),
+  ssoProvider: ({ spec }) => ({ type: "sso", about: { name: spec.issuer } }),
+  signIn: () => ({ type: "sign_in", about: {} }),
   issuer: () => ({ type: "issuer", about: {} }),
   certificate: ({ expiresAtMs, failure, host, order, source, unusedSinceMs }) => ({
     type: "certificate",

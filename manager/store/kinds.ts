@@ -19,6 +19,7 @@ import type { NormalizedCertificate, NormalizedIssuer } from "../../proto/model/
 import { JoinToken } from "../../proto/gen/join-tokens.ts";
 import type { NormalizedJoinToken } from "../../proto/model/stored-join-token.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
+import { SignIn, SsoProvider } from "../../proto/gen/sso.ts";
 import { User, UserCa } from "../../proto/gen/users.ts";
 import { BackupDestination, BackupState, VolumeRestore } from "../../proto/gen/backups.ts";
 import { VolumeJob } from "../../proto/gen/volume-jobs.ts";
@@ -67,6 +68,12 @@ import type {
   NormalizedWebhook,
   NormalizedWebhookMessage,
 } from "../../proto/model/monitoring/webhook.ts";
+import {
+  type NormalizedSignIn,
+  type NormalizedSsoProvider,
+  normalizeSignIn,
+  normalizeSsoProvider,
+} from "../../proto/model/users/sso.ts";
 import { type NormalizedUser, type NormalizedUserCa, normalizeUser } from "../../proto/model/users/user.ts";
 import { routesOf } from "../../proto/model/routes/routes.ts";
 import { type KindDescriptor, type KindName, by } from "./kind.ts";
@@ -172,7 +179,12 @@ interface Types {
   };
   readonly expiration: { readonly object: NormalizedExpiry; readonly lookups: { readonly byStack: string } };
   readonly userCa: { readonly object: NormalizedUserCa; readonly lookups: unknown };
-  readonly user: { readonly object: NormalizedUser; readonly lookups: { readonly byName: string } };
+  readonly user: {
+    readonly object: NormalizedUser;
+    readonly lookups: { readonly byName: string; readonly byMatcher: string };
+  };
+  readonly ssoProvider: { readonly object: NormalizedSsoProvider; readonly lookups: unknown };
+  readonly signIn: { readonly object: NormalizedSignIn; readonly lookups: unknown };
   readonly webhook: { readonly object: NormalizedWebhook; readonly lookups: unknown };
   readonly imageCheck: { readonly object: NormalizedImageCheck; readonly lookups: unknown };
   readonly alert: { readonly object: NormalizedAlert; readonly lookups: { readonly byObject: string } };
@@ -420,7 +432,22 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     secrets: { url: "never shown", workerUrl: "never shown" },
   },
   userCa: { message: UserCa, normalize: withMeta, lookups: {}, secrets: { keyPem: "never shown" } },
-  user: { message: User, normalize: normalizeUser, lookups: { byName: by(({ spec }) => spec.name) }, secrets: {} },
+  user: {
+    message: User,
+    normalize: normalizeUser,
+    lookups: {
+      byName: by(({ spec }) => spec.name),
+      byMatcher: { keyOf: ({ spec }) => spec.sso, isSame: (a, { b }) => a.spec === b.spec, requestedKey: (key) => key },
+    },
+    secrets: {},
+  },
+  ssoProvider: {
+    message: SsoProvider,
+    normalize: normalizeSsoProvider,
+    lookups: {},
+    secrets: { clientSecret: "never shown" },
+  },
+  signIn: { message: SignIn, normalize: normalizeSignIn, lookups: {}, secrets: {} },
   joinToken: {
     message: JoinToken,
     normalize: withMeta,

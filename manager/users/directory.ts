@@ -4,18 +4,22 @@
 import type { Clock } from "../../proto/base/clock.ts";
 import { unauthenticated } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
+import { isId } from "../../proto/model/ids.ts";
 import { endpointHosts } from "../../proto/model/users/endpoints.ts";
+import type { NormalizedSsoProvider } from "../../proto/model/users/sso.ts";
 import { type NormalizedUser, USER_SERVER_NAME } from "../../proto/model/users/user.ts";
 import type { TlsIdentity } from "../../proto/rpc/tls.ts";
 import { UserAuthority } from "../ca/user-authority.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { signedInUser } from "./sign-ins.ts";
 
 /** Some browsers reject certificates that are valid for years, whatever their CA. */
 const BROWSER_CERTIFICATE_MS = 90 * 86_400_000;
 
-/** Throws Unauthenticated unless the key is a valid credential of an active user. */
+/** Throws Unauthenticated unless the key, or the sign-in with this ID, is a valid credential of an active user. */
 export function findUser(view: ReadTx, keyHash: string, nowMs: number): NormalizedUser {
+  if (isId(keyHash)) return signedInUser(view, keyHash, nowMs);
   for (const user of view.users.all()) {
     const credential = user.credentials.find((each) => each.keyHash === keyHash);
     if (credential === undefined) continue;
@@ -58,6 +62,11 @@ export class UserDirectory {
   find(keyHash: string): NormalizedUser {
     const { clock, store } = this.#options;
     return findUser(store.view(), keyHash, clock.now());
+  }
+
+  /** Includes the client secret. Undefined while single sign-on is off. */
+  ssoProvider(): NormalizedSsoProvider | undefined {
+    return this.#options.store.view().ssoProviders.all()[0];
   }
 
   has(name: string): boolean {

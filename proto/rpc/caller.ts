@@ -9,7 +9,7 @@ const USER_LENGTH_MAX = 128;
 export type Caller =
   /** `user` is only recorded and grants no permissions. Absent means root. A relayed caller came through the leader. */
   | { readonly kind: "local"; readonly user?: string; readonly isRelayed?: true }
-  /** Proved that it holds the key. `name` is from its certificate. Each call looks the key up in the store. */
+  /** Proved that it holds the key. Each call looks up `keyHash`, which with single sign-on is the sign-in's ID. */
   | { readonly kind: "user"; readonly name: string; readonly keyHash: string; readonly addr: string }
   | { readonly kind: "anonymous"; readonly addr: string }
   /** The certificate has expired and is unverified. Code that relies on it must check its signature. */

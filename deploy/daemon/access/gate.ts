@@ -16,6 +16,7 @@ import { auditedExec } from "./audit/task-exec.ts";
 import type { GateDeps } from "./deps.ts";
 import { restrictLocalImages, restrictedImages } from "./images/local.ts";
 import { LOCAL_PERMISSIONS } from "./local-permissions.ts";
+import { SignIns } from "./sign-ins.ts";
 import { LimitedEvents } from "./view/events.ts";
 import { restrictLocalReads } from "./view/local.ts";
 import { deployerVolumes } from "./volumes.ts";
@@ -37,6 +38,7 @@ export class Gate {
   readonly control: Handlers<ControlService>;
   readonly local: Handlers<LocalService>;
   readonly audit: AuditLog;
+  readonly signIns: SignIns;
   readonly events: LimitedEvents = new LimitedEvents();
   readonly #deps: GateDeps;
   /** A denial passes through the gate twice if a route made the call. */
@@ -45,6 +47,7 @@ export class Gate {
   constructor(deps: GateDeps) {
     this.#deps = deps;
     this.audit = deps.audit;
+    this.signIns = new SignIns(deps);
     const control = this.#guard(ControlService, deps.control, async (call) => {
       // Forwarding reads the request, which records an exec. A viewer could then push real ones out of the log.
       const command = TASK_COMMANDS[call.name];

@@ -5,7 +5,7 @@ import type { Socket } from "node:net";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { type SwarmError, exhausted } from "../../../proto/base/errors.ts";
-import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { type NormalizedUser, callerName } from "../../../proto/model/users/user.ts";
 import { REQUESTS_PER_USER_MAX } from "../http/server/peer.ts";
 import type { RemoteApi, UserCaller } from "./api.ts";
 import { Pacer } from "./pacer.ts";
@@ -71,7 +71,7 @@ export class UserAdmission {
       socket.destroy();
       return false;
     }
-    const { name } = user.spec;
+    const name = callerName(user);
     this.#connections.add(socket, { user, keyHash: caller.keyHash });
     const admit = (signal: AbortSignal): Promise<void> => this.#requests.admit(name, signal);
     this.#options.api.acceptAs(socket, { caller: { ...caller, name }, isOnUnixSocket: false, admit });

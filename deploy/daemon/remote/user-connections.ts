@@ -7,7 +7,7 @@ import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { type SwarmError, errorText, exhausted, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
-import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { type NormalizedUser, callerName } from "../../../proto/model/users/user.ts";
 
 export const CONNECTIONS_PER_USER_MAX = 128;
 /** Below the API server's limit on idle connections, so that users cannot evict local clients. */
@@ -43,8 +43,9 @@ export class UserConnections {
 
   /** `user` is the result of authenticating the open socket. Throws ResourceExhausted. */
   add(socket: Socket, { keyHash, user }: Pick<Connection, "keyHash" | "user">): void {
-    if ([...this.#open.values()].filter((each) => each.user.id === user.id).length >= CONNECTIONS_PER_USER_MAX)
-      throw tooMany(`user ${user.spec.name} has ${CONNECTIONS_PER_USER_MAX} connections to this manager`);
+    const own = [...this.#open.values()].filter((each) => each.user.id === user.id && each.user.person === user.person);
+    if (own.length >= CONNECTIONS_PER_USER_MAX)
+      throw tooMany(`user ${callerName(user)} has ${CONNECTIONS_PER_USER_MAX} connections to this manager`);
     if (this.#open.size >= CONNECTIONS_MAX) throw tooMany(`users have ${CONNECTIONS_MAX} connections to this manager`);
     this.#open.set(socket, { user, keyHash, isClosing: false });
     socket.once("close", () => {
@@ -72,7 +73,7 @@ export class UserConnections {
       for (const [socket, connection] of this.#open) {
         const reason = connection.isClosing ? undefined : this.#reasonToClose(connection);
         if (reason === undefined) continue;
-        logger.info("closing a user's connection", { user: connection.user.spec.name, reason });
+        logger.info("closing a user's connection", { user: callerName(connection.user), reason });
         connection.isClosing = true;
         socket.once(
           "close",
@@ -85,7 +86,9 @@ export class UserConnections {
   #reasonToClose({ keyHash, user }: Connection): string | undefined {
     try {
       const current = this.#options.manager.users.find(keyHash);
-      return current === user || accessOf(current) === accessOf(user) ? undefined : "the user's permissions changed";
+      return (current.id === user.id && current.spec === user.spec) || accessOf(current) === accessOf(user)
+        ? undefined
+        : "the user's permissions changed";
     } catch (error) {
       if (!isSwarmError(error)) throw error;
       return error.message;

@@ -6,7 +6,7 @@ import type { Random } from "../../../proto/base/random.ts";
 import {
   type CreateUserRequest,
   CredentialRequest,
-  type IssuedCredential,
+  IssuedCredential,
   type RotateUserRequest,
   User,
   type UserCa,
@@ -14,14 +14,14 @@ import {
 } from "../../../proto/gen/users.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
-import { DEFAULT_LIFETIME_DAYS, normalizeUser } from "../../../proto/model/users/user.ts";
+import { DEFAULT_LIFETIME_DAYS, type NormalizedUser, normalizeUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import type { MemberInfo } from "../nodes/members.ts";
 import { fieldError } from "../validate/fields.ts";
 import { resolveUser } from "./users.ts";
-import { checkEndpointTotal, validUserSpec } from "./validate.ts";
+import { checkEndpointTotal, checkMatchersUnique, validUserSpec } from "./validate.ts";
 
 type Root = Pick<UserCa, "certPem" | "keyPem">;
 
@@ -51,7 +51,8 @@ const CREDENTIALS_MAX = 4;
 
 export async function createUser(deps: CredentialDeps, request: CreateUserRequest): Promise<IssuedCredential> {
   const spec = validUserSpec(request.spec);
-  const key = requestedKey(deps, request.credential);
+  const needsKey = request.credential !== undefined || spec.sso.length === 0;
+  const key = needsKey ? requestedKey(deps, request.credential) : undefined;
   // The transaction cannot wait, so a CA is prepared in case it finds none.
   const root = await signerOf(deps).createRoot();
   const id = newId(deps.random);
@@ -62,11 +63,12 @@ export async function createUser(deps: CredentialDeps, request: CreateUserReques
         `user ${spec.name} already exists; \`tsswarm user rotate ${spec.name}\` prints a new context file for it`,
       );
     if (tx.users.count() >= USERS_MAX) throw exhausted(`the cluster already has ${USERS_MAX} users; remove one first`);
-    tx.users.create(normalizeUser({ ...User.create({ id }), spec, credentials: [newCredential(tx, key)] }));
+    tx.users.create(normalizeUser({ ...User.create({ id }), spec, credentials: key ? [newCredential(tx, key)] : [] }));
     if (tx.userCas.count() === 0) tx.userCas.create(withMeta({ ...root, id: newId(deps.random), meta: undefined }));
     checkEndpointTotal(tx);
+    checkMatchersUnique(tx, spec);
   });
-  return issue(deps, id, key);
+  return key ? issue(deps, id, key) : IssuedCredential.create({ user: resolveUser(deps.store.view(), id) });
 }
 
 export async function rotateUser(
@@ -80,7 +82,7 @@ export async function rotateUser(
     throw fieldError("graceMs", `invalid grace period: it must be from 0 to ${GRACE_DAYS_MAX}d`);
   const id = await deps.store.update((tx) => {
     const user = resolveUser(tx, request.ref);
-    if (user.id === context.user?.id && graceMs < 60_000)
+    if (user.id === context.user?.id && context.user.person === "" && graceMs < 60_000)
       throw preconditionError(
         "rotating your own credential needs --grace 1m or more, or a lost response would lock you out",
       );
@@ -121,7 +123,7 @@ async function issue(
 ): Promise<IssuedCredential> {
   const view = deps.store.view();
   const user = resolveUser(view, id);
-  const { endpoints, name } = user.spec;
+  const { name } = user.spec;
   const credential = user.credentials.find((each) => each.keyHash === keyHash);
   if (credential === undefined)
     throw new SwarmError("OutOfSequence", `a concurrent rotation replaced the new credential of user ${name}`);
@@ -131,8 +133,12 @@ async function issue(
     user,
     certPem: await signerOf(deps).issueClient(ca, { name, publicKey, expiresAtMs: credential.expiresAtMs }),
     caPem: ca.certPem,
-    endpoints: endpoints.length > 0 ? endpoints : deps.members().map(({ addr }) => addr),
+    endpoints: endpointsOf(deps, user),
   };
+}
+
+export function endpointsOf({ members }: CredentialDeps, { spec }: NormalizedUser): readonly string[] {
+  return spec.endpoints.length > 0 ? spec.endpoints : members().map(({ addr }) => addr);
 }
 
 export function signerOf({ userAuthority }: CredentialDeps): Signer {

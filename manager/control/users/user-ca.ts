@@ -16,7 +16,7 @@ export async function rotateUserCa(deps: CredentialDeps, { caller }: CallContext
       tx.userCas.remove(id);
       tx.userCas.create(withMeta({ ...root, id: newId(deps.random), meta: undefined }));
     }
-    return tx.users.all();
+    return tx.users.all().filter(({ credentials }) => credentials.length > 0);
   });
   // The new CA already rejects these credentials. Expiring them ends their connections, and shows in `user ls`.
   for (const { id } of users)

@@ -11,9 +11,9 @@ import { resolve } from "../resolve.ts";
 import { compareText } from "../text.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";
-import { checkEndpointTotal, validUserSpec } from "./validate.ts";
+import { checkEndpointTotal, checkMatchersUnique, validUserSpec } from "./validate.ts";
 
-/** A user with the most grants and stacks takes under 200 kB. */
+/** A user with the most grants, stacks and matchers takes about 300 kB. */
 const PAGE_USERS = 10;
 
 /** By name or full ID. ID prefixes are not accepted, because a short name such as "ci" could select another user. */
@@ -44,11 +44,14 @@ export async function updateUser(store: Store, request: UpdateUserRequest): Prom
   const id = await store.update((tx) => {
     const user = resolveUser(tx, request.ref);
     checkVersion({ found: user.meta.version, requested: request.version });
-    const spec = request.replacesQuotas || sent.role !== UserRole.DEPLOYER ? sent : withQuotasOf(user, sent);
+    const { limits } = request.replacesQuotas || sent.role !== UserRole.DEPLOYER ? sent : withQuotasOf(user, sent);
+    const { sso } = request.replacesSso || sent.sso.length > 0 ? sent : user.spec;
+    const spec = { ...sent, limits, sso };
     if (spec.name !== user.spec.name) throw fieldError("name", `user ${user.spec.name} cannot be renamed`);
     const { suspended } = request;
     tx.users.update({ ...user, spec, ...(suspended !== undefined && { suspended, unconfirmed: false }) });
     checkEndpointTotal(tx);
+    checkMatchersUnique(tx, spec);
     return user.id;
   });
   return resolveUser(store.view(), id);

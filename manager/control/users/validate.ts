@@ -1,11 +1,12 @@
 // Validates a user's specification and returns the form in which it is stored. Pure.
 
-import { exhausted } from "../../../proto/base/errors.ts";
+import { SwarmError, exhausted } from "../../../proto/base/errors.ts";
 import { UINT32_MAX } from "../../../proto/base/integer.ts";
 import { UserLimits, UserRole, UserSpec } from "../../../proto/gen/users.ts";
 import { isId } from "../../../proto/model/ids.ts";
 import { endpointHosts, normalizeEndpoint } from "../../../proto/model/users/endpoints.ts";
 import { normalizeGrant } from "../../../proto/model/users/normalize-grant.ts";
+import { normalizeMatcher } from "../../../proto/model/users/sso.ts";
 import { type NormalizedUser, ROLE_NAMES, SELF, USER_SERVER_NAME } from "../../../proto/model/users/user.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type Field, checkEnum, checkList, checkNumber, fieldError, invalidField } from "../validate/fields.ts";
@@ -13,6 +14,7 @@ import { NAME_MAX, checkName } from "../validate/names.ts";
 
 const STACKS_MAX = 100;
 const GRANTS_MAX = 200;
+const MATCHERS_MAX = 100;
 const ENDPOINTS_MAX = 16;
 /** Over all users, because every manager's certificate names them all. */
 const ENDPOINT_HOSTS_MAX = 64;
@@ -26,12 +28,13 @@ const RESERVED: readonly string[] = [SELF, USER_SERVER_NAME, "root", "node", "so
 
 /** Throws InvalidArgument. */
 export function validUserSpec(given: UserSpec | undefined): NormalizedUser["spec"] {
-  const { allow, endpoints, limits = UserLimits.create(), name, role, stacks } = given ?? UserSpec.create();
+  const { allow, endpoints, limits = UserLimits.create(), name, role, sso, stacks } = given ?? UserSpec.create();
   checkUserName(name);
   checkEnum({ path: "role", value: role }, UserRole);
   checkList({ path: "stacks", value: stacks }, STACKS_MAX, checkStack);
   checkList({ path: "allow", value: allow }, GRANTS_MAX, ({ value }) => normalizeGrant(value));
   checkList({ path: "endpoints", value: endpoints }, ENDPOINTS_MAX, ({ value }) => normalizeEndpoint(value));
+  checkList({ path: "sso", value: sso }, MATCHERS_MAX, ({ value }) => normalizeMatcher(value));
   const caps = (["replicas", "nanoCpus", "memoryBytes", "volumeBytes", "backups", "builds"] as const).flatMap((key) => {
     const value = limits[key];
     const max = ["replicas", "backups", "builds"].includes(key) ? UINT32_MAX : Number.MAX_SAFE_INTEGER;
@@ -52,6 +55,7 @@ export function validUserSpec(given: UserSpec | undefined): NormalizedUser["spec
     allow: [...new Set(allow.map(normalizeGrant))],
     limits,
     endpoints: [...new Set(endpoints.map(normalizeEndpoint))],
+    sso: [...new Set(sso.map(normalizeMatcher))],
   };
 }
 
@@ -61,6 +65,18 @@ export function checkEndpointTotal({ users }: ReadTx): void {
   throw exhausted(
     `the endpoints of all users may name at most ${ENDPOINT_HOSTS_MAX} hosts: reuse a host, or remove an endpoint first`,
   );
+}
+
+/** Throws AlreadyExists. */
+export function checkMatchersUnique({ users }: ReadTx, { name, sso }: UserSpec): void {
+  for (const matcher of sso) {
+    const other = users.byMatcher(matcher).find(({ spec }) => spec.name !== name)?.spec.name;
+    if (other !== undefined)
+      throw new SwarmError(
+        "AlreadyExists",
+        `${matcher} already signs in as user ${other}; remove it there first with \`tsswarm user update --sso-rm\``,
+      );
+  }
 }
 
 function checkStack(field: Field<string>): void {

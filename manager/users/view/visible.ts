@@ -61,6 +61,8 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   imageCheck: ADMINS_ONLY,
   user: ADMINS_ONLY,
   userCa: ADMINS_ONLY,
+  ssoProvider: ADMINS_ONLY,
+  signIn: ADMINS_ONLY,
   joinToken: ADMINS_ONLY,
   issuer: ADMINS_ONLY,
   certificate: ADMINS_ONLY,

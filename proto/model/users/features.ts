@@ -17,4 +17,11 @@ const STACK_PATTERNS: Feature = {
   otherwise: "refuse",
 };
 
-export const USER_FEATURES: readonly Feature[] = [USER_QUOTAS, STACK_PATTERNS];
+const SSO: Feature = {
+  level: 4,
+  what: "single sign-on",
+  fields: ["SsoProvider", "SignIn", "User.spec.sso", "User.person"],
+  otherwise: "refuse",
+};
+
+export const USER_FEATURES: readonly Feature[] = [USER_QUOTAS, STACK_PATTERNS, SSO];

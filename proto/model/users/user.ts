@@ -25,6 +25,16 @@ export const ROLE_NAMES: Readonly<Record<UserRole, string>> = {
   [UserRole.ADMIN]: "admin",
 };
 
+/** The name under which a caller is recorded and limited. Several may share one user through single sign-on. */
+export function callerName({ person, spec }: NormalizedUser): string {
+  return person === "" ? spec.name : `${person} as ${spec.name}`;
+}
+
+/** Whether a filter's value is the recorded name, or one of the two parts that `callerName` joined. */
+export function isCallerNamed(value: string): (name: string) => boolean {
+  return (name) => name === value || name.split(" as ").includes(value);
+}
+
 /** How events and history name a user. Authors on the local sockets never end this way. */
 export function userAuthor(name: string): string {
   return `${name} (user)`;

@@ -28,6 +28,7 @@ export async function updateUser(
       spec: changedSpec(spec, change),
       suspended,
       replacesQuotas: true,
+      replacesSso: true,
     };
     const warnings = await patternWarnings(client, spec.name, change.stackAdd);
     await control.updateUser(request, { signal });

@@ -8,6 +8,7 @@ import type { Logger } from "../../../../proto/base/log.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { AuditEntry, type ReadAuditRequest, type ReadAuditResponse } from "../../../../proto/gen/audit.ts";
 import { type FilterTable, compileFilters } from "../../../../proto/model/filters.ts";
+import { isCallerNamed } from "../../../../proto/model/users/user.ts";
 import type { Caller } from "../../../../proto/rpc/caller.ts";
 import { paginate } from "../../../../proto/rpc/pages.ts";
 import { AuditFile } from "./file.ts";
@@ -18,7 +19,7 @@ const TEXT_LENGTH_MAX = 512;
 const MINUTE_MS = 60_000;
 
 const FILTERS: FilterTable<AuditEntry> = {
-  user: (value) => (entry) => entry.user === value,
+  user: (value) => (entry) => isCallerNamed(value)(entry.user),
   action: (value) => (entry) => entry.action === value,
 };
 
@@ -60,6 +61,11 @@ export class AuditLog {
   /** Never rejects. */
   listing(caller: Caller, target: string): Promise<void> {
     return this.#write(this.#reads, caller, { action: "list", target, detail: "" });
+  }
+
+  /** Stored with the reads, because a viewer can repeat it. Never rejects. */
+  signIn(caller: Caller, target: string): Promise<void> {
+    return this.#write(this.#reads, caller, { action: "sign-in", target, detail: "" });
   }
 
   /** Never rejects. */
