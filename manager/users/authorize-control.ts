@@ -12,7 +12,7 @@ import { deployerControl } from "./deployer/control.ts";
 import { findUser } from "./directory.ts";
 import { admitImages } from "./images/control.ts";
 import type { AdmissionDeps } from "./images/admit.ts";
-import { CONTROL_PERMISSIONS } from "./permissions.ts";
+import { CONTROL_PERMISSIONS } from "../../proto/model/users/control-permissions.ts";
 import { restrictReads } from "./view/control.ts";
 
 /** Other callers pass unchanged: the access table and `checkOperator` have admitted them. */

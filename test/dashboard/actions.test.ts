@@ -210,7 +210,7 @@ test("a pasted stack is rejected with a local file, and deployed without it", as
   await page.keyboard.press("Control+v");
   assert.ok((await page.getByLabel("Stack file").inputValue()) === large);
   await button(page, "Review").click();
-  const plan = await planned("TAG=2 tsswarm stack deploy --compose-file=- shop < stack.yml", page);
+  const plan = await planned('TAG="${TAG?}" tsswarm stack deploy --compose-file=- shop < stack.yml', page);
   assert.match(plan, /\+ service shop_api/);
   await button(page, "Deploy").click();
   await page.getByText("Finished", { exact: true }).waitFor();
@@ -231,18 +231,13 @@ test("a deploy that prunes continues after its page is left", async () => {
   assert.equal(await lab.run("stack", "services", "--format", "{{.Name}}", "shop"), "shop_other\n");
 });
 
-test("a viewer is denied an action", async () => {
+test("a viewer's actions are disabled, with the reason", async () => {
   const viewer = await openViewer(browser, lab);
-  const before = await service();
   await viewer.goto("/services/web");
-  await button(viewer, "Environment").click();
-  assert.equal(await viewer.getByLabel("Value of KEY").inputValue(), "<hidden>");
-  await viewer.keyboard.press("Escape");
-  await edit("Scale", { Replicas: "5" }, viewer);
-  const denial = await viewer.getByRole("dialog").getByRole("alert").innerText();
-  assert.match(denial, /Permission denied.*viewer.*Nothing was changed/s);
+  await viewer.getByRole("button", { name: "Scale", disabled: true }).press("Enter");
+  assert.match(await viewer.locator(":popover-open").innerText(), /requires the deployer or admin role.*a viewer/);
+  assert.equal(await viewer.getByRole("dialog").count(), 0);
   await checkPage(viewer);
-  assert.deepEqual((await service()).spec, before.spec);
   await viewer.close();
 });
 

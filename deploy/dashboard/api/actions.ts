@@ -56,6 +56,8 @@ export interface Plan {
   readonly token: string;
   /** What happens beyond the listed changes. */
   readonly note: string;
+  /** What the action destroys. The user confirms by typing the name. */
+  readonly loss?: { readonly name: string; readonly text: string };
   /** Lines that start with +, -, ~ or =, after any indentation. */
   readonly changes: readonly string[];
   readonly tasks: readonly PlannedTaskRow[];
@@ -81,6 +83,8 @@ export type ActionItem =
   | { readonly type: "result"; readonly result: Result };
 
 export interface ServiceAbilities {
+  /** Empty outside a stack. */
+  readonly stack: string;
   readonly isJob: boolean;
   readonly canScale: boolean;
   readonly hasPrevious: boolean;
@@ -107,5 +111,5 @@ export interface ActionViews {
 
 export interface ActionStreams {
   /** `action` is an Action as JSON. It is only planned, unless the token of its current plan is given. */
-  readonly action: Stream<{ readonly action: string; readonly token: string }, ActionItem>;
+  readonly action: Stream<{ readonly action: string; readonly token: string; readonly typedName?: string }, ActionItem>;
 }

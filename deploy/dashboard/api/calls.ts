@@ -3,6 +3,7 @@
 import type { ActionStreams, ActionViews } from "./actions.ts";
 import type { NodeViews } from "./nodes.ts";
 import type { OverviewViews } from "./overview.ts";
+import type { PermissionViews } from "./permissions.ts";
 import type { ResourceStreams, ResourceViews } from "./resources.ts";
 import type { RouteViews } from "./routes.ts";
 import type { ServiceViews } from "./services.ts";
@@ -15,6 +16,7 @@ import type { UsageViews } from "./usage.ts";
 export type Views = ActionViews &
   NodeViews &
   OverviewViews &
+  PermissionViews &
   ResourceViews &
   RouteViews &
   ServiceViews &

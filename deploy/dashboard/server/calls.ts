@@ -5,6 +5,7 @@ import type { StreamHandlers, ViewHandlers } from "./handlers.ts";
 import { ACTION_STREAMS, ACTION_VIEWS } from "./views/actions.ts";
 import { NODE_VIEWS } from "./views/nodes.ts";
 import { OVERVIEW_VIEWS } from "./views/overview.ts";
+import { PERMISSION_VIEWS } from "./views/permissions.ts";
 import { RESOURCE_STREAMS, RESOURCE_VIEWS } from "./views/resources.ts";
 import { ROUTE_VIEWS } from "./views/routes.ts";
 import { SERVICE_VIEWS } from "./views/services.ts";
@@ -18,6 +19,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...ACTION_VIEWS,
   ...NODE_VIEWS,
   ...OVERVIEW_VIEWS,
+  ...PERMISSION_VIEWS,
   ...RESOURCE_VIEWS,
   ...ROUTE_VIEWS,
   ...SERVICE_VIEWS,

@@ -9,7 +9,7 @@ import { intercept, invoke } from "../../../proto/rpc/intercept.ts";
 import type { ClusterControl } from "../../control/cluster-control.ts";
 import type { ControlDeps } from "../../control/create-control.ts";
 import { KIND_NAMES } from "../../store/kinds.ts";
-import { CONTROL_PERMISSIONS } from "../permissions.ts";
+import { CONTROL_PERMISSIONS } from "../../../proto/model/users/control-permissions.ts";
 import type { Mask } from "./mask.ts";
 import { RESPONSES } from "./responses.ts";
 import { type Reader, isVisibleKind } from "./visible.ts";

@@ -3,27 +3,22 @@
 
 import { childSignal } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { SwarmError, errorText, hasReason, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { Notifier } from "../../../../proto/base/notifier.ts";
-import { normalizeService } from "../../../../proto/model/objects.ts";
-import { scheduleOf } from "../../../../proto/model/service/mode.ts";
-import { isUpdateHeld } from "../../../../proto/model/service/update-plan.ts";
 import type { Action, ActionItem, Result } from "../../api/actions.ts";
 import { failureOf } from "../failure.ts";
-import { type Caller, type Output, operationClient, operationOf } from "./operations.ts";
 import { sanitizeLine, sanitizeText } from "../../../../proto/base/sanitize.ts";
 import { isTransient } from "../../../client/follow.ts";
 import { shortened } from "./plan.ts";
-import { type Stage, type Target, watchedClient } from "./target.ts";
+import { type Stage, operationClient, watchedClient } from "./client.ts";
+import type { ActionContext, Caller, Target } from "./handler.ts";
+import { HANDLERS } from "./handlers.ts";
 
 const LINES_MAX = 200;
 const REPORT_MS = 200;
 const FOLLOW_MS = 30 * 60_000;
 
-export async function* runAction(
-  caller: Caller,
-  { action, state }: Target,
-): AsyncGenerator<ActionItem, void, undefined> {
+export async function* runAction(caller: Caller, target: Target<Action>): AsyncGenerator<ActionItem, void, undefined> {
   const run: { stage: Stage; output: readonly string[]; result?: Result } = { stage: "unsent", output: [] };
   const changed = new Notifier();
   const update = (change: Partial<typeof run>): void => {
@@ -33,12 +28,16 @@ export async function* runAction(
   using call = childSignal(caller.signal);
   const late = new SwarmError("DeadlineExceeded", `it has not finished after ${FOLLOW_MS / 60_000} minutes`);
   const cancelTimer = systemClock.after(FOLLOW_MS, () => call.abort(late));
-  const client = watchedClient(caller.client, state, (stage) => update({ stage }));
+  const client = watchedClient(caller.client, {
+    pinned: target.isPinned === true ? target.state : undefined,
+    writes: HANDLERS[target.action.kind].writes,
+    onStage: (stage) => update({ stage }),
+  });
   const print = (text: string): void => {
     const lines = sanitizeText(text).trimEnd().split("\n").map(shortened);
     update({ output: [...run.output, ...lines].slice(-LINES_MAX) });
   };
-  void perform({ ...caller, client, signal: call.signal }, action, print).then(
+  void perform({ ...caller, client, signal: call.signal }, target, print).then(
     (result) => update({ result }),
     (error: unknown) => update({ result: failedResult(run.stage, error) }),
   );
@@ -68,32 +67,19 @@ export function failedResult(stage: Stage, cause: unknown): Result {
   return { kind: stage === "accepted" ? "failed" : "rejected", error };
 }
 
-async function perform(caller: Caller, action: Action, print: Output["print"]): Promise<Result> {
+async function perform(
+  caller: Caller,
+  { action, state }: Target<Action>,
+  print: ActionContext["print"],
+): Promise<Result> {
   const seen: { status: readonly string[]; hasFailed: boolean } = { status: [], hasFailed: false };
   const status = (lines: readonly string[]): void => {
     for (const line of lines) if (!seen.status.includes(line)) print(sanitizeLine(line));
     seen.status = lines;
   };
   const fail = (): void => void (seen.hasFailed = true);
-  try {
-    await operationOf(action, caller.env, { print, status, fail }).run(operationClient(caller));
-  } catch (error) {
-    if (!hasReason(error, "deployment-failed")) throw error;
-    print(errorText(error));
-    fail();
-  }
+  const context = { client: operationClient(caller), env: caller.env, state, print, status, fail };
+  const result = await HANDLERS[action.kind].run(context, action);
   if (seen.hasFailed) throw preconditionError("the output below has the details");
-  return resultOf(caller, action);
-}
-
-/** An operation waits neither for a scheduled job nor for a promotion. */
-async function resultOf({ client, signal }: Caller, action: Action): Promise<Result> {
-  if (!("service" in action) || action.kind === "pause") return { kind: "done" };
-  const control = await client.control();
-  const { spec, updateStatus } = normalizeService(await control.getService({ ref: action.service }, { signal }));
-  if (isUpdateHeld(updateStatus))
-    return { kind: "pending", reason: "The remaining tasks wait until the update is promoted or resumed." };
-  if (scheduleOf(spec) === undefined) return { kind: "done" };
-  const reason = action.kind === "run" ? "The job's tasks show the result of the run." : "It applies to the next run.";
-  return { kind: "pending", reason };
+  return result;
 }

@@ -3,14 +3,14 @@
 
 import { withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { exhausted } from "../../../../proto/base/errors.ts";
-import type { ActionItem, ActionStreams } from "../../api/actions.ts";
-import type { Caller } from "./operations.ts";
-import { commandOf, shellLine } from "./command.ts";
-import { parseAction } from "./parse.ts";
+import { exhausted, invalid } from "../../../../proto/base/errors.ts";
+import type { Action, ActionItem, ActionStreams } from "../../api/actions.ts";
+import { operationClient } from "./client.ts";
+import { shellLine } from "./command.ts";
+import type { Caller, Target } from "./handler.ts";
+import { HANDLERS, parseAction } from "./handlers.ts";
 import { planAction } from "./plan.ts";
 import { failedResult, runAction } from "./run.ts";
-import { type Target, readTarget } from "./target.ts";
 
 /** For all users together. Waiting for a rollout costs little, and only counts against a page's limit on streams. */
 const PLANS_MAX = 16;
@@ -20,18 +20,20 @@ let planning = 0;
 
 export async function* serveAction(
   caller: Caller,
-  { action = "", token = "" }: Partial<ActionStreams["action"]["params"]>,
+  { action = "", token = "", typedName }: Partial<ActionStreams["action"]["params"]>,
 ): AsyncGenerator<ActionItem> {
-  let target: Target;
+  let target: Target<Action>;
   try {
     const parsed = parseAction(action);
-    target = await limited(caller, (within) => readTarget(within, parsed));
-    yield { type: "command", command: shellLine(commandOf(target.action)) };
+    const handler = HANDLERS[parsed.kind];
+    target = await limited(caller, (within) => handler.read(operationClient(within), parsed));
+    yield { type: "command", command: shellLine(handler.command(target.action)) };
     const plan = await limited(caller, (within) => planAction(within, target));
     if (plan.token !== token) {
       yield { type: "plan", plan };
       return;
     }
+    if (plan.loss !== undefined && typedName !== plan.loss.name) throw invalid(`type ${plan.loss.name} to confirm`);
   } catch (error) {
     yield { type: "result", result: failedResult("unsent", error) };
     return;

@@ -1,7 +1,7 @@
 // Finds out which cluster a connection reaches, and as which user. Both calls need a quorum.
 
 import { hasReason, isSwarmError } from "../../../../proto/base/errors.ts";
-import { ROLE_NAMES } from "../../../../proto/model/users/user.ts";
+import { type NormalizedUser, ROLE_NAMES, normalizeUser } from "../../../../proto/model/users/user.ts";
 import type { ViewContext } from "../handlers.ts";
 
 export interface Identity {
@@ -23,14 +23,24 @@ export async function identify(
   const clusterId = isUser ? known.clusterId : (await control.getCluster({}, { signal })).id;
   const root = { clusterId, user: "root", role: "", key: clusterId };
   if (known !== undefined && !isUser) return root;
+  const user = await currentUser(control, signal);
+  if (user === undefined) return root;
+  const { id, spec } = user;
+  const key = JSON.stringify([clusterId, id, spec.role, spec.stacks, spec.allow]);
+  return { clusterId, user: spec.name, role: ROLE_NAMES[spec.role], key };
+}
+
+/** Returns undefined for full access without a user. */
+export async function currentUser(
+  control: ViewContext["control"],
+  signal: AbortSignal,
+): Promise<NormalizedUser | undefined> {
   try {
-    const { id, spec } = await control.getCurrentUser({}, { signal });
-    if (spec === undefined) return root;
-    const key = JSON.stringify([clusterId, id, spec.role, spec.stacks, spec.allow]);
-    return { clusterId, user: spec.name, role: ROLE_NAMES[spec.role], key };
+    const user = await control.getCurrentUser({}, { signal });
+    return user.spec && normalizeUser(user);
   } catch (error) {
     const predatesUsers = hasReason(error, "unimplemented");
-    if (predatesUsers || isSwarmError(error, "NotFound")) return root;
+    if (predatesUsers || isSwarmError(error, "NotFound")) return undefined;
     throw error;
   }
 }

@@ -8,6 +8,7 @@ import { nodeName } from "../../../../proto/model/node.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { completionsOf, isGlobal, isJob, replicasOf } from "../../../../proto/model/service/mode.ts";
 import { splitVariable } from "../../../../proto/model/service/spec-diff.ts";
+import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { isPaused, isUpdateInProgress } from "../../../../proto/model/service/update-plan.ts";
 import type { ActionStreams, ActionViews, ServiceAbilities } from "../../api/actions.ts";
 import { serveAction } from "../actions/serve.ts";
@@ -20,7 +21,8 @@ export const ACTION_VIEWS: ViewHandlers<ActionViews> = {
     load: ({ snapshot }, params) => {
       const { previousSpec, spec, updateStatus } = serviceIn(snapshot, params.service);
       const hasPrevious = previousSpec !== undefined;
-      return { isJob: isJob(spec), canScale: !isGlobal(spec), hasPrevious, update: updateOf(updateStatus) };
+      const stack = spec.labels[STACK_LABEL] ?? "";
+      return { stack, isJob: isJob(spec), canScale: !isGlobal(spec), hasPrevious, update: updateOf(updateStatus) };
     },
   },
   serviceForm: {

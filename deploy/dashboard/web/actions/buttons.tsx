@@ -1,27 +1,17 @@
-// The buttons that start actions. Every role sees them, because the daemon decides. A past time has none.
+// The buttons for services and nodes.
 
-import "./actions.css";
 import type { VNode } from "preact";
 import type { ServiceAction } from "../../api/actions.ts";
 import { useView } from "../connection/calls.ts";
-import { usePastTime } from "../router.tsx";
-import { type DialogRequest, openDialog } from "./dialog.tsx";
+import { ActionButton } from "./button.tsx";
+import type { DialogRequest } from "./dialog.tsx";
+import { Initial } from "./form.tsx";
 import { EnvForm } from "./env-form.tsx";
-import { ImageForm, LimitsForm, ScaleForm } from "./forms.tsx";
+import { type FormProps, ImageForm, LimitsForm, ScaleForm } from "./forms.tsx";
 
 interface ServiceProps {
   readonly service: string;
-}
-
-type ButtonProps = DialogRequest & { readonly label?: string; readonly class?: string };
-
-function ActionButton(props: ButtonProps): VNode | null {
-  if (usePastTime() !== undefined) return null;
-  return (
-    <button type="button" class={props.class} aria-haspopup="dialog" onClick={() => openDialog(props)}>
-      {props.label ?? props.confirm}
-    </button>
-  );
+  readonly stack: string;
 }
 
 const PLAIN = {
@@ -43,39 +33,51 @@ function rollback(service: string, revision: number): DialogRequest {
   return { confirm: "Roll back", title: `Roll back ${service} to ${to}`, action };
 }
 
-export function ServiceActions({ service }: ServiceProps): VNode | null {
+export function ServiceActions({ service }: { readonly service: string }): VNode | null {
   const { value } = useView("serviceAbilities", { service }, { isLive: true });
   if (value === undefined) return null;
-  const { canScale, hasPrevious, isJob, update } = value;
-  const change = (what: string): { title: string; confirm: string; service: string } => ({
+  const { canScale, hasPrevious, isJob, stack, update } = value;
+  const change = (kind: ServiceAction["kind"], what: string, Form: (props: FormProps) => VNode): DialogRequest => ({
     title: `Change the ${what} of ${service}`,
     confirm: "Update",
-    service,
+    kind,
+    form: (frame) => (
+      <Initial view="serviceForm" params={{ service }} frame={frame}>
+        {(initial) => <Form initial={initial} frame={(fields, edit) => frame(fields, edit && { ...edit, service })} />}
+      </Initial>
+    ),
   });
   return (
     <>
-      {canScale && <ActionButton title={`Scale ${service}`} confirm="Scale" service={service} Form={ScaleForm} />}
-      <ActionButton label="Image" {...change("image")} Form={ImageForm} />
-      <ActionButton label="Environment" {...change("environment")} Form={EnvForm} />
-      <ActionButton label="Limits" {...change("limits")} Form={LimitsForm} />
-      <ActionButton {...plain(isJob ? "run" : "restart", service)} />
-      {hasPrevious && <ActionButton {...rollback(service, 0)} />}
-      {update === "running" && <ActionButton {...plain("pause", service)} />}
-      {update === "paused" && <ActionButton {...plain("resume", service)} />}
+      {canScale && (
+        <ActionButton
+          stack={stack}
+          {...change("scale", "scale", ScaleForm)}
+          title={`Scale ${service}`}
+          confirm="Scale"
+        />
+      )}
+      <ActionButton stack={stack} label="Image" {...change("image", "image", ImageForm)} />
+      <ActionButton stack={stack} label="Environment" {...change("env", "environment", EnvForm)} />
+      <ActionButton stack={stack} label="Limits" {...change("limits", "limits", LimitsForm)} />
+      <ActionButton stack={stack} {...plain(isJob ? "run" : "restart", service)} />
+      {hasPrevious && <ActionButton stack={stack} {...rollback(service, 0)} />}
+      {update === "running" && <ActionButton stack={stack} {...plain("pause", service)} />}
+      {update === "paused" && <ActionButton stack={stack} {...plain("resume", service)} />}
     </>
   );
 }
 
-export function RollbackButton({ revision, service }: ServiceProps & { readonly revision: number }): VNode {
-  return <ActionButton class="small" {...rollback(service, revision)} />;
+export function RollbackButton({ revision, service, stack }: ServiceProps & { readonly revision: number }): VNode {
+  return <ActionButton stack={stack} class="small" {...rollback(service, revision)} />;
 }
 
-export function PromoteButton({ service }: ServiceProps): VNode {
-  return <ActionButton class="primary" {...plain("promote", service)} />;
+export function PromoteButton({ service, stack }: ServiceProps): VNode {
+  return <ActionButton stack={stack} class="primary" {...plain("promote", service)} />;
 }
 
-export function RunJobButton({ service }: ServiceProps): VNode {
-  return <ActionButton class="small" {...plain("run", service)} />;
+export function RunJobButton({ service, stack }: ServiceProps): VNode {
+  return <ActionButton stack={stack} class="small" {...plain("run", service)} />;
 }
 
 export function NodeActions({ node }: { readonly node: string }): VNode | null {

@@ -8,7 +8,7 @@ import { Link, pathOf, usePastTime, useQuery } from "../router.tsx";
 import { Card, Page } from "../ui/layout.tsx";
 import { Empty } from "../ui/states.tsx";
 import { Notice } from "../ui/status.tsx";
-import { Field } from "./forms.tsx";
+import { Field } from "./field.tsx";
 import { Review } from "./review.tsx";
 import { useAction } from "./use-action.ts";
 
@@ -25,8 +25,8 @@ export function DeployPage(): VNode {
   const [variables, setVariables] = useState("");
   const [prune, setPrune] = useState(false);
   const control = useAction();
-  const { action, result, stage } = control.state;
-  const name = action?.kind === "deploy" ? action.stack : "";
+  const { result, stage } = control.state;
+  const name = stage === "editing" ? "" : stack.trim();
   const isTooLarge = new Blob([file]).size > STACK_FILE_BYTES_MAX;
   const submit = (event: Event): void => {
     event.preventDefault();

@@ -2,19 +2,17 @@
 
 import { type VNode, render } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import type { Action, ServiceChange } from "../../api/actions.ts";
-import { useView } from "../connection/calls.ts";
+import type { Action } from "../../api/actions.ts";
 import { connection } from "../connection/connection.ts";
 import { useUrl } from "../router.tsx";
 import { useStore } from "../store.ts";
-import { Loaded } from "../ui/states.tsx";
-import type { FormProps } from "./forms.tsx";
+import { ActionForm, type Frame } from "./form.tsx";
 import { Review } from "./review.tsx";
-import { useAction } from "./use-action.ts";
+import { isSpent, useAction } from "./use-action.ts";
 
 interface FormRequest {
-  readonly service: string;
-  readonly Form: (props: FormProps) => VNode;
+  readonly kind: Action["kind"];
+  readonly form: (frame: Frame) => VNode;
 }
 
 export type DialogRequest = { readonly title: string; readonly confirm: string } & (
@@ -54,6 +52,17 @@ function Dialog({ onClosed, request }: { readonly request: DialogRequest; readon
       {stage === "accepted" || stage === "ended" ? "Close" : "Cancel"}
     </button>
   );
+  // The form keeps its values, which may be secret, only while the user can go back to it.
+  const hasForm = "form" in request && !isSpent(control.state);
+  const frame: Frame = (fields, action) => (
+    <>
+      {stage === "editing" && (
+        <ActionForm action={action} leave={leave} onSubmit={control.plan}>
+          {fields}
+        </ActionForm>
+      )}
+    </>
+  );
   return (
     <dialog
       class="action-dialog"
@@ -63,50 +72,12 @@ function Dialog({ onClosed, request }: { readonly request: DialogRequest; readon
       onCancel={(event) => stage === "sending" && event.preventDefault()}
     >
       <h2>{request.title}</h2>
-      {"Form" in request && <Editor {...request} isShown={stage === "editing"} leave={leave} onSubmit={control.plan} />}
+      {hasForm && request.form(frame)}
       {stage !== "editing" && (
-        <Review control={shown} confirm={request.confirm} hasForm={"Form" in request}>
+        <Review control={shown} confirm={request.confirm} hasForm={hasForm}>
           {leave}
         </Review>
       )}
     </dialog>
   );
-}
-
-interface EditorProps extends FormRequest {
-  /** The form stays mounted during the review, so that going back finds it as it was. */
-  readonly isShown: boolean;
-  readonly leave: VNode;
-  readonly onSubmit: (action: Action) => void;
-}
-
-function Editor({ Form, isShown, leave, onSubmit, service }: EditorProps): VNode | null {
-  const view = useView("serviceForm", { service }, { isLive: true });
-  const first = useRef(view.value);
-  const initial = (first.current ??= view.value);
-  const form = useRef<HTMLFormElement>(null);
-  useLayoutEffect(() => form.current?.querySelector("input")?.focus(), [isShown, initial]);
-  const frame = (fields: Parameters<FormProps["frame"]>[0], change: ServiceChange | undefined): VNode => {
-    const submit = (event: Event): void => {
-      event.preventDefault();
-      if (change !== undefined) onSubmit({ ...change, service });
-    };
-    return (
-      <>
-        {isShown && (
-          <form ref={form} onSubmit={submit}>
-            <div class="action-body rows">{fields}</div>
-            <footer class="action-footer">
-              {leave}
-              <button type="submit" class="primary" disabled={change === undefined}>
-                Review
-              </button>
-            </footer>
-          </form>
-        )}
-      </>
-    );
-  };
-  if (initial !== undefined) return <Form initial={initial} frame={frame} />;
-  return frame(<Loaded view={view}>{() => null}</Loaded>, undefined);
 }

@@ -5,7 +5,8 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Variable } from "../../api/actions.ts";
 import { Icon } from "../ui/icon.tsx";
 import { Notice } from "../ui/status.tsx";
-import { type FormProps, VERBATIM } from "./forms.tsx";
+import { VERBATIM } from "./field.tsx";
+import type { FormProps } from "./forms.tsx";
 
 const ROWS_MAX = 8;
 

@@ -1,13 +1,14 @@
 // The steps of an action after its form: the plan, the progress and the result.
 
 import type { ComponentChildren, VNode } from "preact";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Result } from "../../api/actions.ts";
 import { useIsConnected } from "../connection/calls.ts";
 import { ErrorNotice } from "../ui/states.tsx";
 import { Notice } from "../ui/status.tsx";
+import { Field } from "./field.tsx";
 import { CommandView, PlanView } from "./plan.tsx";
-import type { ActionControl, ActionState } from "./use-action.ts";
+import { type ActionControl, type ActionState, isSpent } from "./use-action.ts";
 
 export interface ReviewProps {
   readonly control: ActionControl;
@@ -28,17 +29,31 @@ export function Review({ children, confirm, control, hasForm }: ReviewProps): VN
     body.current?.scrollTo(0, 0);
   }, [stage]);
   const isPlanned = stage === "planned" || stage === "sending";
+  const loss = isPlanned ? plan?.loss : undefined;
+  const [typed, setTyped] = useState("");
+  useLayoutEffect(() => setTyped(""), [plan]);
+  const isConfirmed = loss === undefined || typed.trim() === loss.name;
   const canRetry = result?.kind === "rejected";
   return (
     <>
       <div class="action-body rows" ref={body} role="group" aria-label="Review" tabIndex={0}>
         <Status state={control.state} />
+        {loss && (
+          <Notice tone="warning" title="What is lost">
+            {loss.text}
+          </Notice>
+        )}
         {isPlanned && plan !== undefined && <PlanView plan={plan} />}
         {!isPlanned && output.length > 0 && <Output lines={output} />}
         {command !== undefined && <CommandView command={command} />}
       </div>
+      {loss && (
+        <div class="action-confirm">
+          <Field label={`Type ${loss.name} to confirm`} value={typed} onInput={setTyped} />
+        </div>
+      )}
       <footer class="action-footer">
-        {hasForm && stage !== "accepted" && (stage !== "ended" || canRetry) && (
+        {hasForm && !isSpent(control.state) && (
           <button type="button" class="action-back" disabled={stage === "sending"} onClick={control.edit}>
             Back
           </button>
@@ -52,10 +67,10 @@ export function Review({ children, confirm, control, hasForm }: ReviewProps): VN
         {(isPlanned || stage === "planning") && (
           <button
             type="button"
-            class="primary"
-            disabled={stage !== "planned" || !isConnected}
+            class={loss === undefined ? "primary" : "primary danger"}
+            disabled={stage !== "planned" || !isConnected || !isConfirmed}
             // The second click of a double click was meant for the previous step.
-            onClick={(event) => event.detail < 2 && control.run()}
+            onClick={(event) => event.detail < 2 && control.run(typed.trim())}
           >
             {confirm}
           </button>

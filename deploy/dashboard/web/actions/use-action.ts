@@ -6,7 +6,8 @@ import { openStream } from "../connection/calls.ts";
 
 export interface ActionState {
   readonly stage: "editing" | "planning" | "planned" | "sending" | "accepted" | "ended";
-  readonly action?: Action;
+  /** Dropped once it is spent, because it may hold secret values. */
+  readonly action?: Action | undefined;
   readonly command?: string;
   readonly plan?: Plan;
   /** The plan replaces one that was out of date when the user confirmed it. */
@@ -19,7 +20,7 @@ export interface ActionControl {
   readonly state: ActionState;
   readonly plan: (action: Action) => void;
   /** Runs the planned action, once. */
-  readonly run: () => void;
+  readonly run: (typedName: string) => void;
   readonly edit: () => void;
 }
 
@@ -30,16 +31,16 @@ export function useAction(): ActionControl {
   // Rendering is deferred, and a second click must already see the first.
   const live = useRef<{ state: ActionState; isGone: boolean; close?: () => void }>({ state, isGone: false }).current;
   const set = (next: ActionState): void => {
-    setState((live.state = next));
+    setState((live.state = isSpent(next) ? { ...next, action: undefined } : next));
     // Closing the stream before the change is accepted could cancel it.
     if (live.isGone && next.stage !== "sending") live.close?.();
   };
-  const open = (start: ActionState, token: string): void => {
+  const open = (start: ActionState, token: string, typedName = ""): void => {
     live.close?.();
     set(start);
     live.close = openStream(
       "action",
-      { action: JSON.stringify(start.action), token },
+      { action: JSON.stringify(start.action), token, typedName },
       {
         onItem: (item) => set({ ...live.state, ...changeOf(item, token !== "") }),
         onEnd: (error = NO_RESULT) => {
@@ -63,15 +64,20 @@ export function useAction(): ActionControl {
   return {
     state,
     plan: (action) => open({ stage: "planning", action }, ""),
-    run: () => {
+    run: (typedName) => {
       const { plan, stage } = live.state;
-      if (stage === "planned" && plan !== undefined) open({ ...live.state, stage: "sending" }, plan.token);
+      if (stage === "planned" && plan !== undefined) open({ ...live.state, stage: "sending" }, plan.token, typedName);
     },
     edit: () => {
       live.close?.();
       set({ stage: "editing" });
     },
   };
+}
+
+/** Whether the action may have changed something, so that it cannot be edited or planned again. */
+export function isSpent({ result, stage }: ActionState): boolean {
+  return stage === "accepted" || (stage === "ended" && result?.kind !== "rejected");
 }
 
 function changeOf(item: ActionItem, isRun: boolean): Partial<ActionState> {

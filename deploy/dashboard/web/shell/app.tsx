@@ -6,6 +6,7 @@ import { useEffect, useRef } from "preact/hooks";
 import { capitalize } from "../../../../proto/base/text.ts";
 import { connection } from "../connection/connection.ts";
 import { PastBanner } from "../pages/timeline/past-banner.tsx";
+import { useFollowPermissions } from "../permissions.ts";
 import { useUrl } from "../router.tsx";
 import { useStore } from "../store.ts";
 import { Notice } from "../ui/status.tsx";
@@ -18,6 +19,7 @@ import "./signed-out.css";
 export function App(): VNode {
   const state = useStore(connection.state);
   const { pathname } = useUrl();
+  useFollowPermissions();
   const main = useRef<HTMLElement>(null);
   const page = pathname.split("/", 3).join("/");
   const shown = useRef(page);

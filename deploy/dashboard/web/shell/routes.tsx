@@ -1,22 +1,26 @@
 // Chooses the page for a URL.
 
 import type { VNode } from "preact";
-import { DeployPage } from "../actions/deploy-page.tsx";
-import { NodesPage } from "../pages/nodes/list-page.tsx";
-import { NodePage } from "../pages/nodes/node-page.tsx";
 import { OverviewPage } from "../pages/overview/page.tsx";
-import { NetworkPage } from "../pages/resources/network.tsx";
-import { NetworksPage } from "../pages/resources/networks.tsx";
-import { SecretsPage } from "../pages/resources/secrets.tsx";
-import { VolumesPage } from "../pages/resources/volumes.tsx";
-import { RoutesPage } from "../pages/routes/page.tsx";
-import { ServicePage, ServicesPage } from "../pages/services/pages.tsx";
-import { StackPage, StacksPage } from "../pages/stacks/pages.tsx";
-import { TaskPage } from "../pages/task/page.tsx";
-import { TimelinePage } from "../pages/timeline/page.tsx";
 import { Link } from "../router.tsx";
 import { Page } from "../ui/layout.tsx";
+import { lazy } from "../ui/lazy.tsx";
 import { Empty } from "../ui/states.tsx";
+
+const DeployPage = lazy(async () => (await import("../actions/deploy-page.tsx")).DeployPage);
+const NodesPage = lazy(async () => (await import("../pages/nodes/list-page.tsx")).NodesPage);
+const NodePage = lazy(async () => (await import("../pages/nodes/node-page.tsx")).NodePage);
+const NetworkPage = lazy(async () => (await import("../pages/resources/network.tsx")).NetworkPage);
+const NetworksPage = lazy(async () => (await import("../pages/resources/networks.tsx")).NetworksPage);
+const SecretsPage = lazy(async () => (await import("../pages/resources/secrets.tsx")).SecretsPage);
+const VolumesPage = lazy(async () => (await import("../pages/resources/volumes.tsx")).VolumesPage);
+const RoutesPage = lazy(async () => (await import("../pages/routes/page.tsx")).RoutesPage);
+const ServicePage = lazy(async () => (await import("../pages/services/pages.tsx")).ServicePage);
+const ServicesPage = lazy(async () => (await import("../pages/services/pages.tsx")).ServicesPage);
+const StackPage = lazy(async () => (await import("../pages/stacks/pages.tsx")).StackPage);
+const StacksPage = lazy(async () => (await import("../pages/stacks/pages.tsx")).StacksPage);
+const TaskPage = lazy(async () => (await import("../pages/task/page.tsx")).TaskPage);
+const TimelinePage = lazy(async () => (await import("../pages/timeline/page.tsx")).TimelinePage);
 
 export function pageAt(path: string): VNode {
   const [section = "", ref = "", tab = ""] = segmentsOf(path);

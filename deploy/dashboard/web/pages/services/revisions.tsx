@@ -41,7 +41,8 @@ export function Revisions({ service }: { readonly service: ServiceSummary }): VN
   ];
   const rollback: Column<RevisionRow> = {
     title: "Restore",
-    cell: ({ number }) => number < service.revision && <RollbackButton service={service.name} revision={number} />,
+    cell: ({ number }) =>
+      number < service.revision && <RollbackButton service={service.name} stack={service.stack} revision={number} />,
   };
   return (
     <Loaded view={view}>

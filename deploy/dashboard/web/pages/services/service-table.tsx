@@ -37,7 +37,10 @@ const COLUMNS: readonly Column<ServiceRow>[] = [
   { title: "Ports", class: "mono", cell: ({ ports }) => ports.join(", ") },
   { title: "Updated", class: "nowrap", cell: ({ updatedAtMs }) => <Time atMs={updatedAtMs} /> },
 ];
-const RUN: Column<ServiceRow> = { title: "Job", cell: ({ job, name }) => job && <RunJobButton service={name} /> };
+const RUN: Column<ServiceRow> = {
+  title: "Job",
+  cell: ({ job, name, stack }) => job && <RunJobButton stack={stack} service={name} />,
+};
 
 export function ServiceTable({
   empty,

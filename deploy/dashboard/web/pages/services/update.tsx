@@ -30,7 +30,7 @@ export function Update({ service }: { readonly service: ServiceSummary }): VNode
   const actions = (
     <>
       <Link to={pathOf("services", service.name, "revisions")}>What changed</Link>
-      {isCanary && <PromoteButton service={service.name} />}
+      {isCanary && <PromoteButton service={service.name} stack={service.stack} />}
       {isOver && (
         <button
           type="button"

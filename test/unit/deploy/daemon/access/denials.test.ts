@@ -7,7 +7,7 @@ import type { Context } from "../../../../../deploy/cli/context.ts";
 import { TOP_LEVEL_COMMANDS, createProgram } from "../../../../../deploy/cli/program.ts";
 import { LOCAL_PERMISSIONS } from "../../../../../deploy/daemon/access/local-permissions.ts";
 import { ROUTE_PERMISSIONS } from "../../../../../deploy/daemon/access/route-permissions.ts";
-import { CONTROL_PERMISSIONS } from "../../../../../manager/users/permissions.ts";
+import { CONTROL_PERMISSIONS } from "../../../../../proto/model/users/control-permissions.ts";
 import { type SwarmError, errorText } from "../../../../../proto/base/errors.ts";
 import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import { type CallRule, namingCommand, requirePermission } from "../../../../../proto/model/users/calls.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LOCAL_PERMISSIONS } from "../../../../../deploy/daemon/access/local-permissions.ts";
 import { ROUTE_PERMISSIONS } from "../../../../../deploy/daemon/access/route-permissions.ts";
-import { CONTROL_PERMISSIONS } from "../../../../../manager/users/permissions.ts";
+import { CONTROL_PERMISSIONS } from "../../../../../proto/model/users/control-permissions.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { ControlService } from "../../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";

@@ -4,15 +4,16 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { type Action, STACK_FILE_BYTES_MAX } from "../../../../../deploy/dashboard/api/actions.ts";
-import { argumentsOf, commandOf, shellLine } from "../../../../../deploy/dashboard/server/actions/command.ts";
-import { parseAction } from "../../../../../deploy/dashboard/server/actions/parse.ts";
+import { argumentsOf, shellLine } from "../../../../../deploy/dashboard/server/actions/command.ts";
+import { HANDLERS, parseAction } from "../../../../../deploy/dashboard/server/actions/handlers.ts";
 
 const service = "web";
 const DEPLOY = { kind: "deploy", stack: "shop", file: "", variables: "", prune: false } as const;
 const AWKWARD = ["", "a b", "it's", '"', "$HOME", "`x`", "a\nb\n", "*", "~", "a;b", "\\", "--force", "é", "#", "=a"];
 
 function lineOf(action: object): string {
-  return shellLine(commandOf(parseAction(JSON.stringify(action))));
+  const parsed = parseAction(JSON.stringify(action));
+  return shellLine(HANDLERS[parsed.kind].command(parsed));
 }
 
 test("each action has its command", () => {
@@ -38,15 +39,23 @@ test("each action has its command", () => {
     [{ ...DEPLOY, stack: "--build" }, "stack deploy --compose-file=- -- --build < stack.yml"],
   ];
   for (const [action, expected] of cases) assert.equal(lineOf(action), `tsswarm ${expected}`);
-  assert.match(lineOf({ ...DEPLOY, variables: "# note\nA=1\r\n\nB=x y" }), /^A=1 B='x y' tsswarm stack /);
+  assert.match(
+    lineOf({ ...DEPLOY, variables: "# note\nA=1\r\n\nB=x y" }),
+    /^A="\$\{A\?\}" B="\$\{B\?\}" tsswarm stack /,
+  );
 });
 
 test("a shell reads the displayed command as the arguments that run", () => {
   const set = AWKWARD.map((value, index) => [`V${index}`, value] as const);
-  const command = { ...commandOf({ kind: "env", service: "-a b", set, remove: AWKWARD }), variables: set };
+  const command = {
+    ...HANDLERS.env.command({ kind: "env", service: "-a b", set, remove: AWKWARD }),
+    variables: set.map(([name]) => name),
+  };
   const values = set.map(([name]) => `"$${name}"`).join(" ");
   const script = `tsswarm() { printf '%s\\0' "$@" ${values}; }; ${shellLine(command)}`;
-  const printed = execFileSync("sh", ["-c", script], { encoding: "utf8" }).split("\0").slice(0, -1);
+  const printed = execFileSync("sh", ["-c", script], { encoding: "utf8", env: Object.fromEntries(set) })
+    .split("\0")
+    .slice(0, -1);
   assert.deepEqual(printed, [...argumentsOf(command), ...AWKWARD]);
 });
 
@@ -58,6 +67,7 @@ test("only the listed limits become flags", () => {
 test("invalid actions are rejected with the reason", () => {
   const env = (...set: unknown[]): object => ({ kind: "env", service, set, remove: [] });
   const cases: readonly (readonly [object, RegExp])[] = [
+    [{ kind: "constructor" }, /invalid action/],
     [{ kind: "rm", service }, /invalid action/],
     [{ kind: "scale", service, replicas: ["1"] }, /invalid action/],
     [{ kind: "rollback", service, revision: -1 }, /invalid action/],

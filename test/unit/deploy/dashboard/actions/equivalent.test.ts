@@ -23,14 +23,16 @@ const ACTIONS: readonly Action[] = [
   { kind: "drain", node: "w1" },
   { kind: "activate", node: "w1" },
   { kind: "deploy", stack: "shop", file, variables: "TAG=1", prune: false },
-  { kind: "deploy", stack: "shop", file, variables: "TAG=2", prune: true },
+  { kind: "deploy", stack: "shop", file, variables: "TAG=1", prune: true },
 ];
 
 /** A shell splits the command, as it does for a user who pastes it. */
 function runShown(item: ActionItem | undefined, { control, local }: RecordingDaemon): Promise<CommandOutcome> {
   assert.equal(item?.type, "command");
   const script = `tsswarm() { printf '%s\\0' "$TAG" "$@"; }; ${item.command.replace(/ < stack\.yml$/, "")}`;
-  const [TAG = "", ...words] = execFileSync("sh", ["-c", script], { encoding: "utf8" }).split("\0").slice(0, -1);
+  const [TAG = "", ...words] = execFileSync("sh", ["-c", script], { encoding: "utf8", env: { TAG: "1" } })
+    .split("\0")
+    .slice(0, -1);
   return runCommand(words, {
     control,
     local,

@@ -38,14 +38,18 @@ export class RecordingDaemon {
   /** Returns what the page receives. Without a token, the action is only planned. */
   serve(
     action: Action,
-    { env, token = "" }: { env?: Record<string, string> | undefined; token?: string } = {},
+    {
+      env,
+      token = "",
+      typedName = "",
+    }: { env?: Record<string, string> | undefined; token?: string; typedName?: string } = {},
   ): Promise<ActionItem[]> {
     const client = {
       control: () => Promise.resolve(this.control),
       local: () => Promise.resolve(this.local),
     } as DaemonClient;
     const caller = { client, env, signal: new AbortController().signal };
-    return Array.fromAsync(serveAction(caller, { action: JSON.stringify(action), token }));
+    return Array.fromAsync(serveAction(caller, { action: JSON.stringify(action), token, typedName }));
   }
 
   requestsOf(method: string): unknown[] {

@@ -1,16 +1,16 @@
 // Converts the values of a service's form to an update. Errors name the flags of the equivalent command.
 
-import { errorText, invalid, isSwarmError } from "../../../../proto/base/errors.ts";
-import { parseBytes, parseCpus } from "../../../../proto/base/units.ts";
-import { CONTAINER } from "../../../../proto/fields/container.ts";
-import { LIMITS, RESERVATIONS } from "../../../../proto/fields/resources.ts";
-import { parseCanary, parsePidsLimit, parseReplicas } from "../../../../proto/fields/text-forms.ts";
-import type { NormalizedServiceSpec as Spec } from "../../../../proto/model/objects.ts";
-import { splitVariable } from "../../../../proto/model/service/spec-diff.ts";
-import { withMemoryLimit } from "../../../../proto/model/task/swap.ts";
-import { invalidFlagText } from "../../../client/errors.ts";
-import type { UpdateRequest } from "../../../client/operations/service/update.ts";
-import type { Limit, ServiceEdit } from "../../api/actions.ts";
+import { errorText, invalid, isSwarmError } from "../../../../../proto/base/errors.ts";
+import { parseBytes, parseCpus } from "../../../../../proto/base/units.ts";
+import { CONTAINER } from "../../../../../proto/fields/container.ts";
+import { LIMITS, RESERVATIONS } from "../../../../../proto/fields/resources.ts";
+import { parseCanary, parsePidsLimit, parseReplicas } from "../../../../../proto/fields/text-forms.ts";
+import type { NormalizedServiceSpec as Spec } from "../../../../../proto/model/objects.ts";
+import { splitVariable } from "../../../../../proto/model/service/spec-diff.ts";
+import { withMemoryLimit } from "../../../../../proto/model/task/swap.ts";
+import { invalidFlagText } from "../../../../client/errors.ts";
+import type { UpdateRequest } from "../../../../client/operations/service/update.ts";
+import type { Limit, ServiceEdit } from "../../../api/actions.ts";
 
 export const LIMIT_SETTERS: Readonly<Record<Limit, (spec: Spec, text: string) => Spec>> = {
   "limit-cpu": (spec, text) => LIMITS.set(spec, { nanoCpus: parseCpus(text) }),

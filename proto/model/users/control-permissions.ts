@@ -1,7 +1,7 @@
 // The permission that a user needs for each method of the cluster API. A method that is missing here does not compile.
 
-import type { ControlService } from "../../proto/gen/control.ts";
-import type { Permissions } from "../../proto/model/users/calls.ts";
+import type { ControlService } from "../../gen/control.ts";
+import type { Permissions } from "./calls.ts";
 
 export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   getCluster: "view",

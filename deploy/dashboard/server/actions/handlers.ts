@@ -1,0 +1,41 @@
+// The handler of each kind of action. One that is missing here does not compile.
+
+import type { Action } from "../../api/actions.ts";
+import { fieldsOf, malformed } from "./fields.ts";
+import type { ActionHandler } from "./handler.ts";
+import { AVAILABILITY } from "./node/availability.ts";
+import { SERVICE_CHANGE } from "./service/change.ts";
+import { DEPLOY } from "./stack/deploy.ts";
+
+export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> = {
+  scale: SERVICE_CHANGE,
+  image: SERVICE_CHANGE,
+  env: SERVICE_CHANGE,
+  limits: SERVICE_CHANGE,
+  restart: SERVICE_CHANGE,
+  run: SERVICE_CHANGE,
+  rollback: SERVICE_CHANGE,
+  promote: SERVICE_CHANGE,
+  pause: SERVICE_CHANGE,
+  resume: SERVICE_CHANGE,
+  drain: AVAILABILITY,
+  activate: AVAILABILITY,
+  deploy: DEPLOY,
+};
+
+/** Throws InvalidArgument. */
+export function parseAction(json: string): Action {
+  const fields = fieldsOf(parseJson(json));
+  const { kind } = fields;
+  if (typeof kind !== "string" || !Object.hasOwn(HANDLERS, kind)) throw malformed();
+  return HANDLERS[kind as Action["kind"]].parse(fields);
+}
+
+function parseJson(json: string): unknown {
+  try {
+    return JSON.parse(json);
+  } catch {
+    // The parser's message may quote a password.
+    throw malformed();
+  }
+}
