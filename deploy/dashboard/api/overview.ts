@@ -24,6 +24,11 @@ export interface Overview {
   readonly tiles: Readonly<Record<string, Tiles>>;
 }
 
+/** Whether each first step is done. */
+export type Setup = Readonly<Record<"node" | "service" | "certificates" | "backups" | "alerts", boolean>>;
+
 export interface OverviewViews {
+  /** Null for a past time, and for users who cannot set up the cluster. */
+  readonly setup: View<NoParams, Setup | null>;
   readonly overview: View<NoParams, Overview>;
 }

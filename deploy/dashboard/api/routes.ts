@@ -44,6 +44,7 @@ export interface RouteList {
 }
 
 export interface RouteViews {
+  readonly siteUrls: View<NoParams, readonly (readonly [site: string, url: string])[]>;
   /** An empty `service` selects all routes. */
   readonly routes: View<{ readonly service: string }, RouteList>;
   readonly routeProblems: View<NoParams, readonly AttentionItem[]>;

@@ -26,6 +26,8 @@ export interface ServiceRow {
   readonly replicas: string;
   readonly image: string;
   readonly ports: readonly string[];
+  /** The host and path of each route. */
+  readonly sites: readonly string[];
   /** KEY=VALUE */
   readonly labels: readonly string[];
   readonly updatedAtMs: number;

@@ -11,6 +11,7 @@ import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ViewHandlers } from "../handlers.ts";
 import { nodeRows } from "./nodes/node-row.ts";
 import { attentionOf } from "./overview/attention.ts";
+import { SETUP } from "./overview/setup.ts";
 import { activeServices } from "./find.ts";
 import { taskStatus } from "./task-row.ts";
 
@@ -24,6 +25,7 @@ const RANKS: Readonly<Record<Tone, number>> = { error: 0, warning: 1, busy: 2, n
 export const OVERVIEW_VIEWS: ViewHandlers<OverviewViews> = {
   // A crash loop clears with time alone.
   overview: { throttleMs: 500, everyMs: 30_000, load: ({ nowMs, snapshot }) => overviewOf(snapshot, nowMs) },
+  setup: SETUP,
 };
 
 export function overviewOf(snapshot: Snapshot, nowMs: number): Overview {

@@ -8,7 +8,7 @@ import { byText } from "../../api/order.ts";
 import type { RouteViews } from "../../api/routes.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ViewContext, ViewHandlers } from "../handlers.ts";
-import { certificateInfo, currentRoutes, storedRoutes } from "./routes/rows.ts";
+import { certificateInfo, currentRoutes, siteNames, storedRoutes } from "./routes/rows.ts";
 import { requireService } from "./find.ts";
 
 const ITEMS_MAX = 100;
@@ -24,6 +24,22 @@ export const ROUTE_VIEWS: ViewHandlers<RouteViews> = {
       const found = await listRoutes(context, chosen === undefined ? [] : [chosen.id]);
       if (found !== undefined) return currentRoutes(found);
       return storedRoutes(chosen === undefined ? [...snapshot.services.values()] : [chosen]);
+    },
+  },
+  siteUrls: {
+    throttleMs: 2_000,
+    everyMs: 10_000,
+    dependsOn: ({ services }) => [
+      services
+        .values()
+        .flatMap(({ spec }) => siteNames(spec))
+        .toArray()
+        .join(),
+    ],
+    load: async (context) => {
+      const found = hasRoutes(context.snapshot) ? await listRoutes(context, []) : undefined;
+      const routes = found === undefined ? [] : currentRoutes(found).routes;
+      return routes.filter(({ url }) => url !== "").map(({ name, url }) => [name, url] as const);
     },
   },
   routeProblems: {

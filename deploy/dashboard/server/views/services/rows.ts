@@ -16,6 +16,7 @@ import { scheduleText } from "../../../../client/describe/service/mode.ts";
 import type { Status } from "../../../api/common.ts";
 import type { JobSummary, ServiceRow, ServiceSummary } from "../../../api/services.ts";
 import type { ViewContext } from "../../handlers.ts";
+import { siteNames } from "../routes/rows.ts";
 import { runStatus } from "./runs.ts";
 import { updateStatusOf } from "./update.ts";
 
@@ -41,6 +42,7 @@ export function serviceSummary({ nowMs, snapshot }: Cluster, service: Normalized
     replicas: replicasText(spec, counts),
     image: shortImageName(spec.task.container),
     ports: effectivePorts(service).map(portText),
+    sites: siteNames(spec),
     labels: labelTexts(spec.labels).toSorted(),
     updatedAtMs: meta.updatedAtMs,
     job: isJob(spec) ? jobSummary(service) : undefined,

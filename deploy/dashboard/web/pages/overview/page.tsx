@@ -2,20 +2,31 @@
 
 import "./overview.css";
 import type { VNode } from "preact";
+import { useState } from "preact/hooks";
 import { useClusterUsage } from "../../charts/usage-meters.tsx";
 import { useView } from "../../connection/calls.ts";
 import { Link } from "../../router.tsx";
+import { readStored, writeStored } from "../../storage.ts";
 import { Card, Page } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { useNodeHealth, withHealth } from "../nodes/node-state.tsx";
 import { Attention } from "./attention.tsx";
+import { NextSteps } from "./next-steps.tsx";
 import { NodeGrid } from "./node-grid.tsx";
 import { Summary } from "./summary.tsx";
+
+const STEPS_KEY = "tsswarm-next-steps";
 
 export function OverviewPage(): VNode {
   const view = useView("overview", {});
   const health = useNodeHealth();
   const usage = useClusterUsage();
+  const [hasSteps, setHasSteps] = useState(() => readStored(STEPS_KEY) === undefined);
+  const hideSteps = (): void => {
+    writeStored(STEPS_KEY, "hidden");
+    setHasSteps(false);
+  };
+  const steps = hasSteps && <NextSteps onHide={hideSteps} />;
   return (
     <Page title="Overview">
       <Loaded view={view}>
@@ -25,6 +36,7 @@ export function OverviewPage(): VNode {
             <>
               <Summary overview={overview} nodes={nodes} health={health} usage={usage} />
               <Attention overview={overview} health={health} />
+              {overview.services.total === 0 && steps}
               {overview.services.total === 0 && (
                 <Card isFlush>
                   <Empty
@@ -38,6 +50,7 @@ export function OverviewPage(): VNode {
                 </Card>
               )}
               <NodeGrid nodes={nodes} tiles={overview.tiles} health={health} usage={usage} />
+              {overview.services.total > 0 && steps}
             </>
           );
         }}

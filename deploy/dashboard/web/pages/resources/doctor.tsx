@@ -5,6 +5,8 @@ import { useMemo } from "preact/hooks";
 import type { Tone } from "../../../api/common.ts";
 import type { DoctorReport, MatrixRow, PathKind } from "../../../api/resources.ts";
 import { usePastTime } from "../../router.tsx";
+import { useDenial } from "../../permissions.ts";
+import { DeniedButton } from "../../ui/denied-button.tsx";
 import { Card } from "../../ui/layout.tsx";
 import { ErrorNotice } from "../../ui/states.tsx";
 import { Notice } from "../../ui/status.tsx";
@@ -31,6 +33,7 @@ export function Doctor(): VNode {
   const isPast = usePastTime() !== undefined;
   // The same element is not compared again, which matters for ten thousand cells.
   const report = useMemo(() => value !== undefined && <Report {...value} />, [value]);
+  const denial = useDenial("networkDoctor");
   if (isPast)
     return (
       <Card title="Network doctor">
@@ -43,7 +46,10 @@ export function Doctor(): VNode {
     </button>
   );
   return (
-    <Card title="Network doctor" actions={button}>
+    <Card
+      title="Network doctor"
+      actions={denial === undefined ? button : <DeniedButton reason={denial}>Run the doctor</DeniedButton>}
+    >
       <div class="rows">
         {error !== undefined && <ErrorNotice error={error} />}
         {value === undefined && (

@@ -58,7 +58,7 @@ export function ServicesPage(): VNode {
   const view = useView("services", {});
   const [[search], [stack], [mode], [state]] = [useQuery("q"), useQuery("stack"), useQuery("mode"), useQuery("state")];
   const isListed = (row: ServiceRow): boolean =>
-    matches(search, [row.name, row.image, ...row.labels]) &&
+    matches(search, [row.name, row.image, ...row.sites, ...row.labels]) &&
     ["", row.stack].includes(stack) &&
     ["", row.job === undefined ? row.mode : "job"].includes(mode) &&
     ["", STATE_OF[row.status.tone]].includes(state);
@@ -66,7 +66,7 @@ export function ServicesPage(): VNode {
   return (
     <Page title="Services">
       <div class="toolbar">
-        <Search label="Search name, image or label" />
+        <Search label="Search name, host, image or label" />
         <Filter
           name="stack"
           label="Stack"

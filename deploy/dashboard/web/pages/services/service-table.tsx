@@ -7,6 +7,7 @@ import { Link, pathOf, usePastTime } from "../../router.tsx";
 import { Badge } from "../../ui/status.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { Time } from "../../ui/time.tsx";
+import { useUrls } from "../routes/urls.tsx";
 
 const COLUMNS: readonly Column<ServiceRow>[] = [
   {
@@ -50,6 +51,10 @@ export function ServiceTable({
   readonly empty: ComponentChildren;
 }): VNode {
   const isPast = usePastTime() !== undefined;
-  const columns = !isPast && rows.some(({ job }) => job !== undefined) ? [...COLUMNS, RUN] : COLUMNS;
+  const urls = useUrls();
+  const columns = [...COLUMNS];
+  if (rows.some(({ sites }) => sites.length > 0))
+    columns.splice(3, 0, { title: "URL", cell: ({ sites }) => urls(sites) });
+  if (!isPast && rows.some(({ job }) => job !== undefined)) columns.push(RUN);
   return <Table label="Services" columns={columns} rows={rows} keyOf={({ id }) => id} empty={empty} />;
 }

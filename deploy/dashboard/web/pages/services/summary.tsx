@@ -6,10 +6,13 @@ import { Link, pathOf } from "../../router.tsx";
 import { Notice } from "../../ui/status.tsx";
 import { Time } from "../../ui/time.tsx";
 import { Properties } from "../../ui/layout.tsx";
+import { useUrls } from "../routes/urls.tsx";
 
 export function Summary({ service }: { readonly service: ServiceSummary }): VNode {
   const { crash, image, job, mode, ports, replicas, revision, stack, updatedAtMs } = service;
+  const urls = useUrls();
   const items: readonly (readonly [string, ComponentChildren])[] = [
+    ["URL", urls(service.sites)],
     ["Replicas", replicas],
     ["Mode", mode.replace("-", " ")],
     ["Image", <span class="mono">{image}</span>],
