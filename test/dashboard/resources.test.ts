@@ -168,8 +168,8 @@ test("a viewer sees the resources and the timeline, and the daemon's denial of t
   await untilTexts(viewer.getByRole("list", { name: "Services then" }).getByRole("link"), ["db", "late"]);
   await viewer.getByRole("region", { name: "Changed since then" }).getByText("Service late removed").waitFor();
   await viewer.goto("/networks");
-  await viewer.getByRole("button", { name: "Run the doctor" }).click();
-  await viewer.getByText(/may not run `network doctor`/i).waitFor();
+  await viewer.getByRole("button", { name: "Run the doctor", disabled: true }).press("Enter");
+  await viewer.getByText("This requires the admin role, and you are a viewer.").waitFor();
   await viewer.close();
 });
 

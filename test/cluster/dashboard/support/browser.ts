@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
+import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import { after } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -85,12 +86,28 @@ const SERIOUS = `axe.run().then(({ violations }) => violations
   .filter(({ impact }) => impact === "serious" || impact === "critical")
   .map(({ id, nodes }) => id + ": " + nodes[0].html + " " + nodes[0].failureSummary))`;
 
+let screenshots = 0;
+
+/** With TSSWARM_TEST_SCREENSHOTS, saves the page to that directory at both widths and in both themes. */
+async function saveScreenshots(page: Page): Promise<void> {
+  const dir = process.env["TSSWARM_TEST_SCREENSHOTS"];
+  if (dir === undefined) return;
+  const name = `${dir}/${basename(process.argv[1] ?? "", ".test.ts")}-${++screenshots}`;
+  for (const size of [page.viewportSize() ?? PHONE, PHONE])
+    for (const colorScheme of ["light", "dark"] as const) {
+      await page.setViewportSize(size);
+      await page.emulateMedia({ colorScheme });
+      await page.screenshot({ path: `${name}-${size.width}-${colorScheme}.png`, fullPage: true });
+    }
+}
+
 /** Checks the current page in the light theme on a desktop, and in the dark theme on a phone. */
 export async function checkPage(page: Page): Promise<void> {
   const desktop = page.viewportSize() ?? PHONE;
   if ((await page.evaluate("typeof axe")) === "undefined") await page.evaluate(AXE);
   await page.emulateMedia({ colorScheme: "light", reducedMotion: "reduce" });
   assert.deepEqual(await page.evaluate(SERIOUS), []);
+  await saveScreenshots(page);
   await page.emulateMedia({ colorScheme: "dark" });
   await page.setViewportSize(PHONE);
   assert.deepEqual(await page.evaluate(SERIOUS), []);

@@ -1,6 +1,7 @@
 // Finds which of a new cluster's first steps are done.
 
 import { ownsStack } from "../../../../../proto/model/users/permissions.ts";
+import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import type { NoParams } from "../../../api/common.ts";
 import type { Setup } from "../../../api/overview.ts";
 import { currentUser } from "../../cluster/identity.ts";
@@ -16,7 +17,7 @@ export const SETUP: ViewHandler<NoParams, Setup | null> = {
     if (user !== undefined && !ownsStack(user, undefined)) return null;
     const [{ spec }, { destinations }, { webhooks }] = await Promise.all([
       control.getCluster({}, { signal }),
-      control.listBackupDestinations({}, { signal }),
+      collectPages(control.listBackupDestinations({}, { signal })),
       control.listWebhooks({}, { signal }),
     ]);
     return {

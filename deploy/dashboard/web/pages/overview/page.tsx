@@ -15,7 +15,7 @@ import { NextSteps } from "./next-steps.tsx";
 import { NodeGrid } from "./node-grid.tsx";
 import { Summary } from "./summary.tsx";
 
-const STEPS_KEY = "tsswarm-next-steps";
+const STEPS_KEY = "tsswarm.next-steps";
 
 export function OverviewPage(): VNode {
   const view = useView("overview", {});

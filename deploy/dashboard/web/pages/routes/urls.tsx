@@ -16,7 +16,13 @@ export function useUrls(): (sites: readonly string[]) => VNode | false {
       <span class="route-urls">
         {sites.slice(0, SHOWN).map((site) =>
           urls.has(site) ? (
-            <a key={site} href={urls.get(site)} target="_blank" rel="noopener noreferrer" title="Opens in a new tab">
+            <a
+              key={site}
+              href={urls.get(site) ?? ""}
+              target="_blank"
+              rel="noopener noreferrer"
+              title="Opens in a new tab"
+            >
               {urls.get(site)}
             </a>
           ) : (
