@@ -26,10 +26,12 @@ export class Store<T> {
 }
 
 export function useStore<T>(store: Store<T>): T {
-  const [, setValue] = useState(store.get());
+  const [, setValue] = useState(() => store.get());
   useLayoutEffect(() => {
-    setValue(store.get());
-    return store.subscribe(setValue);
+    // Preact would call a value that is a function.
+    const update = (): void => setValue(() => store.get());
+    update();
+    return store.subscribe(update);
   }, [store]);
   return store.get();
 }
