@@ -41,6 +41,7 @@ import { setRedis } from "./redis-setting.ts";
 import { type SendImageDeps, sendImage } from "./images/send-image.ts";
 import { listRegistryLogins, removeRegistryLogin, setRegistryLogin } from "./images/registry-credentials.ts";
 import { applyRestore, restoreStatus } from "./restore.ts";
+import { getStackVersions } from "./stack/versions.ts";
 import { postponeExpiry } from "./stack/expiry.ts";
 import { cancelDeployment, deployStack, removeStack } from "./stack/stacks.ts";
 import { watchDeployment } from "./stack/watch.ts";
@@ -191,6 +192,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     deployStack: (requests, context) => deployStack(deps, requests, context),
     removeStack: (request, context) => removeStack(deps, request, context),
     cancelDeployment: (request, context) => cancelDeployment(deps, request, context),
+    getStackVersions: (request) => Promise.try(() => getStackVersions(deps.store.view(), request)),
     postponeExpiry: ({ stack }) => deps.store.update((tx) => postponeExpiry(tx, stack)).then(() => ({})),
     watchDeployment: (request, { signal }) => watchDeployment(store, request, signal),
 

@@ -170,6 +170,7 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     facts: { state: enumValueName(Deployment_State, state) },
     details: { reason: noteOf(reason, why) },
   }),
+  stackVersion: () => ({ type: "stack", about: {} }),
   expiration: (expiry) => ({
     type: "expiry",
     about: { name: expiry.stack, stack: expiry.stack, lifetime: printLifetime(expiry.lifetimeMs) },

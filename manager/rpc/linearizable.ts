@@ -55,6 +55,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listServices",
   "getService",
   "listRevisions",
+  "getStackVersions",
   "listRoutes",
   "getRouteCa",
   "listTasks",

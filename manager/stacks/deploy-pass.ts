@@ -11,6 +11,7 @@ import { advanceRollback } from "./rollback.ts";
 import { advanceRollout } from "./rollout.ts";
 import { advanceRemoval, release } from "./remove.ts";
 import { TransactionFull, type Turn, beginTurn, write } from "./turn.ts";
+import { settleVersions } from "./versions.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
 const POLL_MS = 250;
@@ -33,8 +34,13 @@ export class DeployPass implements Pass {
     this.#newId = newId;
   }
 
-  observe({ kind, object }: StoreEvent): void {
-    if (kind === "deployment") this.#dirty.add(object.stack);
+  observe({ action, kind, object }: StoreEvent): void {
+    if (action === "remove" && (kind === "service" || kind === "network" || kind === "secret" || kind === "config")) {
+      // The stack's files are deleted with its last object.
+      const stack = object.spec.labels[STACK_LABEL];
+      if (stack !== undefined) this.#dirty.add(stack);
+    }
+    if (kind === "deployment" || kind === "stackVersion") this.#dirty.add(object.stack);
     else if (kind === "task" || kind === "service") {
       const labels = kind === "task" ? object.serviceLabels : object.spec.labels;
       const wake = this.#wakes.get(labels[STACK_LABEL] ?? "");
@@ -57,6 +63,7 @@ export class DeployPass implements Pass {
 
   #stack(tx: WriteTx, stack: string, run: { readonly now: UnixMs; readonly limit: number }): number {
     this.#wakes.delete(stack);
+    settleVersions({ ...run, tx }, stack);
     const { looks } = tx;
     const deployments = tx.deployments.byStack(stack);
     const at = earlier(deployments.map((each) => advance(beginTurn(tx, each, { ...run, newId: this.#newId }))));

@@ -59,6 +59,8 @@ import {
   normalizeService,
   normalizeTask,
 } from "../../proto/model/objects.ts";
+import { StackVersion } from "../../proto/gen/stack-versions.ts";
+import type { NormalizedStackVersion } from "../../proto/model/service/stack-versions.ts";
 import { Deployment, DeploymentStep, StackExpiry } from "../../proto/gen/stacks.ts";
 import { type NormalizedStep, type NormalizedDeployment, withMeta } from "../../proto/model/service/stack.ts";
 import { Alert, ImageCheck, Webhook, WebhookMessage } from "../../proto/gen/alerts.ts";
@@ -177,6 +179,7 @@ interface Types {
     readonly object: NormalizedStep;
     readonly lookups: { readonly byDeployment: string; readonly byObject: string; readonly byFollowed: string };
   };
+  readonly stackVersion: { readonly object: NormalizedStackVersion; readonly lookups: { readonly byStack: string } };
   readonly expiration: { readonly object: NormalizedExpiry; readonly lookups: { readonly byStack: string } };
   readonly userCa: { readonly object: NormalizedUserCa; readonly lookups: unknown };
   readonly user: {
@@ -418,6 +421,12 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
       },
     },
     secrets: {},
+  },
+  stackVersion: {
+    message: StackVersion,
+    normalize: withMeta,
+    lookups: { byStack: by(({ stack }) => stack) },
+    secrets: { source: "never shown", fingerprints: "never shown" },
   },
   expiration: {
     message: StackExpiry,

@@ -4,6 +4,7 @@
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
 import { encoded } from "../../proto/model/encoded.ts";
+import { Omission } from "../../proto/model/service/stack-versions.ts";
 import { levelStamp, stripLevelStamp } from "../../proto/model/stored-changes.ts";
 import { type KindAndObject, messageOf, normalizeObject } from "./events.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
@@ -48,6 +49,10 @@ function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] 
         ssh: repository.ssh && { ...repository.ssh, privateKey: "" },
       },
     }));
+  if (kind === "stackVersion") {
+    const omitted = { source: new Uint8Array(0), fingerprints: new Uint8Array(0), omission: Omission.NOT_IN_BACKUP };
+    return rows.stackVersion.all().map((version) => ({ ...version, ...omitted }));
+  }
   // A restored cluster obtains new ones.
   if (kind === "certificate" || kind === "issuer") return [];
   if (kind !== "fileVersion") return rows[kind].all();
@@ -66,7 +71,7 @@ function* pieces(
   if (stamp.length > 0) yield stamp;
   for (const { kind, objects } of lists) {
     // One file version can be as large as a full chunk of other objects.
-    const count = kind === "fileVersion" ? 1 : PIECE_OBJECTS;
+    const count = kind === "fileVersion" || kind === "stackVersion" ? 1 : PIECE_OBJECTS;
     for (let from = 0; from < objects.length; from += count) {
       const changes = objects.slice(from, from + count).map((value) => ({
         action: StoreChange_Action.CREATE,

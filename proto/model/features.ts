@@ -12,6 +12,7 @@ import { NEWER_VALUES } from "./service/newer-values.ts";
 import { HOST_GATEWAY } from "./task/host-name.ts";
 import { LEVEL } from "./levels.ts";
 import { RECOVERY } from "./recovery.ts";
+import { STACK_VERSIONS } from "./service/stack-versions.ts";
 import { STACK_EXPIRY } from "./service/expiry.ts";
 import { ONE_OFF } from "./service/one-off.ts";
 
@@ -422,6 +423,7 @@ export const FEATURES: readonly Feature[] = [
   REDIS_LOGS,
   STACKS,
   STACK_EXPIRY,
+  STACK_VERSIONS,
   NEARLY_FULL,
   SHUTTING_DOWN,
   WEBHOOKS,

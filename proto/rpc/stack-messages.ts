@@ -33,7 +33,8 @@ export async function receiveStack(
     options ??= request.options;
     const { part = StackSpec.create() } = request;
     objects += part.networks.length + part.secrets.length + part.configs.length + part.services.length;
-    bytes += DeployStackRequest.encode(request).finish().length;
+    bytes +=
+      DeployStackRequest.encode(request).finish().length - (parts.length === 0 ? (options?.source?.length ?? 0) : 0);
     checkStackSize({ objects: Math.max(objects, parts.length), bytes });
     parts.push(part);
   }

@@ -89,7 +89,7 @@ export class EventRecord {
       outline = VolumeCopy.encode({ ...object.value, meta: undefined, disk: refreshed })
         .finish()
         .join();
-    } else return object?.$case === "issuer";
+    } else return object?.$case === "issuer" || object?.$case === "stackVersion";
     const isSame = this.#outlines.get(object.value.id) === outline;
     this.#outlines.set(object.value.id, outline);
     const hasProgress = object.$case !== "volume" || (object.value.disk?.replicatedAtMs ?? 0) > 0;

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { deploymentOf } from "../../manager/control/stack/deployments.ts";
+import { getStackVersions } from "../../manager/control/stack/versions.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
@@ -41,7 +42,11 @@ export class Releases {
     const broken = names[random.int(0, names.length * 2)];
     if (broken !== undefined) this.#broken.add(release);
     const images = broken === undefined ? {} : { [broken]: random.float() < 0.8 ? "bad" : "stuck" };
-    const messages = stackMessages(shop(release, images), { requestId: String(release), timeoutMs: 90_000 });
+    const messages = stackMessages(shop(release, images), {
+      requestId: String(release),
+      timeoutMs: 90_000,
+      source: Buffer.from(String(release)),
+    });
     try {
       await collectPages(leading.control.deployStack(messages, LOCAL));
     } catch (error) {
@@ -61,6 +66,8 @@ export class Releases {
     else if (!this.#broken.has(Number(requestId))) assert.match(reason, /^not done after/);
     assert.ok(!this.#broken.has(this.#good), "a broken release counts as deployed");
     assertRelease(view, this.#good);
+    const { differences, source } = getStackVersions(view, { stack: "shop", number: 0 });
+    assert.deepEqual([Number(Buffer.from(source).toString()), differences], [this.#good, []], "the deployed file");
   }
 
   isOver(view: ReadTx | undefined): boolean {

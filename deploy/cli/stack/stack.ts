@@ -1,11 +1,13 @@
 // `tsswarm stack`: deploys applications from Compose files. Subcommands import their code lazily, because `stack
 // config` needs no daemon client.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
+import { invalid } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
 import { FORMAT_HELP, filterOption } from "../options.ts";
 import type { TaskListOptions } from "../service/tasks.ts";
 import { addDeploy } from "./deploy-flags.ts";
+import type { DeployedFlags } from "./deployed.ts";
 import { type FileOptions, addComposeFile, addFileOptions, sourceOf } from "./files.ts";
 
 export function addStack(command: Command, context: Context): void {
@@ -84,11 +86,28 @@ export function addStack(command: Command, context: Context): void {
     );
 }
 
+function versionOf(text: string): number {
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw invalid("it must be a number that --history lists");
+}
+
 function addConfig(stack: Command, context: Context): void {
   addFileOptions(addComposeFile(stack.command("config")), [])
     .description("Outputs the final config file, after doing merges and interpolations")
     .option("--skip-interpolation", "Skip interpolation and output only merged config")
-    .action(async (options: FileOptions) => {
+    .addOption(
+      new Option(
+        "--deployed <stack>",
+        "Print the file that a stack was deployed from; -c selects one of several",
+      ).conflicts(["envFile", "profile"]),
+    )
+    .addOption(new Option("--history", "With --deployed, list the stored versions").conflicts("stackVersion"))
+    .option("--stack-version <uint>", "With --deployed, print this version", versionOf)
+    .action(async (options: FileOptions & DeployedFlags) => {
+      if (options.deployed !== undefined)
+        return (await import("./deployed.ts")).showDeployed(context, options.deployed, options);
+      if ((options.history ?? options.stackVersion) !== undefined)
+        throw invalid("--history and --stack-version need --deployed");
       const { readProject } = await import("../../client/operations/stack/load.ts");
       const source = { ...(await sourceOf(context, options)), interpolates: options.skipInterpolation !== true };
       const project = readProject(source, ({ message }) => warn(context, message));

@@ -13,6 +13,7 @@ export { type ScaleRequest, scaleService } from "./service/scale.ts";
 export { type UpdateRequest, planUpdateService, updateService } from "./service/update.ts";
 export { type StackDeployRequest, deployStack, planStack } from "./stack/deploy.ts";
 export { cancelDeploy, removeStack } from "./stack/stop.ts";
+export { type StackVersions, stackVersions } from "./stack/versions.ts";
 export { type StackEvent, type StackResult, waitForStack } from "./stack/wait.ts";
 export { type ProjectRequest, findProject } from "./up/find.ts";
 export { type BackupRequest as VolumeBackupRequest, type JobProgress, backupVolume } from "./volume/backup.ts";

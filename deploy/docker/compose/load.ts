@@ -102,6 +102,7 @@ function begin(request: LoadRequest, sources: Sources, dialect: Dialect): Combin
     isDeploy: request.name !== undefined,
     files,
     ...variables,
+    used: { paths: filesOf(request).map(({ path }) => path), profiles: [], variables: new Map(), inputs: new Map() },
     interpolates,
     directory,
     ...notes,
@@ -112,7 +113,8 @@ function begin(request: LoadRequest, sources: Sources, dialect: Dialect): Combin
   // Without profiles, Compose enables the one with the empty name.
   const listed = env["COMPOSE_PROFILES"]?.split(",") ?? (isUp ? [""] : []);
   const profiles = request.profiles.length > 0 ? request.profiles : listed;
-  return { sources, reading: { ...reading, env }, profiles: profiles.map((name) => name.trim()), above: [] };
+  reading.used.profiles.push(...profiles.map((name) => name.trim()));
+  return { sources, reading: { ...reading, env }, profiles: reading.used.profiles, above: [] };
 }
 
 function budget(max: number): ReadContext["spend"] {

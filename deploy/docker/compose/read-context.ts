@@ -3,6 +3,7 @@
 
 import { join, resolve } from "node:path";
 import { VALUES_MAX } from "../../../proto/base/value-limit.ts";
+import type { LocalInput, StoredSource } from "../../../proto/gen/stack-versions.ts";
 import { type Notes, type Obstacles, mapAll } from "./notes.ts";
 import { type SourceLocation, own } from "./location.ts";
 
@@ -18,6 +19,17 @@ export interface Files {
   isExecutable?(path: string): boolean;
   /** Stdin was pasted into a page. It has no directory or shell, so whatever would depend on one is an error. */
   readonly isPasted?: boolean;
+  /** The stored source that the pasted files are an edit of. */
+  readonly basedOn?: StoredSource | undefined;
+}
+
+/** What the project has taken from its host so far. */
+interface Usage {
+  /** The Compose files that the user named: absolute, or "-". */
+  readonly paths: readonly string[];
+  readonly profiles: string[];
+  readonly variables: Map<string, { readonly isSet: boolean; readonly at: SourceLocation | undefined }>;
+  readonly inputs: Map<string, LocalInput>;
 }
 
 /** A pasted file is parsed by a server that others share, so it gets less time. */
@@ -39,6 +51,7 @@ export interface ReadContext {
   readonly isDeploy: boolean;
   readonly files: Files;
   readonly env: Variables;
+  readonly used: Usage;
   /** The variables of each Compose file, by its name in locations. An included file also has those of its own .env. */
   readonly envByFile: Map<string, Variables>;
   /** Explains an unset variable that Docker Compose would set. */
@@ -73,9 +86,20 @@ export function attempt<T>({ obstacles }: ReadContext, work: () => T): T | undef
 
 /** Looks up a variable that the file uses at `at`. */
 export function variableAt(at: SourceLocation | undefined, name: string, reading: ReadContext): string | undefined {
-  const value = own(reading.env, name);
+  const value = usedVariable(at, name, reading);
   const hint = value === undefined ? reading.hintForUnset(name) : undefined;
   if (hint !== undefined) for (const notes of [reading.hints, reading.skipped]) notes.add(at, hint);
+  return value;
+}
+
+/** Like `variableAt`, without a hint if it is unset. */
+export function usedVariable(
+  at: SourceLocation | undefined,
+  name: string,
+  { env, used }: ReadContext,
+): string | undefined {
+  const value = own(env, name);
+  if (!used.variables.has(name)) used.variables.set(name, { at, isSet: value !== undefined });
   return value;
 }
 

@@ -1,7 +1,7 @@
 // Plans the steps that deploy a stack: networks, secrets, configs, then services. Every step is validated and simulated
 // before anything changes.
 
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { StackFile, StackSpec } from "../../../proto/gen/stacks.ts";
@@ -11,7 +11,7 @@ import { withEffectiveOptions } from "../../../proto/model/network/options.ts";
 import { Action, StepKind, stepTitle } from "../../../proto/model/service/stack.ts";
 import { encryptionWarnings } from "../networks/encryption.ts";
 import { noEffectWarnings } from "../networks/no-effect.ts";
-import { hasSameContent } from "../secrets/stored.ts";
+import { currentVersion, hasSameContent } from "../secrets/stored.ts";
 import { validateFile } from "../secrets/validate.ts";
 import { validateNetworkSpec } from "../validate/network.ts";
 import { checkUnique, fieldError } from "../validate/fields.ts";
@@ -21,7 +21,7 @@ import { belongsTo, labelled, ownerText } from "./members.ts";
 import { addServiceWarnings, planServices } from "./plan-services.ts";
 import { checkNetworking } from "./plan-networking.ts";
 import { missingExternals } from "./service-change.ts";
-import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import { type NormalizedFile, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 
 /** Throws for the first invalid object, naming it, unless the draft lists obstacles. */
 export async function planStack(draft: Draft, stack: StackSpec, options: { readonly prune: boolean }): Promise<void> {
@@ -114,12 +114,13 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   draft.add({ kind: StepKind.NETWORK, name, objectId: found.id });
 }
 
-function planFile(draft: Draft, kind: StepKind, { data, ...requested }: StackFile): void {
+function planFile(draft: Draft, kind: StepKind, { data: sent, keepsContent, ...requested }: StackFile): void {
   const noun = stepFileKind({ kind });
   const file = labelled(requested, draft.stack);
   const { name } = file;
-  validateFile(noun, { spec: file, data });
   const [found] = draft.view[`${noun}s`].byName(name);
+  const data = keepsContent === true ? contentToKeep(draft, found) : sent;
+  validateFile(noun, { spec: file, data });
   if (found === undefined) {
     draft.add({ kind, action: Action.CREATE, name, file }, { data });
     return;
@@ -134,6 +135,12 @@ function planFile(draft: Draft, kind: StepKind, { data, ...requested }: StackFil
   const info = { kind, name, objectId: found.id };
   if (differences.length === 0) draft.add(info);
   else draft.add({ ...info, action: Action.UPDATE, file: { ...file, name: found.spec.name } }, { data, differences });
+}
+
+function contentToKeep({ stack, view }: Draft, file: NormalizedFile | undefined): Uint8Array {
+  const data = file !== undefined && belongsTo(file.spec, stack) ? currentVersion(view, file)?.data : undefined;
+  if (data !== undefined && data.length > 0) return data;
+  throw preconditionError("the stack has no content for it to keep: deploy with the CLI, or declare it as external");
 }
 
 function foreign(owner: string): SwarmError {

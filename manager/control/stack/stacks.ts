@@ -33,6 +33,8 @@ import { checkName } from "../validate/names.ts";
 import { checkNumber, checkText } from "../validate/fields.ts";
 import { DEPLOY_TIMEOUT_MS, deploymentOf, failedDeployment, newStep, withFailure } from "./deployments.ts";
 import { Draft } from "./draft.ts";
+import { fingerprintsOf } from "./drift.ts";
+import { addStackVersion } from "./versions.ts";
 import { labelled, membersOf } from "./members.ts";
 import { planStack } from "./plan.ts";
 import { nextDeployment, submitDeployment } from "./submit.ts";
@@ -100,6 +102,7 @@ export async function* deployStack(
     checkIdle(real, stack.name);
     await plan();
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
+    const fingerprints = await fingerprintsOf(draft, stack);
     const accept = (tx: WriteTx): void => putExpiry(tx, stack.name, plannedExpiry(tx, deploy, tx.atMs));
     await submitDeployment(
       deps.store,
@@ -108,6 +111,7 @@ export async function* deployStack(
         deps.admitStack?.(tx, draft);
         checkConfirmed(dataChanges(tx, stack.name, specs), options.dataChanges);
         for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
+        addStackVersion(tx, draft, { deployment, fingerprints, source: options.source });
         return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
       },
       accept,

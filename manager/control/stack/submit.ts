@@ -36,27 +36,31 @@ export async function submitDeployment(
     const { deployment, steps } = begin(tx);
     if ((newestDeployment(tx, deployment.stack)?.number ?? 0) >= deployment.number) throw overtaken(deployment);
     tx.deployments.create(deployment);
-    return { deployment, rest: writeSome(tx, { deployment, accept }, steps) };
+    return { deployment, rest: writeSome(tx, { deployment, accept, atLeast: 0 }, steps) };
   });
   const { deployment } = first;
   let { rest } = first;
   const goOn = (tx: WriteTx): readonly DraftStep[] => {
     const newest = newestDeployment(tx, deployment.stack);
     if (newest?.id !== deployment.id || newest.deadlineAtMs <= tx.atMs) throw overtaken(deployment);
-    return writeSome(tx, { deployment, accept }, rest);
+    return writeSome(tx, { deployment, accept, atLeast: 1 }, rest);
   };
   while (rest.length > 0) rest = await store.update(goOn);
 }
 
-/** Writes at least one step and returns the rest. */
+/** Returns the steps that do not fit. The stack's files may leave no room for any in the first transaction. */
 function writeSome(
   tx: WriteTx,
-  { accept, deployment }: { readonly deployment: NormalizedDeployment; readonly accept: Accept },
+  {
+    accept,
+    atLeast,
+    deployment,
+  }: { readonly atLeast: number; readonly deployment: NormalizedDeployment; readonly accept: Accept },
   steps: readonly DraftStep[],
 ): readonly DraftStep[] {
   let count = 0;
   for (const { step, content } of steps) {
-    if (count > 0 && !tx.fits(OBJECTS_AT_ONCE, content === undefined ? [step] : [step, content])) break;
+    if (count >= atLeast && !tx.fits(OBJECTS_AT_ONCE, content === undefined ? [step] : [step, content])) break;
     tx.deploymentSteps.create(step);
     if (content !== undefined) tx.fileVersions.create(content);
     count += 1;

@@ -117,6 +117,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     },
     removeStack: async (request, context) => control.removeStack(stack(request), context),
     cancelDeployment: async (request, context) => control.cancelDeployment(stack(request), context),
+    getStackVersions: async (request, context) => control.getStackVersions(stack(request), context),
     postponeExpiry: async (request, context) => control.postponeExpiry(stack(request), context),
 
     logs: (request, context) => logs({ ...deps, logAccess: logAccess(view, user) }, request, context),

@@ -91,6 +91,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   deployStack: ["deploy", "stack deploy", "stacks"],
   removeStack: ["deploy", "stack rm", "stacks"],
   cancelDeployment: ["deploy", "stack cancel", "stacks"],
+  getStackVersions: ["deploy", "stack config --deployed", "stacks"],
   postponeExpiry: ["deploy", "stack deploy", "stacks"],
   watchDeployment: "view",
   listTasks: "view",

@@ -52,7 +52,7 @@ export async function deployStack(
   const { name, detach = false, prune = false, rollback = true, timeoutMs = 0 } = request;
   const expiry = await checkedExpiry(client, request);
   const prepared = await prepare(client, { ...request, plan: false }, onProgress);
-  const { builtImages = [], logins, replacements = [], spec, unchecked } = prepared;
+  const { builtImages = [], logins, replacements = [], source, spec, unchecked } = prepared;
   const specs = spec.services.map((service) => normalizeServiceSpec(service.spec));
   // A detached caller is gone by the time that a rollback ends a schedule.
   const before = detach ? specs.flatMap(backupSchedulesOf) : [];
@@ -65,7 +65,17 @@ export async function deployStack(
     await sendStack(client, spec, { logins, prune, dryRun: true, requireIdle: true }, () => undefined);
   // This comes first, because the services may not start with the old files.
   for (const replacement of replacements) await replaceVolume(client, replacement, onProgress);
-  const options = { ...expiry, builtImages, requestId, dataChanges, prune, timeoutMs, logins, noRollback: !rollback };
+  const options = {
+    ...expiry,
+    builtImages,
+    requestId,
+    dataChanges,
+    prune,
+    timeoutMs,
+    logins,
+    source,
+    noRollback: !rollback,
+  };
   const response = await sendStack(client, spec, options, onProgress).catch(async (error: unknown) => {
     if (!hasReason(error, "data-changes")) throw error;
     return sendStack(

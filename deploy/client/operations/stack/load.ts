@@ -1,21 +1,28 @@
 // Loads a stack's Compose files, from disk or from supplied text.
 
 import { existsSync, statSync } from "node:fs";
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { asUtf8 } from "../../../../proto/base/text-file.ts";
+import type { StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
 import { type Project, loadProject } from "../../../docker/compose/load.ts";
 import { type Files, type ReadContext, attempt } from "../../../docker/compose/read-context.ts";
 import { hostPathNotes } from "../../../docker/compose/stack/host-paths.ts";
 import { type ConvertedStack, stackOf } from "../../../docker/compose/stack/stack.ts";
+import { checkNoVariableLost } from "../../../docker/compose/usage.ts";
 import { type OnProgress, reportWarnings } from "../../operation.ts";
 import { linesOf, readBounded } from "../../small-files.ts";
 import { pathsOf } from "./build-consent.ts";
 import { type ConsentOptions, objectionOf } from "./consent.ts";
 import { ProjectPaths } from "./project-paths.ts";
 
-/** Needs either `files` or `text`. */
+export interface StackText {
+  readonly name: string;
+  readonly text: string;
+}
+
+/** Needs one of `files`, `text` and `texts`. */
 export interface StackSource extends ConsentOptions {
   /** The paths of Compose files. Later files override earlier ones. */
   readonly files?: readonly string[] | undefined;
@@ -23,6 +30,10 @@ export interface StackSource extends ConsentOptions {
   readonly stdin?: Uint8Array | undefined;
   /** A Compose file that gets no access to this host's files. */
   readonly text?: string | undefined;
+  /** Like `text`, for files with names. Later files override earlier ones. */
+  readonly texts?: readonly StackText[] | undefined;
+  /** The stored source that the text is an edit of. `redeployOf` sets it. */
+  readonly basedOn?: StoredSource | undefined;
   /** For interpolation. The environment of this process is not read. */
   readonly variables?: Readonly<Record<string, string | undefined>> | undefined;
   /** The paths of files with further variables. */
@@ -44,6 +55,7 @@ export function loadStack(
   const { hints, warnings } = project.reading;
   // Report these first, because an unset variable is often the cause of a later error.
   reportWarnings(onProgress, [...warnings.lines(), ...hints.lines()]);
+  checkNoVariableLost(project.reading);
   const stack = stackOf(project, name, { build, allow: ALLOWANCES.filter((each) => source.allow?.includes(each)) });
   reportWarnings(onProgress, [...stack.notes, ...hostPathNotes(project, existsSync)]);
   for (const path of stack.builds.flatMap(({ job }) => pathsOf(job)))
@@ -62,7 +74,9 @@ export function readProject(
   onProgress: OnProgress,
 ): Project & { readonly paths: ProjectPaths } {
   const { allow = [], envFiles = [], files = [], interpolates = true, name, obstacles, profiles = [], text } = source;
-  if ((source.files === undefined) === (text === undefined)) throw invalid('a stack needs either "files" or "text"');
+  const texts = text === undefined ? source.texts : [{ name: "stdin", text }];
+  if ([source.files, source.texts, text].filter((each) => each !== undefined).length !== 1)
+    throw invalid('a stack needs either "files" or "text"');
   const paths = new ProjectPaths({
     composeFiles: files,
     envFiles,
@@ -71,9 +85,9 @@ export function readProject(
     object: objectionOf(source, onProgress),
   });
   const origin =
-    text === undefined
+    texts === undefined
       ? { paths: files, cwd: resolve(), files: paths.guard(source.disk ?? diskFiles(source.stdin)) }
-      : { paths: ["-"], cwd: resolve("/"), files: pastedFiles(text) };
+      : { paths: texts.map(pastedPath), cwd: resolve("/"), files: pastedFiles(texts, source.basedOn) };
   return {
     ...loadProject({
       ...origin,
@@ -89,16 +103,25 @@ export function readProject(
   };
 }
 
-function pastedFiles(pasted: string): Files {
+function pastedPath({ name }: StackText): string {
+  return name === "stdin" ? "-" : resolve("/", name);
+}
+
+function pastedFiles(texts: readonly StackText[], basedOn: StoredSource | undefined): Files {
+  const byPath = new Map(texts.map((each) => [pastedPath(each), each.text]));
+  const hidden = texts.find((each) => byPath.get(pastedPath(each)) !== each.text);
+  if (hidden !== undefined) throw invalid(`two of the files are named ${basename(hidden.name)}: deploy with the CLI`);
   const reject = (path: string): never => {
     const fix = "write its content in the stack file, use an external secret or config, or deploy with the CLI";
     throw invalid(`a pasted stack cannot read the local file "${path.replace(/^.*[\\/]/s, "")}": ${fix}`);
   };
+  const bytes = (path: string): Buffer => Buffer.from(byPath.get(path) ?? reject(path));
   return {
     isPasted: true,
+    basedOn,
     isRegular: () => false,
-    bytes: reject,
-    text: (path) => (path === "-" ? linesOf(Buffer.from(pasted), "stdin").join("\n") : reject(path)),
+    bytes,
+    text: (path) => linesOf(bytes(path), path === "-" ? "stdin" : basename(path)).join("\n"),
   };
 }
 

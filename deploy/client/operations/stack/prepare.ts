@@ -1,5 +1,6 @@
 // Turns the files of `stack deploy` into the stack that the managers get. up/prepare.ts does the same for `up`.
 
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import type { DeployOptions, StackSpec } from "../../../../proto/gen/stacks.ts";
 import {
   type NormalizedService,
@@ -15,8 +16,9 @@ import type { Replacement } from "../up/types.ts";
 import { allowedStack } from "./allow.ts";
 import { consentedBuilds } from "./build-consent.ts";
 import { deployedServices } from "./deployed.ts";
-import { type StackSource, loadStack } from "./load.ts";
+import { type StackSource, loadStack, readProject } from "./load.ts";
 import { withStorableOptions } from "./older-managers.ts";
+import { storedSourceOf } from "./stored-source.ts";
 
 export interface StackOptions extends StackSource, ImageOptions {
   /** Removes the services that the files no longer have. */
@@ -31,7 +33,7 @@ export interface StackOptions extends StackSource, ImageOptions {
 
 export type PrepareRequest = StackOptions & { readonly name: string; readonly plan: boolean };
 
-export interface PreparedStack extends Pick<DeployOptions, "logins"> {
+export interface PreparedStack extends Pick<DeployOptions, "logins" | "source"> {
   readonly spec: StackSpec;
   readonly unchecked: readonly string[];
   readonly builtImages?: readonly string[];
@@ -41,6 +43,7 @@ export interface PreparedStack extends Pick<DeployOptions, "logins"> {
 interface PinRequest extends ImageOptions {
   readonly stack: StackSpec;
   readonly deployed: readonly NormalizedService[];
+  readonly keptImages: readonly string[];
   /** Returns undefined for an image that is to be looked up. */
   readonly pinOf: (spec: NormalizedServiceSpec, before: NormalizedServiceSpec | undefined) => Pinned | undefined;
 }
@@ -50,7 +53,9 @@ export async function prepareStack(
   request: PrepareRequest,
   onProgress: OnProgress<ImageKept>,
 ): Promise<PreparedStack> {
-  const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress);
+  const project = readProject(request, onProgress);
+  const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress, project);
+  const { keptImages } = loaded;
   const allowed = await allowedStack(client, { ...loaded, allowed: request.allow ?? [] }, onProgress);
   const stack = await withStorableOptions(client, allowed, onProgress);
   if (loaded.builds.length > 0) await checkRequests(client, "deployStack", [{ part: stack }]);
@@ -58,14 +63,15 @@ export async function prepareStack(
   const built = builds.length === 0 ? undefined : await request.build?.(builds);
   // Without a digest, the services of a skipped build keep their current image.
   const pinned = new Map(loaded.builds.map(({ image }) => [image, built?.get(image) ?? UNPINNED]));
-  const deployed = request.resolveImage === "never" ? [] : await deployedServices(client, stack.name);
+  const deployed =
+    request.resolveImage === "never" && keptImages.length === 0 ? [] : await deployedServices(client, stack.name);
   const options = { ...request, withRegistryAuth: !request.plan && request.withRegistryAuth };
   const prepared = await pinImages(
     client,
-    { ...options, stack, deployed, pinOf: ({ task }) => pinned.get(task.container.image) },
+    { ...options, stack, deployed, keptImages, pinOf: ({ task }) => pinned.get(task.container.image) },
     onProgress,
   );
-  return { ...prepared, builtImages: [...(built?.keys() ?? [])] };
+  return { ...prepared, source: storedSourceOf(project, request), builtImages: [...(built?.keys() ?? [])] };
 }
 
 export async function pinImages(
@@ -73,11 +79,16 @@ export async function pinImages(
   request: PinRequest,
   onProgress: OnProgress<ImageKept>,
 ): Promise<PreparedStack> {
-  const { deployed, pinOf, stack } = request;
+  const { deployed, keptImages, pinOf, stack } = request;
   const changes = stack.services.map((service) => {
     const spec = normalizeServiceSpec(service.spec);
     const before = deployed.find((each) => each.spec.name === spec.name);
-    return { spec, before, pinned: pinOf(spec, before?.spec) };
+    const { image } = spec.task.container;
+    if (!keptImages.includes(image)) return { spec, before, pinned: pinOf(spec, before?.spec) };
+    if (before?.spec.task.container.image === image) return { spec, before, pinned: UNPINNED };
+    throw preconditionError(
+      `service ${spec.name} does not run ${image}, and building it needs local files: deploy with the CLI`,
+    );
   });
   const prepared = await prepareSpecs(client, { ...request, services: changes }, onProgress);
   const services = stack.services.map((service, index) => ({ ...service, ...prepared.services[index] }));

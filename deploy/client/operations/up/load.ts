@@ -12,12 +12,14 @@ import { consentedBuilds } from "../stack/build-consent.ts";
 import { deployedServices } from "../stack/deployed.ts";
 import { loadStack, readProject } from "../stack/load.ts";
 import type { PrepareRequest } from "../stack/prepare.ts";
+import { storedSourceOf } from "../stack/stored-source.ts";
 import { type ScannedBinds, scanBinds } from "./binds.ts";
 import { localPaths } from "./local-paths.ts";
 
 /** The mounts in its spec are incomplete until `withStoredBinds`. */
 export interface LoadedProject extends ConvertedStack {
   readonly scope: StackScope;
+  readonly source: Uint8Array;
   readonly binds: ScannedBinds | undefined;
   readonly deployed: readonly NormalizedService[];
 }
@@ -42,7 +44,7 @@ export async function loadForUp(
   reportWarnings(onProgress, scope.notes.lines());
   for (const each of converted.builds)
     obstacles.attempt(() => consentedBuilds([each], { ...request, plan: false }, onProgress));
-  return { ...converted, scope, binds, deployed };
+  return { ...converted, scope, binds, deployed, source: storedSourceOf(project, request) };
 }
 
 function noteOrphans(scope: StackScope, deployed: readonly NormalizedService[]): void {

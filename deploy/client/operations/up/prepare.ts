@@ -49,7 +49,7 @@ export async function prepareUp(
   const built = request.plan || builds.length === 0 ? undefined : await request.build?.(builds);
   const prepared = await complete(client, { ...request, project: { ...project, built } }, onProgress);
   const replacements = binds?.replaced.map((volume) => replacementOf(prepared.spec, volume)) ?? [];
-  return { ...prepared, replacements, builtImages: [...(built?.keys() ?? [])] };
+  return { ...prepared, replacements, source: project.source, builtImages: [...(built?.keys() ?? [])] };
 }
 
 async function checkManagers(client: OperationClient): Promise<void> {
@@ -67,7 +67,7 @@ async function complete(
   onProgress: Progress,
 ): Promise<PreparedStack> {
   const stack = await withStoredBinds(client, { ...project, stack: project.spec, plan: request.plan }, onProgress);
-  const options = { ...request, stack, deployed: project.deployed };
+  const options = { ...request, stack, deployed: project.deployed, keptImages: project.keptImages };
   const prepared = await pinImages(
     client,
     { ...options, pinOf: (spec, before) => pinOf(project, { spec, before }, request.pull) },

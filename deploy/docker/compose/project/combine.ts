@@ -13,6 +13,7 @@ import { INACTIVE, type Include, type Model, type Service } from "../types.ts";
 import { resolveEnvironments, withEnvFiles } from "./environment.ts";
 import { mergeModels, mergeServices } from "./merge.ts";
 import type { Source, Sources } from "./sources.ts";
+import { noteInput } from "../usage.ts";
 
 export interface CombineContext {
   readonly sources: Sources;
@@ -86,6 +87,7 @@ function included(entry: Include, how: CombineContext): Model {
     throw errorAt(from, "include needs local files: paste the services into this file, or deploy with the CLI");
   if (entry.path?.some((path) => /^(\w+:\/\/|git@)/.test(path)) === true)
     throw errorAt(from, "include supports only local files: download the file and use its path");
+  noteInput(reading, "file", "include");
   const paths = (entry.path ?? []).map((path) => absolutePath(path, reading));
   if (paths[0] === undefined) throw errorAt(from, "include: path is required");
   const again = paths.find((path) => above.includes(path));
@@ -128,6 +130,7 @@ function extended({ extends: link, ...service }: Service, home: ExtendsContext, 
   if (link.service === undefined) throw errorAt(from, "extends: service is required");
   const { sources } = home;
   const path = link.file === undefined ? home.path : absolutePath(link.file, home.reading);
+  if (!home.reading.used.paths.includes(path)) noteInput(home.reading, "file", "extends");
   const reading = link.file === undefined ? home.reading : { ...home.reading, directory: dirname(path) };
   const step = `${link.service} in ${sources.nameOf(path)}`;
   if (chain.includes(step)) throw errorAt(from, `extends cycle detected: ${[...chain, step].join(" -> ")}`);

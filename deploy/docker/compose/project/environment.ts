@@ -10,10 +10,12 @@ import {
   type Variables,
   attempt,
   notGiven,
+  usedVariable,
   variableAt,
 } from "../read-context.ts";
 import { dotEnvEntries, noteComposeSyntax, rawEntries } from "../text/env-file.ts";
 import type { EnvFile, Model, Service } from "../types.ts";
+import { mustBeGiven, noteInput } from "../usage.ts";
 
 /**
  * The variables for interpolation. Variables that are already set override the files, and later files override earlier
@@ -24,21 +26,22 @@ export function withEnvFiles(files: readonly EnvFile[], reading: ReadContext): V
 }
 
 export function resolveEnvironments(model: Model, reading: ReadContext): Model {
-  return { ...model, services: mapNamed(model.services, (service) => resolveEnvironment(service, reading)) };
+  return { ...model, services: mapNamed(model.services, (service, key) => resolveEnvironment(key, service, reading)) };
 }
 
-function resolveEnvironment(service: Service, reading: ReadContext): Service {
+function resolveEnvironment(key: string, service: Service, reading: ReadContext): Service {
   const isStack = reading.dialect === "stack";
   const { env_file: envFiles = [], label_file: labelFiles = [] } = service;
+  if (envFiles.length + labelFiles.length > 0) noteInput(reading, "env_file", key);
   const env = isStack
     ? reading.env
     : { ...mapNamed(service.environment, (value) => value ?? undefined), ...reading.env };
   const written = { ...entriesOf(envFiles, { ...reading, env }, service.environment ?? {}), ...service.environment };
   const environment = mapNamed(written, (value, name) => {
-    if (value === null && reading.files.isPasted === true && own(reading.env, name) === undefined)
+    if (value === null && mustBeGiven(reading, name) && own(reading.env, name) === undefined)
       throw errorAt(locationOf(written, name), `environment: ${notGiven(name)}`);
     if (value === null) return variableAt(locationOf(written, name), name, reading) ?? value;
-    return isStack && value === "" ? (own(reading.env, name) ?? value) : value;
+    return isStack && value === "" ? (usedVariable(locationOf(written, name), name, reading) ?? value) : value;
   });
   if (isStack) return { ...service, environment };
   const labels = { ...entriesOf(labelFiles, reading, service.labels ?? {}), ...service.labels };

@@ -18,6 +18,7 @@ import {
   orNull,
 } from "./field.ts";
 import { anything, flag, labels, options, ignoredKey, size, text } from "./values.ts";
+import { noteInput } from "../usage.ts";
 
 const oldExternal = fields({ name: text });
 const extensions = extension(anything);
@@ -108,6 +109,11 @@ export function volume(field: Field): Volume {
     throw fieldError(field, `has conflicting parameters "external" and "${other}"`);
   const { device = "", o = "" } = found.driver_opts ?? {};
   if (!field.reading.isUp || device === "" || !o.includes("bind")) return found;
+  if (!device.startsWith("/")) {
+    if (field.reading.files.isPasted === true)
+      throw fieldError(field, `a pasted file has no directory for "${device}": use an absolute path`);
+    noteInput(field.reading, "file", "a volume's device");
+  }
   return { ...found, driver_opts: { ...found.driver_opts, device: absolutePath(device, field.reading) } };
 }
 

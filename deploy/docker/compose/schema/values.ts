@@ -17,6 +17,7 @@ import {
   pathOf,
   fieldError,
 } from "./field.ts";
+import { mustBeGiven } from "../usage.ts";
 
 export function text(field: Field): string {
   const { node, reading } = field;
@@ -28,13 +29,13 @@ export function text(field: Field): string {
 }
 
 function interpolated(field: Field, written: string): string {
-  const { dialect, files, hints } = field.reading;
+  const { dialect, hints } = field.reading;
   return withErrorContext(field.node.at, `error while interpolating ${pathOf(field)}`, () =>
     interpolate(written, {
       dialect,
       lookUp: (name) => variableAt(field.node.at, name, field.reading),
       missing: (name) => {
-        if (files.isPasted === true) throw errorAt(undefined, notGiven(name));
+        if (mustBeGiven(field.reading, name)) throw errorAt(undefined, notGiven(name));
         hints.add(field.node.at, `variable ${name} is not set, defaulting to an empty string`);
       },
     }),

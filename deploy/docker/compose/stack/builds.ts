@@ -8,6 +8,7 @@ import type { Build, Service } from "../types.ts";
 import { imageOf } from "./container.ts";
 import { contentOf } from "./files.ts";
 import { type StackScope, convertEach, warnIgnored, isSet } from "./scope.ts";
+import { earlierInput, noteInput } from "../usage.ts";
 
 export interface ServiceBuild {
   readonly service: string;
@@ -29,11 +30,22 @@ export function asBuilt(key: string, service: Service, { stack }: StackScope): S
   };
 }
 
-/** Throws InvalidArgument for a pasted file that builds, because it has no build context. */
-export function checkNoBuilds({ model }: StackScope): void {
-  const service = Object.values(model.services ?? {}).find(({ build }) => build !== undefined);
-  const fix = 'replace it with an image, or use "tsswarm stack deploy --build"';
-  if (service !== undefined) throw errorAt(locationOf(service, "build"), `build needs local files: ${fix}`);
+/**
+ * A pasted file has no build context. Returns the images that its earlier deploy built, and throws InvalidArgument for
+ * any other build, unless that deploy also ignored builds.
+ */
+export function keptImagesOf(scope: StackScope): readonly string[] {
+  const { model, notes, reading } = scope;
+  if (reading.files.isPasted !== true || reading.files.basedOn?.build === false) return [];
+  return Object.entries(model.services ?? {}).flatMap(([key, service]) => {
+    if (service.build === undefined) return [];
+    const at = locationOf(service, "build");
+    if (earlierInput(reading, "build", key) === undefined)
+      throw errorAt(at, 'build needs local files: replace it with an image, or use "tsswarm stack deploy --build"');
+    noteInput(reading, "build", key);
+    notes.add(at, `service ${key} keeps its current image, and is not built`);
+    return imageOf(key, asBuilt(key, service, scope));
+  });
 }
 
 /** Throws SwarmError, naming the file and the line. */
@@ -45,6 +57,7 @@ export function buildsOf(scope: StackScope): readonly ServiceBuild[] {
   const visit = (key: string): string | undefined => {
     const service = own(services, key);
     if (service?.build === undefined || images.has(key)) return images.get(key);
+    noteInput(scope.reading, "build", key);
     if (service.skipsBuild === true) return imageOf(key, asBuilt(key, service, scope));
     images.set(key, undefined);
     const { build, platform = "" } = service;

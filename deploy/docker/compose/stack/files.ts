@@ -12,6 +12,7 @@ import { routeFiles } from "../schema/routes.ts";
 import { secretEnvOf } from "../schema/x-tsswarm.ts";
 import type { FileObject, Service } from "../types.ts";
 import { type StackScope, fullName, isSet, createMessage, stackLabels } from "./scope.ts";
+import { earlierInput, noteInput } from "../usage.ts";
 
 type Kind = "secret" | "config";
 
@@ -29,7 +30,14 @@ export function stackFiles(scope: StackScope, otherObjects: number): Pick<StackS
           each.file ?? "its content",
         ),
       );
-    const data = attempt(scope.reading, content) ?? Buffer.from("placeholder");
+    const keepsContent = isKept(kind, key, scope) || undefined;
+    if (each.content === undefined) noteInput(scope.reading, kind, key, isExecutable(kind, key, scope));
+    if (keepsContent)
+      scope.notes.add(
+        locationOf(each),
+        `${kind} ${key} keeps its current content, because its ${each.file === undefined ? "variable is not set" : "file is not read"}`,
+      );
+    const data = keepsContent ? Buffer.alloc(0) : (attempt(scope.reading, content) ?? Buffer.from("placeholder"));
     bytes += data.length;
     checkStackSize({ bytes });
     return createMessage(StackFile, {
@@ -37,9 +45,18 @@ export function stackFiles(scope: StackScope, otherObjects: number): Pick<StackS
       labels: stackLabels(scope, each.labels),
       templateDriver: each.template_driver,
       data,
+      keepsContent,
     });
   };
   return { secrets: secrets.map((each) => read("secret", each)), configs: configs.map((each) => read("config", each)) };
+}
+
+/** Whether pasted files lack a content that their earlier deploy took from its host. */
+function isKept(kind: Kind, key: string, { model, reading }: StackScope): boolean {
+  const { content, environment, file } = own<FileObject>(model[`${kind}s`], key) ?? {};
+  if (content !== undefined || earlierInput(reading, kind, key) === undefined) return false;
+  if (environment === undefined) return file !== undefined && file !== reading.directory;
+  return file === undefined && own(reading.env, environment) === undefined;
 }
 
 function declaredFiles(kind: Kind, scope: StackScope): readonly (readonly [string, FileObject])[] {
@@ -80,7 +97,7 @@ export function fileReferences(kind: Kind, service: Service, scope: StackScope):
   const references = (service[`${kind}s`] ?? []).map(({ source = "", target, uid = "0", gid = "0", mode }) => {
     const declared = own<FileObject>(scope.model[`${kind}s`], source);
     const name = fullName(scope, source, declared);
-    mode ??= defaultMode(declared?.file, scope.reading);
+    mode ??= isExecutable(kind, source, scope) ? FILE_MODE | 0o111 : FILE_MODE;
     return createMessage(FileReference, { name, target: isSet(target) ? target : source, uid, gid, mode });
   });
   return sortedBy(references, ({ name }) => name);
@@ -93,6 +110,8 @@ export function variableReferences(service: Service, scope: StackScope): readonl
 }
 
 /** Compose mounts the file itself, so a script can be run. */
-function defaultMode(file: string | undefined, { files, isUp }: ReadContext): number {
-  return isUp && file !== undefined && files.isExecutable?.(file) === true ? FILE_MODE | 0o111 : FILE_MODE;
+function isExecutable(kind: Kind, key: string, { model, reading }: StackScope): boolean {
+  const file = own<FileObject>(model[`${kind}s`], key)?.file;
+  if (!reading.isUp || file === undefined) return false;
+  return earlierInput(reading, kind, key)?.isExecutable ?? reading.files.isExecutable?.(file) === true;
 }

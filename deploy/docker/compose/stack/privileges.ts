@@ -12,6 +12,7 @@ import { locationOf, own, withErrorContext } from "../location.ts";
 import { absolutePath } from "../read-context.ts";
 import type { Service } from "../types.ts";
 import { type StackScope, isSet } from "./scope.ts";
+import { noteInput } from "../usage.ts";
 
 type Privileges = Pick<ContainerSpec, (typeof PRIVILEGES)[Privilege] | "noNewPrivileges">;
 
@@ -55,7 +56,10 @@ export function privilegesOf(service: Service, { allowed, notes, obstacles, read
   if (!USERNS_MODES.includes(userns)) notes.add(at("userns"), 'userns_mode is ignored: it must be "private" or "host"');
   const read = <T>(name: Privilege, value: () => T): T | undefined =>
     allowed.includes(name) ? obstacles.attempt(() => withErrorContext(at(name), name, value)) : undefined;
-  const readFile = (path: string): string => reading.files.text(absolutePath(path, reading));
+  const readFile = (path: string): string => {
+    noteInput(reading, "file", "security_opt");
+    return reading.files.text(absolutePath(path, reading));
+  };
   return {
     privileged: read("privileged", () => service.privileged) ?? false,
     devices: read("devices", () => service.devices?.map(deviceOf)) ?? [],

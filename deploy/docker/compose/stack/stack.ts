@@ -18,7 +18,7 @@ import { withClusterNetworks } from "../up/networks.ts";
 import { noteOneHost } from "../up/one-host.ts";
 import { withSingleCopies } from "../up/single-copy.ts";
 import { withBackups } from "./backups.ts";
-import { type ServiceBuild, asBuilt, buildsOf, checkNoBuilds } from "./builds.ts";
+import { type ServiceBuild, asBuilt, buildsOf, keptImagesOf } from "./builds.ts";
 import { containerOf } from "./container.ts";
 import { endpointOf } from "./endpoint.ts";
 import { messageOf } from "./field-values.ts";
@@ -40,6 +40,8 @@ const IMAGE_LABEL = "com.docker.stack.image";
 export interface ConvertedStack {
   readonly spec: StackSpec;
   readonly builds: readonly ServiceBuild[];
+  /** The images that are not built again, so their services must already run them. */
+  readonly keptImages: readonly string[];
   /** The ignored settings. */
   readonly notes: readonly string[];
   /** By service name, the privileges that are ignored because they are not allowed. */
@@ -60,13 +62,15 @@ export function stackOf(
   checkStackSize({ objects: Object.keys(project.model.services ?? {}).length });
   const model = reading.isUp ? withClusterNetworks({ ...written, model: withSidecars(written) }) : project.model;
   const scope = { ...written, model };
-  if (reading.files.isPasted === true) checkNoBuilds(scope);
+  const keptImages = keptImagesOf(scope);
   attempt(reading, () => checkReferences(model));
   const awaited = awaitedServices(model);
   const waits = attempt(reading, () => dependencies(scope));
   const services = sortedBy(Object.entries(model.services ?? {}), ([key]) => key).map(([key, service]) => ({
-    spec: orDefault(scope, build || reading.isUp ? asBuilt(key, service, scope) : service, (each) =>
-      serviceSpec({ key, service: each, isAwaited: awaited.has(key) }, scope),
+    spec: orDefault(
+      scope,
+      build || reading.isUp || keptImages.length > 0 ? asBuilt(key, service, scope) : service,
+      (each) => serviceSpec({ key, service: each, isAwaited: awaited.has(key) }, scope),
     ),
     dependsOn: waits?.get(key),
     preDeploy: service["x-pre-deploy"],
@@ -75,7 +79,7 @@ export function stackOf(
   const used = new Set(services.flatMap(({ spec }) => spec.task?.networks ?? []).map(({ target }) => target));
   const networks = networkSpecs(used, scope);
   const files = stackFiles(scope, services.length + networks.length);
-  const builds = build ? buildsOf(scope) : [];
+  const builds = build && reading.files.isPasted !== true ? buildsOf(scope) : [];
   const withheld = new Map(
     Object.entries(model.services ?? {}).map(([key, service]) => [
       fullName(scope, key),
@@ -88,7 +92,7 @@ export function stackOf(
   const volumesFrom = Object.entries(model.services ?? {}).flatMap(([to, { volumesOf = [] }]) =>
     volumesOf.map(({ key, readOnly }) => ({ from: fullName(scope, key), to: fullName(scope, to), readOnly })),
   );
-  return { spec, builds, volumesFrom, notes: scope.notes.lines(), withheld };
+  return { spec, builds, keptImages, volumesFrom, notes: scope.notes.lines(), withheld };
 }
 
 function serviceSpec(

@@ -165,6 +165,7 @@ const CHANGES: Requests = {
   setRouteMaintenance: (t) => ({ ref: t.host, enabled: true }),
   cancelDeployment: stack,
   postponeExpiry: stack,
+  getStackVersions: stack,
   deployStack: (t) =>
     [...new Set([t.name, OWN.name])].map((name) =>
       stackMessages(

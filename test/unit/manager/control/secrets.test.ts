@@ -160,6 +160,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   deployStack: (async function* () {})(),
   removeStack: { stack: "shop", requestId: "" },
   cancelDeployment: { stack: "shop", requestId: "" },
+  getStackVersions: { stack: "shop", number: 0 },
   postponeExpiry: { stack: "shop", requestId: "" },
   watchDeployment: { stack: "shop", requestId: "" },
   listTasks: { filters: [] },
@@ -250,7 +251,7 @@ for (const caller of [OPERATOR, WORKER]) {
     const watched = texts.find(({ name }) => name === "watch")?.text ?? "";
     assert.deepEqual(
       KIND_NAMES.filter((kind) => !watched.includes(`"id":"${kind}"`)),
-      ["userCa", "issuer"],
+      ["stackVersion", "userCa", "issuer"],
       "the kinds that are not watched",
     );
     for (const { name, text } of texts)

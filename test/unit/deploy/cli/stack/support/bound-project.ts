@@ -23,6 +23,7 @@ export class BoundProject {
   /** The entries of each uploaded archive, by digest. */
   readonly uploads: Map<string, readonly string[]> = new Map();
   dir: string;
+  env: Readonly<Record<string, string>> = {};
   /** Undefined if the image cannot be looked up. */
   imageVolumes: ImageVolumes | undefined = { paths: [] };
 
@@ -68,6 +69,10 @@ export class BoundProject {
     return this.#run(["stack", "deploy", "-c", join(this.dir, "compose.yml"), ...flags, "shop"]);
   }
 
+  deployed(...flags: readonly string[]): Promise<CommandOutcome> {
+    return this.#run(["stack", "config", "--deployed", "shop", ...flags]);
+  }
+
   /** Describes each mount as "SOURCE[/SUBPATH]:TARGET[:ro]". */
   mounts(service: string): readonly string[] {
     return this.mountsOf(service).map(({ readOnly, source, target, volumeSubpath }) =>
@@ -88,7 +93,7 @@ export class BoundProject {
   #run(words: readonly string[]): Promise<CommandOutcome> {
     const { cluster, imageVolumes: volumes, uploads } = this;
     return runCommand(words, {
-      env: { DOCKER_CONFIG: "/nonexistent", HOME: "/home/ann", PWD: this.dir },
+      env: { DOCKER_CONFIG: "/nonexistent", HOME: "/home/ann", PWD: this.dir, ...this.env },
       local: {
         resolveImage: () => Promise.resolve({ digest: this.digest, platforms: [], warning: "", volumes }),
         async *storeFiles(messages) {

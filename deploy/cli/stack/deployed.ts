@@ -1,0 +1,82 @@
+// `tsswarm stack config --deployed`: prints the files that the managers store for a stack.
+
+import { invalid, notFound } from "../../../proto/base/errors.ts";
+import { printTimestamp } from "../../../proto/base/timestamp.ts";
+import type { StoredSource } from "../../../proto/gen/stack-versions.ts";
+import { type DeployedVersion, differenceLines, stackVersions } from "../../client/operations/stack/versions.ts";
+import { type Context, print, warn, warnAll } from "../context.ts";
+import { type Columns, printList } from "../format/list.ts";
+
+export interface DeployedFlags {
+  readonly deployed?: string;
+  readonly composeFile?: readonly string[];
+  readonly history?: boolean;
+  readonly stackVersion?: number;
+}
+
+const COLUMNS: Columns = [
+  ["VERSION", "Version"],
+  ["DEPLOYED", "Deployed"],
+  ["AUTHOR", "Author"],
+  ["OUTCOME", "Outcome"],
+  ["NOTE", "Note"],
+];
+
+export async function showDeployed(context: Context, name: string, flags: DeployedFlags): Promise<void> {
+  const { stackVersion: version = 0 } = flags;
+  const { differences, source, versions } = await stackVersions(context, { name, version });
+  if (versions.length === 0)
+    throw notFound(
+      `stack ${name} has no stored file: "tsswarm stack deploy" stores it, if every manager runs 0.4.0 or later`,
+    );
+  if (flags.history === true)
+    return printList(context, { rows: versions.map(rowOf), columns: COLUMNS, id: "Version" }, {});
+  const shown = versions.find(({ isCurrent, number }) => (version === 0 ? isCurrent : number === version));
+  if (shown === undefined || source === undefined)
+    throw notFound(
+      `the file of stack ${name} is not available, because ${shown?.missing ?? "no stored deploy has completed"}: --history lists the versions`,
+    );
+  const data = selectedFile(source, flags.composeFile);
+  if (context.stdout.isTTY === true) print(context, Buffer.from(data).toString());
+  else context.stdout.write(data);
+  const variables = source.variables.filter(({ isSet }) => isSet).map((each) => each.name);
+  warn(context, `Version ${shown.number}, deployed by ${shown.author} with "${commandOf(source)}"`);
+  if (variables.length > 0) warn(context, `Variables that were set: ${variables.join(", ")}`);
+  if (versions[0]?.outcome === "deploying") warnAll(context, [`a deploy of stack ${name} is in progress`]);
+  if (shown.isCurrent && differences.length > 0)
+    warnAll(context, [
+      ["the running stack differs from this file:", ...differences.flatMap(differenceLines)].join("\n  "),
+    ]);
+}
+
+function rowOf({
+  atMs,
+  author,
+  isCurrent,
+  missing,
+  number,
+  outcome,
+}: DeployedVersion): Readonly<Record<string, string>> {
+  const Note = [isCurrent && "current", missing !== undefined && `no file: ${missing}`].filter(Boolean).join(", ");
+  return { Version: String(number), Deployed: printTimestamp(atMs), Author: author, Outcome: outcome, Note };
+}
+
+/** Files are not concatenated, because `stack deploy` may read only the first document. */
+function selectedFile({ files }: StoredSource, names: readonly string[] | undefined): Uint8Array {
+  const [file, ...others] = files.filter(({ name }) => names?.includes(name) ?? true);
+  if (file !== undefined && others.every(({ name }) => name === file.name)) return file.data;
+  throw invalid(`choose one of the stack's files with -c: ${files.map(({ name }) => name).join(", ")}`);
+}
+
+function commandOf({ allow, build, profiles, prune, resolveImage, up, withRegistryAuth }: StoredSource): string {
+  const words = [
+    up ? "up" : "stack deploy",
+    build !== up && (build ? "--build" : "--no-build"),
+    prune && (up ? "--remove-orphans" : "--prune"),
+    withRegistryAuth && "--with-registry-auth",
+    resolveImage !== "always" && `--resolve-image ${resolveImage}`,
+    profiles.length > 0 && `--profile ${profiles.join()}`,
+    allow.length > 0 && `--allow ${allow.join()}`,
+  ];
+  return words.filter(Boolean).join(" ");
+}

@@ -1,0 +1,70 @@
+// Reads the files that a stack was deployed from, and how the running stack differs from them.
+
+import { hasReason } from "../../../../proto/base/errors.ts";
+import { type StackDifference, StoredSource } from "../../../../proto/gen/stack-versions.ts";
+import { OMISSION_TEXTS, Outcome } from "../../../../proto/model/service/stack-versions.ts";
+import { retry } from "../../follow.ts";
+import type { OperationClient } from "../../operation.ts";
+
+export interface DeployedVersion {
+  readonly number: number;
+  readonly author: string;
+  readonly atMs: number;
+  readonly outcome: "deploying" | "complete" | "rolled back" | "cancelled" | "failed";
+  /** It is the last deploy that completed. */
+  readonly isCurrent: boolean;
+  /** Why its files are not stored. */
+  readonly missing: string | undefined;
+}
+
+export interface StackVersions {
+  /** Newest first. */
+  readonly versions: readonly DeployedVersion[];
+  /** From the current version. Empty while a deploy is in progress. */
+  readonly differences: readonly StackDifference[];
+  /** That of the requested version, which by default is the current one. */
+  readonly source: StoredSource | undefined;
+}
+
+const OUTCOMES: Readonly<Partial<Record<Outcome, DeployedVersion["outcome"]>>> = {
+  [Outcome.DEPLOYING]: "deploying",
+  [Outcome.COMPLETE]: "complete",
+  [Outcome.ROLLED_BACK]: "rolled back",
+  [Outcome.CANCELLED]: "cancelled",
+};
+
+const CHANGES: Readonly<Record<string, string>> = { added: "is not in the file", removed: "was removed" };
+
+/** For admins and the stack's deployers. Older managers have no versions. Throws NotFound for an unknown `version`. */
+export async function stackVersions(
+  client: OperationClient,
+  { name, version = 0 }: { readonly name: string; readonly version?: number | undefined },
+): Promise<StackVersions> {
+  const control = await client.control();
+  try {
+    const { current, differences, source, versions } = await retry(
+      client,
+      () => control.getStackVersions({ stack: name, number: version }, { signal: client.signal }),
+      { isFirstCall: true },
+    );
+    return {
+      versions: versions.map(({ author, meta, number, omission, outcome }) => ({
+        number,
+        author,
+        atMs: meta?.createdAtMs ?? 0,
+        outcome: OUTCOMES[outcome] ?? "failed",
+        isCurrent: number === current,
+        missing: OMISSION_TEXTS[omission],
+      })),
+      differences,
+      source: source.length === 0 ? undefined : StoredSource.decode(source),
+    };
+  } catch (error) {
+    if (hasReason(error, "unimplemented")) return { versions: [], differences: [], source: undefined };
+    throw error;
+  }
+}
+
+export function differenceLines({ change, kind, lines, name }: StackDifference): readonly string[] {
+  return [`${kind} ${name} ${CHANGES[change] ?? "was changed"}`, ...lines.map((line) => `  ${line}`)];
+}
