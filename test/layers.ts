@@ -327,8 +327,8 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/daemon",
     files: /^deploy\/daemon\//,
-    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|config-file|docker\/credentials\/|daemon\/http\/|dashboard\/team\/messages\.ts$))/,
-    packages: /^(node:|commander)/,
+    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|config-file|docker\/credentials\/|daemon\/http\/|dashboard\/(team\/messages|api\/sso)\.ts$))/,
+    packages: /^(node:|commander|openid-client$)/,
   },
   { name: "deploy", files: /^deploy\//, may: /^(proto|deploy|native)\//, packages: ANY },
   { name: "test", files: /^test\//, may: ANY, packages: ANY },

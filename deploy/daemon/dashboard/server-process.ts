@@ -3,6 +3,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import type { Socket } from "node:net";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
+import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText, unavailable } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
@@ -24,6 +25,9 @@ export interface ServerProcessOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly onConnect: (request: { readonly id: number; readonly ticket: string }) => void;
+  /** Its result or error is the response. */
+  readonly onSso: (request: Readonly<Record<"origin" | "body", string>>) => Promise<object>;
+  readonly onSignOut: (ticket: string) => void;
 }
 
 export class ServerProcess {
@@ -107,7 +111,7 @@ export class ServerProcess {
   }
 
   #receive(received: unknown): void {
-    const { id, message, text, ticket, type } = Object(received) as Readonly<Record<string, unknown>>;
+    const { body, id, message, origin, text, ticket, type } = Object(received) as Readonly<Record<string, unknown>>;
     if (this.signal.aborted) return;
     if (type === "listening") this.#listening.resolve(undefined);
     else if (type === "failed" && typeof message === "string") this.kill(clip(message));
@@ -115,6 +119,15 @@ export class ServerProcess {
       this.#replies.get(id)?.(clip(text));
     else if (type === "connect" && typeof id === "number" && typeof ticket === "string")
       this.#options.onConnect({ id, ticket });
+    else if (type === "sign-out" && typeof ticket === "string") this.#options.onSignOut(ticket);
+    else if (type === "sso" && typeof id === "number" && typeof origin === "string" && typeof body === "string")
+      void this.#options.onSso({ origin, body }).then(
+        (answer) => this.send({ type: "sso", id, isError: false, text: JSON.stringify(answer) }),
+        (error: unknown) => {
+          if (error instanceof AssertionError) throw error;
+          this.send({ type: "sso", id, isError: true, text: clip(errorText(error)) });
+        },
+      );
     else this.kill("its process sent an invalid message; restart the daemon if tsswarm was upgraded");
   }
 }

@@ -23,8 +23,9 @@ export function settingsOf({ flags, nodeId, ownHosts, routeOrigins }: SettingSou
   const [route] = routeOrigins;
   if (flags === undefined && route === undefined) return undefined;
   const usesRoute = route !== undefined && flags?.origin === undefined;
-  const entry = usesRoute ? `${route}${DASHBOARD_MANAGER_PATH}${nodeId}` : `${origins[0] ?? ""}/`;
-  return { listen: flags?.addr, origins, routeOrigins, entry, cluster: hostname() };
+  const managerPath = DASHBOARD_MANAGER_PATH + nodeId;
+  const entry = usesRoute ? route + managerPath : `${origins[0] ?? ""}/`;
+  return { listen: flags?.addr, origins, routeOrigins, managerPath, entry, cluster: hostname() };
 }
 
 function listenerOrigins({ addr, origin }: DashboardOptions, ownHosts: readonly string[]): readonly string[] {

@@ -19,6 +19,7 @@ import { Connector } from "./connector.ts";
 import type { DashboardOptions } from "./options.ts";
 import { ServerProcess } from "./server-process.ts";
 import { hostsOf } from "./settings.ts";
+import { SingleSignOn, type SingleSignOnOptions } from "./sso/single-sign-on.ts";
 import { Tickets } from "./tickets.ts";
 
 /** The interval for checking credentials and the process. Neither an expiry nor a Raft snapshot is an event. */
@@ -29,11 +30,11 @@ const RESTART = { firstMs: 500, maxMs: 30_000 } as const;
 const STABLE_MS = 60_000;
 const LINK_WAIT_MS = 15_000;
 
-export interface TeamDashboardOptions {
+export interface TeamDashboardOptions extends Pick<SingleSignOnOptions, "https" | "signIns"> {
   readonly settings: Settings;
   readonly files: DashboardOptions["files"];
   readonly route: Pick<GroupManager["dashboardRoute"], "identity">;
-  readonly directory: Pick<GroupManager["users"], "browserIdentity" | "find">;
+  readonly directory: Pick<GroupManager["users"], "authenticate" | "browserIdentity" | "find" | "ssoProvider">;
   readonly users: Pick<UserAdmission, "accept" | "authenticate">;
   readonly clock: Clock;
   readonly random: Random;
@@ -44,6 +45,7 @@ export interface TeamDashboardOptions {
 interface Run {
   readonly server: ServerProcess;
   readonly tickets: Tickets;
+  readonly sso: SingleSignOn;
   certificate: Certificate | undefined;
 }
 
@@ -120,14 +122,18 @@ export class TeamDashboard {
       clock,
       logger,
       onConnect: (request) => void connector.answer(server, request),
+      onSso: (request) => sso.answer(request),
+      onSignOut: (ticket) => sso.signOut(ticket),
     });
+    const link = (ticket: string): Promise<string> => server.request({ type: "link", ticket });
+    const sso = new SingleSignOn({ ...this.#options, tickets, link, signal: server.signal });
     const stop = (): void => server.kill("the dashboard was stopped");
     parent.addEventListener("abort", stop, { once: true });
     try {
       await server.start({ type: "start", settings, tls: certificate, routerTls });
       this.#server = server;
       logger.info("serving the dashboard", { url: new URL(settings.entry).origin });
-      await this.#watch({ server, tickets, certificate });
+      await this.#watch({ server, tickets, sso, certificate });
       server.signal.throwIfAborted();
     } finally {
       this.#server = undefined;
@@ -137,7 +143,7 @@ export class TeamDashboard {
   }
 
   async #watch(run: Run): Promise<void> {
-    const { server, tickets } = run;
+    const { server, sso, tickets } = run;
     const group = new Group(server.signal);
     const every = (ms: number, action: () => unknown): void =>
       group.spawn(async (signal) => {
@@ -146,7 +152,12 @@ export class TeamDashboard {
           await action();
         }
       });
-    every(CHECK_MS, () => tickets.sweep().forEach((ended) => server.send({ type: "revoke", ...ended })));
+    every(CHECK_MS, () => {
+      for (const ended of tickets.sweep()) {
+        server.send({ type: "revoke", ...ended });
+        sso.signOut(ended.ticket);
+      }
+    });
     every(10 * CHECK_MS, () => server.request({ type: "ping" }));
     every(CERTIFICATE_CHECK_MS, () => this.#renew(run));
     this.#ready.resolve(run);

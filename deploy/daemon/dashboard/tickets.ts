@@ -1,14 +1,15 @@
-// The tickets that let the dashboard's process connect as a user. Each is bound to the key that requested a link.
+// The tickets that let the dashboard's process connect as a user. Each is bound to a key or a sign-in.
 
 import { randomBytes } from "node:crypto";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, exhausted, isSwarmError } from "../../../proto/base/errors.ts";
 import type { UserCaller } from "../remote/api.ts";
 
-/** More than the number of credentials that a cluster can have. */
-export const TICKETS_MAX = 2_048;
+/** More than the number of credentials and sign-ins that a cluster can have. */
+export const TICKETS_MAX = 4_096;
 /** From the user's last link. Longer than the session that the link starts. */
 export const TICKET_LIFETIME_MS: number = 13 * 3_600_000;
+const ENDED = "the session has ended";
 
 export interface TicketsOptions {
   readonly clock: Clock;
@@ -18,7 +19,7 @@ export interface TicketsOptions {
 
 export class Tickets {
   readonly #options: TicketsOptions;
-  readonly #issued = new Map<string, { readonly caller: UserCaller; readonly untilMs: number }>();
+  readonly #issued = new Map<string, { readonly caller: UserCaller; readonly untilMs: number; endReason?: string }>();
 
   constructor(options: TicketsOptions) {
     this.#options = options;
@@ -39,14 +40,21 @@ export class Tickets {
   /** Throws Unauthenticated. */
   callerOf(ticket: string): UserCaller {
     const found = this.#issued.get(ticket);
-    if (found === undefined) throw new SwarmError("Unauthenticated", "the session has ended");
+    if (found === undefined || found.endReason !== undefined)
+      throw new SwarmError("Unauthenticated", found?.endReason ?? ENDED);
     return found.caller;
+  }
+
+  /** The next sweep reports the reason. */
+  end(ticket: string, reason: string): void {
+    const found = this.#issued.get(ticket);
+    if (found !== undefined) found.endReason = reason || ENDED;
   }
 
   /** Removes the tickets that are no longer valid, and returns them. */
   sweep(): readonly { readonly ticket: string; readonly reason: string }[] {
-    return [...this.#issued].flatMap(([ticket, { caller, untilMs }]) => {
-      const reason = this.#options.clock.monotonicMs() >= untilMs ? "the session has ended" : this.#problemOf(caller);
+    return [...this.#issued].flatMap(([ticket, { caller, endReason, untilMs }]) => {
+      const reason = endReason ?? (this.#options.clock.monotonicMs() >= untilMs ? ENDED : this.#problemOf(caller));
       if (reason === undefined) return [];
       this.#issued.delete(ticket);
       return [{ ticket, reason }];

@@ -22,6 +22,7 @@ import type { NodeAddresses } from "../addresses/config.ts";
 import type { DaemonContext } from "../components.ts";
 import { DashboardSwitch } from "../dashboard/dashboard-switch.ts";
 import { acmeRequester } from "../outbound/acme-http.ts";
+import { httpsRequester } from "../outbound/https-request.ts";
 import { webhookPoster } from "../outbound/post-webhook.ts";
 import { registryOptions } from "../settings/registry-settings.ts";
 import type { RemoteApi } from "../remote/api.ts";
@@ -137,8 +138,7 @@ export function managerOptions(
   identity: () => NodeIdentity,
 ): GroupManagerOptions {
   const { addresses, clock, logger, random } = options;
-  const environment = async (): Promise<Environment> =>
-    (await registryOptions({ flags: options.options, environment: process.env }, logger)).environment;
+  const environment = proxyEnvironment(options);
   return {
     stateDir: options.options.stateDir,
     lock: options.lock.disk,
@@ -157,6 +157,13 @@ export function managerOptions(
     random,
     logger: logger.child("manager"),
   };
+}
+
+function proxyEnvironment({
+  logger,
+  options,
+}: Pick<ManagerServerOptions, "logger" | "options">): () => Promise<Environment> {
+  return async () => (await registryOptions({ flags: options, environment: process.env }, logger)).environment;
 }
 
 /** Deletes the manager's state. Its log must be closed. */
@@ -204,6 +211,8 @@ function createListener({ addresses, api, clock, identity, logger, options, rand
       ownHosts: hosts,
       directory: manager.users,
       users: port.admission,
+      signIns: api.signIns,
+      https: httpsRequester(clock, proxyEnvironment({ logger, options })),
       clock,
       random,
       logger: logger.child("dashboard"),

@@ -14,7 +14,7 @@ import { UserConnections, type UserConnectionsOptions } from "./user-connections
 const AUTHENTICATE_MS = 10_000;
 
 export interface UserAdmissionOptions extends UserConnectionsOptions {
-  readonly api: RemoteApi;
+  readonly api: Omit<RemoteApi, "signIns">;
 }
 
 const RATE = { perSecond: 100, burst: 500 } as const;

@@ -15,6 +15,7 @@ import { type ListenAddress, listenOn, urlHost } from "./http/listen.ts";
 import { Origins, isLoopbackHost } from "./http/origins.ts";
 import { rejectUpgrade, serveRequest, upgradeProblem } from "./http/requests.ts";
 import { PageSocket } from "./http/socket.ts";
+import { type AnswerSso, ssoEndpoint } from "./http/sso.ts";
 import { type AccountCalls, Sessions } from "./sessions.ts";
 
 /** In PEM format. */
@@ -32,14 +33,16 @@ export interface DashboardOptions {
   readonly routerTls?: (Certificate & { readonly ca: string }) | undefined;
   /** The origins that browsers may use, such as "https://m1.example.com:9443", besides the loopback names. */
   readonly origins?: readonly string[] | undefined;
+  /** Only a manager offers single sign-on. */
+  readonly sso?: AnswerSso | undefined;
 }
 
 export interface Dashboard {
   /**
    * Returns a one-time link. Links for the same Access object share one watch. `entry` is an origin with an optional
-   * path, and defaults to the first origin.
+   * path, and defaults to the first origin. `onEnd` is called when the session that the link starts has ended.
    */
-  link(access: Access, entry?: string): string;
+  link(access: Access, entry?: string, onEnd?: () => void): string;
   /** Replaces the listener's certificate for new connections. */
   setCertificate(tls: Certificate): void;
   /** Serves a router's connection, from which the bytes `hello` have already been read. */
@@ -59,7 +62,7 @@ const IDLE_TIMEOUT_MS = 30_000;
 const MUTUAL_TLS = { requestCert: true, rejectUnauthorized: true, minVersion: "TLSv1.3" } as const;
 
 export async function openDashboard(
-  { listen, origins: configured = [], routerTls, tls }: DashboardOptions,
+  { listen, origins: configured = [], routerTls, sso, tls }: DashboardOptions,
   {
     accountOf = (access) => new Account(access),
     assetsDir = ASSETS_DIR,
@@ -75,11 +78,12 @@ export async function openDashboard(
   const sessions = new Sessions(clock, accountOf);
   const connections = new Connections();
   const sockets = new WebSocketServer({ noServer: true, clientTracking: false, maxPayload: MAX_MESSAGE_BYTES });
-  const serve = (server: Server): Server =>
-    server
+  const serve = (server: Server, isRouted = false): Server => {
+    const site = { assets, origins, sso: sso && ssoEndpoint(sso, clock, isRouted) };
+    return server
       .setTimeout(IDLE_TIMEOUT_MS)
       .on("connection", (socket) => connections.add(socket))
-      .on("request", (request, response) => void serveRequest({ assets, origins }, request, response))
+      .on("request", (request, response) => void serveRequest(site, request, response))
       .on("upgrade", (request, transport, head) => {
         const problem = upgradeProblem(origins, request);
         const onSignIn = (): void => connections.signedIn(request.socket);
@@ -89,15 +93,16 @@ export async function openDashboard(
             new PageSocket({ socket, transport, sessions, clock, script: assets.script, onSignIn }).start(),
           );
       });
+  };
   const server = serve(
     tls === undefined ? createServer(TIMEOUTS) : withCertificate(() => new TlsServer({ ...TLS_TIMEOUTS, ...tls })),
   );
-  const routed = routerTls && serve(new TlsServer({ ...TLS_TIMEOUTS, ...routerTls, ...MUTUAL_TLS }));
+  const routed = routerTls && serve(new TlsServer({ ...TLS_TIMEOUTS, ...routerTls, ...MUTUAL_TLS }), true);
   const port = listen === undefined ? 0 : await listenOn(server, listen);
   const own = `${scheme}//${isLoopbackHost(host) ? host : "localhost"}:${port}`;
   return {
-    link: (access, entry = configured[0] ?? own) =>
-      `${origins.checked(entry)}${new URL(entry).pathname}${SIGN_IN_FRAGMENT}${sessions.createLink(access)}`,
+    link: (access, entry = configured[0] ?? own, onEnd) =>
+      `${origins.checked(entry)}${new URL(entry).pathname}${SIGN_IN_FRAGMENT}${sessions.createLink(access, onEnd)}`,
     setCertificate: (next) => {
       if (!(server instanceof TlsServer)) throw invalid("cannot set a certificate: the dashboard does not use TLS");
       withCertificate(() => server.setSecureContext(next));

@@ -20,6 +20,7 @@ export interface Session {
   readonly proofKey: string;
   /** Each function signs out one open page. */
   readonly pages: Set<(reason: string) => void>;
+  readonly onEnd: (() => void) | undefined;
   /** Wall-clock time, because monotonic time stops while a laptop sleeps. */
   expiresAtMs: number;
 }
@@ -35,7 +36,7 @@ export class Sessions {
   readonly #clock: Clock;
   readonly #accountOf: (access: Access) => AccountCalls;
   readonly #accounts = new WeakMap<Access, AccountCalls>();
-  readonly #links = new Map<string, { readonly account: AccountCalls; readonly expiresAtMs: number }>();
+  readonly #links = new Map<string, Pick<Session, "account" | "expiresAtMs" | "onEnd">>();
   readonly #sessions = new Map<string, Session>();
 
   constructor(clock: Clock, accountOf: (access: Access) => AccountCalls) {
@@ -44,7 +45,7 @@ export class Sessions {
   }
 
   /** Returns the link's token. */
-  createLink(access: Access): string {
+  createLink(access: Access, onEnd?: () => void): string {
     const known = this.#accounts.get(access);
     // An account also ends when the daemon rejects its credential, which the user may have replaced since.
     const account = known === undefined || known.signal.aborted ? this.#addAccount(access) : known;
@@ -52,7 +53,7 @@ export class Sessions {
     const own = [...this.#links].filter(([, link]) => link.account === account);
     for (const [id] of own.slice(0, 1 - SESSION_LIMITS.linksPerUser)) this.#links.delete(id);
     const token = newToken();
-    this.#links.set(sha256(token), { account, expiresAtMs: this.#clock.now() + LINK_LIFETIME_MS });
+    this.#links.set(sha256(token), { account, onEnd, expiresAtMs: this.#clock.now() + LINK_LIFETIME_MS });
     account.prefetch();
     return token;
   }
@@ -95,6 +96,7 @@ export class Sessions {
       account,
       proofKey: sha256(`proof:${token}`),
       pages: new Set(),
+      onEnd: link?.onEnd,
       expiresAtMs,
     };
     this.#sessions.set(session.id, session);
@@ -104,6 +106,7 @@ export class Sessions {
   end(session: Session, reason: string): void {
     this.#sessions.delete(session.id);
     for (const signOut of session.pages) signOut(reason);
+    session.onEnd?.();
   }
 
   endIfExpired(session: Session): void {

@@ -5,7 +5,9 @@ import "./styles/base.css";
 import "./styles/components.css";
 import { render } from "preact";
 import { connection } from "./connection/connection.ts";
+import { cliLogin, isCallback } from "./connection/sso.ts";
 import { App } from "./shell/app.tsx";
+import { SignedOut } from "./shell/signed-out.tsx";
 
 connection.start();
-render(<App />, document.body);
+render(isCallback || cliLogin !== "" ? <SignedOut reason="" /> : <App />, document.body);

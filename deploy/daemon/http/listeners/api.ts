@@ -37,6 +37,7 @@ export async function openEngineApi({ options, clock, logger: parent }: DaemonCo
   const acceptAs: Backend["acceptAs"] = (socket, peer) => server.acceptAs(socket, peer);
   return {
     acceptAs,
+    signIns: async (signal) => (await abortable(ready.promise, signal)).gate.signIns,
     async authenticate(caller, signal) {
       const { gate } = await abortable(ready.promise, signal);
       const context: CallContext = { caller, signal };

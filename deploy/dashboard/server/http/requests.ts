@@ -1,11 +1,19 @@
-// Answers HTTP requests, which only ever get the public files, and decides which of them may open the WebSocket.
+// Answers HTTP requests for the public files and for single sign-on, and decides which of them may open the WebSocket.
 
 import { type IncomingMessage, STATUS_CODES, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { errorText } from "../../../../proto/base/errors.ts";
 import { SOCKET_PATH } from "../../api/protocol.ts";
+import { SSO_PATH } from "../../api/sso.ts";
 import { ASSETS_PATH, type Asset, type Assets, type Encoding } from "./assets.ts";
 import type { Origins } from "./origins.ts";
+import type { SsoEndpoint } from "./sso.ts";
+
+interface Site {
+  readonly assets: Assets;
+  readonly origins: Origins;
+  readonly sso: SsoEndpoint | undefined;
+}
 
 export interface Problem {
   readonly status: number;
@@ -43,13 +51,21 @@ const WRONG_HOST: Problem = {
 
 /** Never rejects. */
 export async function serveRequest(
-  { assets, origins }: { readonly assets: Assets; readonly origins: Origins },
+  { assets, origins, sso }: Site,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   const fail = ({ message, status }: Problem): void =>
     void response.writeHead(status, { ...HEADERS, "content-type": TEXT, allow: "GET, HEAD" }).end(`${message}\n`);
-  const asset = origins.ofHost(request.headers.host) === undefined ? WRONG_HOST : findAsset(assets, request);
+  const origin = origins.ofHost(request.headers.host);
+  if (sso !== undefined && origin !== undefined && request.method === "POST" && request.url === SSO_PATH) {
+    await sso(request, origin).then(
+      (json) => response.writeHead(200, { ...HEADERS, "content-type": "application/json" }).end(json),
+      (error: unknown) => fail({ status: 400, message: errorText(error) }),
+    );
+    return;
+  }
+  const asset = origin === undefined ? WRONG_HOST : findAsset(assets, request);
   if ("status" in asset) {
     fail(asset);
     return;

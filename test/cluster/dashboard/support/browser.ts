@@ -61,9 +61,13 @@ export async function launchBrowser(flags: readonly string[] = []): Promise<Brow
 
 const problems = new WeakMap<Page, string[]>();
 
-/** Opens a link in a new browser profile. `page.goto` then takes paths. */
-export async function openPage(browser: Browser, link: string, options: BrowserContextOptions = {}): Promise<Page> {
-  const { origin } = new URL(link);
+/** A page in a new browser profile that may request only `origins`. `page.goto` takes paths on the first. */
+export async function newPage(
+  browser: Browser,
+  origins: readonly string[],
+  options: BrowserContextOptions,
+): Promise<Page> {
+  const [origin = ""] = origins;
   const context = await browser.newContext({ baseURL: origin, viewport: { width: 1360, height: 850 }, ...options });
   context.setDefaultTimeout(60_000);
   const page = await context.newPage();
@@ -72,7 +76,17 @@ export async function openPage(browser: Browser, link: string, options: BrowserC
   page.on("pageerror", (error) => found.push(error.message));
   page.on("dialog", (dialog) => found.push(`a script opened a dialog: ${dialog.message()}`));
   page.on("console", (message) => /Content Security Policy|Trusted/.test(message.text()) && found.push(message.text()));
-  page.on("request", (request) => request.url().startsWith(`${origin}/`) || found.push(`requested ${request.url()}`));
+  page.on(
+    "request",
+    (request) =>
+      origins.some((each) => request.url().startsWith(`${each}/`)) || found.push(`requested ${request.url()}`),
+  );
+  return page;
+}
+
+/** Opens a link in a new browser profile. `page.goto` then takes paths. */
+export async function openPage(browser: Browser, link: string, options: BrowserContextOptions = {}): Promise<Page> {
+  const page = await newPage(browser, [new URL(link).origin], options);
   await page.goto(link);
   const deadline = performance.now() + 30_000;
   while ((await page.evaluate(`localStorage.getItem("tsswarm.session")`)) === null) {

@@ -61,7 +61,7 @@ export async function openPort(t: TestContext) {
   const local = handlersOf(LocalService, { version });
   const backend = { clock, logger, local, control: handlersOf(ControlService, {}) } as unknown as Backend;
   const server = new ApiServer({ routes: ROUTES, backend: Promise.resolve(backend), clock, logger });
-  const api: RemoteApi = {
+  const api: Omit<RemoteApi, "signIns"> = {
     authenticate: ({ keyHash }, signal) => users.authenticate(keyHash, signal),
     acceptAs: (socket, peer) => server.acceptAs(socket, peer),
   };
