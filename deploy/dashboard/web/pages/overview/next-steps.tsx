@@ -55,7 +55,11 @@ export function NextSteps({ onHide }: { readonly onHide: () => void }): VNode | 
           </summary>
           <div class="rows">
             <p>{text}</p>
-            {commands === undefined ? <Link to="/deploy?example=1">Open the example</Link> : <pre>{commands}</pre>}
+            {commands === undefined ? (
+              <Link to="/deploy?example=1">Open the example</Link>
+            ) : (
+              commands.split("\n").map((line) => <pre key={line}>{line}</pre>)
+            )}
           </div>
         </details>
       ))}

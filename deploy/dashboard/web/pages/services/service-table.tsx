@@ -9,6 +9,7 @@ import { type Column, Table } from "../../ui/table.tsx";
 import { Time } from "../../ui/time.tsx";
 import { useUrls } from "../routes/urls.tsx";
 
+const PORTS: Column<ServiceRow> = { title: "Ports", class: "mono", cell: ({ ports }) => ports.join(", ") };
 const COLUMNS: readonly Column<ServiceRow>[] = [
   {
     title: "Service",
@@ -35,7 +36,7 @@ const COLUMNS: readonly Column<ServiceRow>[] = [
   },
   { title: "Replicas", cell: ({ replicas }) => replicas },
   { title: "Image", class: "mono", cell: ({ image }) => image },
-  { title: "Ports", class: "mono", cell: ({ ports }) => ports.join(", ") },
+  PORTS,
   { title: "Updated", class: "nowrap", cell: ({ updatedAtMs }) => <Time atMs={updatedAtMs} /> },
 ];
 const RUN: Column<ServiceRow> = {
@@ -52,7 +53,7 @@ export function ServiceTable({
 }): VNode {
   const isPast = usePastTime() !== undefined;
   const urls = useUrls();
-  const columns = [...COLUMNS];
+  const columns = COLUMNS.filter((column) => column !== PORTS || rows.some(({ ports }) => ports.length > 0));
   if (rows.some(({ sites }) => sites.length > 0))
     columns.splice(3, 0, { title: "URL", cell: ({ sites }) => urls(sites) });
   if (!isPast && rows.some(({ job }) => job !== undefined)) columns.push(RUN);
