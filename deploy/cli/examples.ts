@@ -13,6 +13,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Reach a manager through ssh", "tsswarm context create prod --docker host=ssh://root@192.0.2.10"],
   ],
   "context import": [["Save the output of 'tsswarm user create'", "tsswarm context import prod ci.context"]],
+  "context login": [["Sign in with the browser", "tsswarm context login --name prod https://swarm.example.com"]],
   "context export": [["Give docker the same credentials", "tsswarm context export --docker prod"]],
   "swarm init": [
     ["Create a cluster", "tsswarm swarm init"],
@@ -96,8 +97,15 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Add a label for placement constraints", "tsswarm node update --label-add zone=a w1"],
     ["Return a drained node to service", "tsswarm node update --availability active w1"],
   ],
+  "sso set": [
+    [
+      "Sign in with Google accounts",
+      "tsswarm sso set --issuer https://accounts.google.com --client-id ID --client-secret-file secret.txt",
+    ],
+  ],
   "user create": [
     ["Let CI deploy one stack", "tsswarm user create --role deployer --stack shop --allow port=443 ci > ci.context"],
+    ["Let a group use single sign-on", "tsswarm user create --role viewer --sso group=support support"],
     [
       "Add a viewer who connects to a public address",
       "tsswarm user create --role viewer --endpoint swarm.example.com alice > alice.context",

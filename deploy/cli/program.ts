@@ -58,6 +58,12 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => (await import("./user/user.ts")).addUser,
   },
   {
+    name: "sso",
+    group: MANAGEMENT,
+    description: "Manage single sign-on",
+    load: async () => (await import("./user/sso.ts")).addSso,
+  },
+  {
     name: "alert",
     group: MANAGEMENT,
     description: "Show the cluster's alerts",

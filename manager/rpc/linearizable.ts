@@ -67,6 +67,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listUsers",
   "getUser",
   "getCurrentUser",
+  "getSso",
   "listFiles",
   "getFile",
   "why",

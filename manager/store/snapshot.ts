@@ -53,6 +53,7 @@ function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] 
     const omitted = { source: new Uint8Array(0), fingerprints: new Uint8Array(0), omission: Omission.NOT_IN_BACKUP };
     return rows.stackVersion.all().map((version) => ({ ...version, ...omitted }));
   }
+  if (kind === "ssoProvider" || kind === "signIn") return [];
   // A restored cluster obtains new ones.
   if (kind === "certificate" || kind === "issuer") return [];
   if (kind !== "fileVersion") return rows[kind].all();

@@ -9,6 +9,7 @@ import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { addCreate, addImport } from "./create.ts";
 import { addExport } from "./export.ts";
+import { addLogin } from "./login.ts";
 import { expiryOf, parseContext } from "../../client/contexts/parse.ts";
 import {
   DATA_VARIABLE,
@@ -29,6 +30,7 @@ export function addContext(command: Command, context: Context): void {
   };
   addCreate(command.command("create"), context);
   addImport(command.command("import"), context);
+  addLogin(command.command("login"), context);
   addExport(command.command("export"), context);
 
   command

@@ -57,6 +57,8 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
       context,
       "WARNING: the routes' certificates and the keys that issue them are NOT in this backup: use --passphrase-file to include them.",
     );
+  if (passphrase === "" && (await ssoOf(context)).length > 0)
+    warn(context, "WARNING: the single sign-on provider is NOT in this backup: use --passphrase-file to include it.");
   if (passphrase === "" && (await secretsOf(context)).length > 0)
     warn(
       context,
@@ -79,6 +81,11 @@ async function secretsOf(context: Context): Promise<readonly FileDetails[]> {
   const request = { kind: FileKind.SECRET, filters: [], withData: false };
   const pages = (await context.control()).listFiles(request, { signal: context.signal });
   return collectPages(pages).then(({ files }) => files, noneIfUnknown);
+}
+
+async function ssoOf(context: Context): Promise<readonly object[]> {
+  const control = await context.control();
+  return control.getSso({}, { signal: context.signal }).then(({ spec }) => (spec ? [spec] : []), noneIfUnknown);
 }
 
 async function webhooksOf(context: Context): Promise<readonly Webhook[]> {

@@ -12,6 +12,7 @@ const LISTS: Readonly<Record<List, string>> = {
   stack: "stack that the deployer may change, or a pattern such as 'pr-*'",
   allow: `grant for the deployer, as KIND=VALUE (${GRANT_KINDS.join(", ")})`,
   endpoint: "public address of the managers for the context, as HOST[:PORT]",
+  sso: "single sign-on matcher, as email=ADDRESS or group=NAME",
 };
 
 export function addSpecFlags(command: Command, mode: "create" | "update"): Command {

@@ -25,8 +25,9 @@ export function userRow(user: NormalizedUser, nowMs: number): Row {
     Role: ROLE_NAMES[spec.role],
     Stacks: spec.stacks.join(","),
     Status: userStatus(user, nowMs),
-    Expires: leftMs > 0 ? `in ${span.toLowerCase()}` : `${span} ago`,
-    ExpiresAt: printUtc(expiresAtMs),
+    Expires: credentials.length === 0 ? "" : leftMs > 0 ? `in ${span.toLowerCase()}` : `${span} ago`,
+    ExpiresAt: credentials.length === 0 ? "" : printUtc(expiresAtMs),
+    SSO: spec.sso.join(","),
   };
 }
 
@@ -54,7 +55,9 @@ export function userJson(user: NormalizedUser, nowMs: number): Json {
         RequireUserns: requireUserns,
       },
       Endpoints: spec.endpoints,
+      ...(spec.sso.length > 0 && { SSO: spec.sso }),
     },
+    ...(user.person !== "" && { SignedInAs: user.person }),
     Status: userStatus(user, nowMs),
     Credentials: credentials.map(({ expiresAtMs, keyHash }) => ({
       KeyHash: keyHash,

@@ -33,10 +33,17 @@ function addCredentialCommands(command: Command, context: Context): void {
   addSpecFlags(command.command("create"), "create")
     .description("Create a user and print its context file")
     .argument("<name>")
-    .option("--expires <duration>", `Lifetime of the credential (default ${DEFAULT_LIFETIME_DAYS}d)`, parsePeriod)
+    .option(
+      "--expires <duration>",
+      `Lifetime of the credential (default ${DEFAULT_LIFETIME_DAYS}d; with --sso, no credential)`,
+      parsePeriod,
+    )
     .action(async (name: string, options: UserChange & { readonly expires?: number }) => {
       const request = { name, change: options, lifetimeMs: options.expires };
-      await printCredential(context, name, await createUser(context, request, onProgress));
+      const credential = await createUser(context, request, onProgress);
+      if (credential === undefined)
+        warn(context, `Created user ${name}, who uses single sign-on and needs no context file.`);
+      else await printCredential(context, name, credential);
     });
 
   command
@@ -62,7 +69,8 @@ function addReads(command: Command, context: Context): void {
     .action(async (options: ListOptions) => {
       const { users } = await collectPages((await context.control()).listUsers({}, { signal }));
       const rows = users.map((user) => userRow(normalizeUser(user), context.now()));
-      printList(context, { rows, columns: COLUMNS, id: "Name" }, options);
+      const columns = rows.some(({ SSO }) => SSO !== "") ? [...COLUMNS, ["SSO", "SSO"] as const] : COLUMNS;
+      printList(context, { rows, columns, id: "Name" }, options);
     });
 
   command

@@ -9,6 +9,8 @@ export const ENDPOINTS_MAX = 64;
 
 export interface StoredContext extends ContextFile {
   readonly description?: string;
+  /** The dashboard at which `context login` got it. */
+  readonly loginUrl?: string;
   /** The endpoints that the cluster last reported as managers. Only these are dropped when a manager leaves. */
   readonly managers?: readonly string[];
 }
@@ -33,7 +35,7 @@ export function parseContext(bytes: Buffer, source: string): StoredContext {
 
 /** Throws InvalidArgument. */
 export function checkContext(
-  { description, endpoints, managers, tls, version }: Fields,
+  { description, endpoints, loginUrl, managers, tls, version }: Fields,
   source: string,
 ): StoredContext {
   try {
@@ -49,6 +51,7 @@ export function checkContext(
       endpoints,
       ...(tls === undefined ? {} : { tls: checkCredentials(Object(tls) as Fields) }),
       ...(typeof description === "string" && description !== "" ? { description } : {}),
+      ...(typeof loginUrl === "string" ? { loginUrl } : {}),
       ...(isList(managers) ? { managers } : {}),
     };
   } catch (error) {

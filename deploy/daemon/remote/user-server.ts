@@ -6,7 +6,7 @@ import { type Server, type TLSSocket, createServer } from "node:tls";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError, unauthenticated } from "../../../proto/base/errors.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
-import { SIGN_IN_PREFIX } from "../../../proto/model/users/sso.ts";
+import { credentialOf } from "../../../proto/model/users/certificate.ts";
 import { sanitizeUserName } from "../../../proto/rpc/caller.ts";
 import type { TlsIdentity } from "../../../proto/rpc/tls.ts";
 import { errorResponse } from "../http/server/response.ts";
@@ -104,12 +104,11 @@ function certifiedUser(socket: TLSSocket, caPem: string): CertifiedUser {
   if (!certificate.verify(new X509Certificate(caPem).publicKey))
     throw unauthenticated("the certificate was not issued to a user of this cluster; ask an admin for a context");
   const name = sanitizeUserName(/^CN=(.+)$/m.exec(certificate.subject)?.[1] ?? "");
+  const keyHash = sha256Hex(certificate.publicKey.export({ format: "der", type: "spki" }));
   const caller: UserCaller = {
     kind: "user",
     name,
-    keyHash: name.startsWith(SIGN_IN_PREFIX)
-      ? name.slice(SIGN_IN_PREFIX.length)
-      : sha256Hex(certificate.publicKey.export({ format: "der", type: "spki" })),
+    keyHash: credentialOf({ name, keyHash }),
     addr: `${socket.remoteAddress ?? ""}:${socket.remotePort ?? 0}`,
   };
   if (socket.authorized) return { caller, problem: undefined };

@@ -12,7 +12,8 @@ import {
   SsoIdentity,
 } from "../../../proto/gen/sso.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { SIGN_IN_PREFIX, normalizeEmail, normalizeSignIn } from "../../../proto/model/users/sso.ts";
+import { SIGN_IN_PREFIX, credentialOf } from "../../../proto/model/users/certificate.ts";
+import { normalizeEmail, normalizeSignIn } from "../../../proto/model/users/sso.ts";
 import { callerName } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -61,10 +62,6 @@ export async function signIn(
   return result;
 }
 
-/**
- * The certificate names its sign-in. If the key identified it, as for other users, then a former user who still has a
- * certificate could gain access by having someone approve its key.
- */
 export async function certifySignIn(
   deps: CredentialDeps,
   { id: approverId, publicKey }: CertifySignInRequest,
@@ -72,15 +69,15 @@ export async function certifySignIn(
 ): Promise<SignInCertificate> {
   requireDaemon(context);
   const signer = signerOf(deps);
-  signer.keyHash(publicKey);
-  const id = newId(deps.random);
+  const name = SIGN_IN_PREFIX + newId(deps.random);
+  const id = credentialOf({ name, keyHash: signer.keyHash(publicKey) });
   const { ca, expiresAtMs, user } = await deps.store.update((tx) => {
     const found = signedInUser(tx, approverId, tx.atMs);
     const approver = defined(tx.signIns.get(approverId), "the sign-in");
     add(tx, { ...approver, id });
     return { ...approver, user: found, ca: defined(tx.userCas.get(approver.userCaId), "the user CA") };
   });
-  const certPem = await signer.issueClient(ca, { name: SIGN_IN_PREFIX + id, publicKey, expiresAtMs });
+  const certPem = await signer.issueClient(ca, { name, publicKey, expiresAtMs });
   return { name: callerName(user), expiresAtMs, certPem, caPem: ca.certPem, endpoints: endpointsOf(deps, user) };
 }
 

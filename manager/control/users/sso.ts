@@ -14,7 +14,6 @@ import { pruneSignIns } from "./sign-ins.ts";
 const SCOPES_MAX = 32;
 const CA_LENGTH_MAX = 65_536;
 const LIFETIME_HOURS_MAX = 12;
-const LOOPBACK: readonly string[] = ["127.0.0.1", "[::1]", "localhost"];
 
 export function ssoStatus(view: ReadTx): SsoStatus {
   const [provider] = view.ssoProviders.all();
@@ -58,9 +57,8 @@ function validSpec(given: SsoSpec): SsoSpec {
 function checkIssuer(issuer: string): void {
   checkWord({ path: "issuer", what: "issuer" }, issuer);
   const url = URL.parse(issuer);
-  const isSecure = url?.protocol === "https:" || (url?.protocol === "http:" && LOOPBACK.includes(url.hostname));
   // Given the URL of a discovery document, openid-client would not compare the issuer in it.
-  if (!isSecure || /[?#@]/.test(issuer) || url.pathname.includes("/.well-known/"))
+  if (url?.protocol !== "https:" || /[?#@]/.test(issuer) || url.pathname.includes("/.well-known/"))
     throw fieldError(
       "issuer",
       "invalid issuer: use an https URL without credentials, a query or /.well-known/, such as https://accounts.google.com",

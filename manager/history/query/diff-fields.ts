@@ -48,6 +48,7 @@ const ROWS: { readonly [K in Kind]?: (object: Objects[K]) => DiffSubject | undef
     fields: { address, retentionMs, ...setAt(meta) },
   }),
   webhook: ({ events, origin }) => ({ type: "webhook", name: origin, fields: { events } }),
+  ssoProvider: ({ spec }) => ({ type: "sso", name: spec.issuer, fields: spec }),
   user: ({ credentials: [newest], spec, suspended }) => ({
     type: "user",
     name: spec.name,

@@ -7,9 +7,6 @@ import { type SignIn, SsoIdentity, type SsoProvider, SsoSpec } from "../../gen/s
 export type NormalizedSsoProvider = SsoProvider & { readonly meta: Meta; readonly spec: SsoSpec };
 export type NormalizedSignIn = SignIn & { readonly meta: Meta; readonly identity: SsoIdentity };
 
-/** Precedes the sign-in's ID in the name of its certificate. No user's name has a colon. */
-export const SIGN_IN_PREFIX = "sign-in:";
-
 export const SSO_DEFAULTS = {
   scopes: ["email", "profile"],
   groupsClaim: "groups",

@@ -47,7 +47,7 @@ export function normalizeUser(user: User): NormalizedUser {
 
 export type UserStatus = "active" | "expired" | "suspended" | "unconfirmed";
 
-export function userStatus({ credentials, suspended, unconfirmed }: NormalizedUser, nowMs: number): UserStatus {
+export function userStatus({ credentials, spec, suspended, unconfirmed }: NormalizedUser, nowMs: number): UserStatus {
   if (suspended) return unconfirmed ? "unconfirmed" : "suspended";
-  return credentials.some(({ expiresAtMs }) => expiresAtMs > nowMs) ? "active" : "expired";
+  return spec.sso.length > 0 || credentials.some(({ expiresAtMs }) => expiresAtMs > nowMs) ? "active" : "expired";
 }

@@ -14,6 +14,7 @@ export interface Credential {
   readonly user: User | undefined;
 }
 
+/** A user with single sign-on matchers gets no credential, unless its lifetime is specified. */
 export async function createUser(
   client: OperationClient,
   {
@@ -22,13 +23,14 @@ export async function createUser(
     lifetimeMs = 0,
   }: { readonly name: string; readonly change: UserChange; readonly lifetimeMs?: number | undefined },
   onProgress: OnProgress,
-): Promise<Credential> {
+): Promise<Credential | undefined> {
   const spec = newSpec(name, change);
   const control = await client.control();
   const warnings = await patternWarnings(client, name, spec.stacks);
-  const credential = await issue(name, onProgress, (publicKey) =>
-    control.createUser({ spec, credential: { publicKey, lifetimeMs } }, { signal: client.signal }),
-  );
+  const create = (publicKey?: Uint8Array): Promise<IssuedCredential> =>
+    control.createUser({ spec, credential: publicKey && { publicKey, lifetimeMs } }, { signal: client.signal });
+  const needsKey = spec.sso.length === 0 || lifetimeMs > 0;
+  const credential = await (needsKey ? issue(name, onProgress, create) : create().then(() => undefined));
   reportWarnings(onProgress, warnings);
   return credential;
 }
@@ -53,22 +55,29 @@ async function issue(
   onProgress: OnProgress,
   request: (publicKey: Uint8Array) => Promise<IssuedCredential>,
 ): Promise<Credential> {
-  const { privateKey: key, publicKey } = generateKeyPairSync("ec", {
-    namedCurve: "P-256",
-    publicKeyEncoding: { type: "spki", format: "der" },
-    privateKeyEncoding: { type: "pkcs8", format: "pem" },
-  });
-  const { caPem, certPem, endpoints, user } = await request(publicKey).catch((error: unknown) => {
+  const { privateKey, publicKey } = newKeyPair();
+  const issued = await request(publicKey).catch((error: unknown) => {
     if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "Cancelled"))
       reportWarnings(onProgress, [
         `The change may have been stored. If \`tsswarm user ls\` lists ${ref}, ${rotateHint(ref)}.`,
       ]);
     throw error;
   });
-  const file: ContextFile = {
+  return { file: contextFileOf(issued, privateKey), user: issued.user };
+}
+
+export function newKeyPair(): { readonly privateKey: string; readonly publicKey: Uint8Array } {
+  return generateKeyPairSync("ec", {
+    namedCurve: "P-256",
+    publicKeyEncoding: { type: "spki", format: "der" },
+    privateKeyEncoding: { type: "pkcs8", format: "pem" },
+  });
+}
+
+export function contextFileOf({ caPem, certPem, endpoints }: Omit<IssuedCredential, "user">, key: string): ContextFile {
+  return {
     version: 1,
     endpoints: endpoints.map((endpoint) => `tcp://${endpoint}`),
     tls: { ca: caPem, cert: certPem, key },
   };
-  return { file, user };
 }

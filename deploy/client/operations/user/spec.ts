@@ -4,6 +4,7 @@ import { invalid } from "../../../../proto/base/errors.ts";
 import { User, UserLimits, UserRole } from "../../../../proto/gen/users.ts";
 import { normalizeEndpoint } from "../../../../proto/model/users/endpoints.ts";
 import { normalizeGrant } from "../../../../proto/model/users/normalize-grant.ts";
+import { normalizeMatcher } from "../../../../proto/model/users/sso.ts";
 import { type NormalizedUser, ROLE_NAMES, normalizeUser } from "../../../../proto/model/users/user.ts";
 
 type Spec = NormalizedUser["spec"];
@@ -11,12 +12,13 @@ type Spec = NormalizedUser["spec"];
 export const UNLIMITED = "unlimited";
 export type Limit = number | typeof UNLIMITED;
 
-export type List = "stack" | "allow" | "endpoint";
+export type List = "stack" | "allow" | "endpoint" | "sso";
 
 const NORMALIZE: Readonly<Record<List, (text: string) => string>> = {
   stack: (text) => text,
   allow: normalizeGrant,
   endpoint: normalizeEndpoint,
+  sso: normalizeMatcher,
 };
 
 /** Absent fields are unchanged. */
@@ -46,7 +48,7 @@ export function changedSpec(before: Spec, change: UserChange): Spec {
       throw invalid(
         `--${list}-rm ${missing}: user ${before.name} has ${entries.length === 0 ? "none" : `only ${entries.join(", ")}`}`,
       );
-    const kept = role === UserRole.DEPLOYER || list === "endpoint" ? entries : [];
+    const kept = role === UserRole.DEPLOYER || list === "endpoint" || list === "sso" ? entries : [];
     return [...kept.filter((entry) => !removed.includes(entry)), ...(change[list] ?? change[`${list}Add`] ?? [])];
   };
   const limits = role === UserRole.DEPLOYER ? before.limits : UserLimits.create();
@@ -58,6 +60,7 @@ export function changedSpec(before: Spec, change: UserChange): Spec {
     stacks: edited("stack", before.stacks),
     allow: edited("allow", before.allow),
     endpoints: edited("endpoint", before.endpoints),
+    sso: edited("sso", before.sso),
     limits: {
       replicas: capped(change.limitReplicas, limits.replicas),
       nanoCpus: capped(change.limitCpu, limits.nanoCpus),

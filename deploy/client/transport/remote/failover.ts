@@ -52,7 +52,7 @@ async function tryEach(
   signal: AbortSignal,
 ): Promise<Chosen | undefined> {
   const endpoints = context.endpoints.map(parseEndpoint);
-  if (context.tls !== undefined) checkNotExpired(context.tls);
+  if (context.tls !== undefined) checkNotExpired(context.tls, context.loginUrl);
   const links: Link[] = [];
   const pending = new Set<Promise<Chosen | undefined>>();
   let chosen: Chosen | undefined;

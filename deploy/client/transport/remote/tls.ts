@@ -7,6 +7,7 @@ import { type PeerCertificate, connect } from "node:tls";
 import { ADDRESS_ATTEMPT_MS } from "../../../../proto/base/address-attempt.ts";
 import { SwarmError, errnoOf, errorText } from "../../../../proto/base/errors.ts";
 import { because } from "../../../../proto/base/reason.ts";
+import { SIGN_IN_PREFIX } from "../../../../proto/model/users/certificate.ts";
 import { USER_CA_NAME, USER_SERVER_NAME } from "../../../../proto/model/users/user.ts";
 import { describeConnectionError } from "../../../../proto/rpc/connection-error.ts";
 import { LOCKED_CODE, LOCKED_MESSAGE } from "../../../../proto/model/autolock/locked.ts";
@@ -52,23 +53,26 @@ export function tlsDial({ host, port, url }: TcpEndpoint, credentials: Credentia
 }
 
 /** A cluster drops its user CA with its last user, and then cannot prove to former users that it is the same one. */
-function unknownUserCa(url: string, { ca }: Credentials, error: unknown): SwarmError | undefined {
+function unknownUserCa(url: string, { ca, cert }: Credentials, error: unknown): SwarmError | undefined {
   const isUntrusted = UNTRUSTED.test(errnoOf(error) ?? "");
   if (!isUntrusted || new X509Certificate(ca).subject !== `CN=${USER_CA_NAME}`) return undefined;
   const why =
     "the cluster's user CA was replaced, all its users were removed, or that address is not one of its managers";
-  const message = `Cannot connect to ${url} with these credentials: ${why}; ask an admin for a new context`;
+  const isLogin = new X509Certificate(cert).subject.startsWith(`CN=${SIGN_IN_PREFIX}`);
+  const remedy = isLogin ? 'run "tsswarm context login" again' : "ask an admin for a new context";
+  const message = `Cannot connect to ${url} with these credentials: ${why}; ${remedy}`;
   return new SwarmError("Unauthenticated", message, { cause: error, reason: because("cannot-connect") });
 }
 
 /** Throws Unauthenticated. A server would only close the connection. */
-export function checkNotExpired(credentials: Credentials): void {
+export function checkNotExpired(credentials: Credentials, loginUrl?: string): void {
   const expiry = expiryOf(credentials);
   if (expiry.getTime() >= Date.now()) return;
-  throw new SwarmError(
-    "Unauthenticated",
-    `the client certificate expired at ${expiry.toISOString()}: get a new context from an admin ("tsswarm user rotate"), then run "tsswarm context import --force"`,
-  );
+  const remedy =
+    loginUrl === undefined
+      ? 'get a new context from an admin ("tsswarm user rotate"), then run "tsswarm context import --force"'
+      : `run "tsswarm context login ${loginUrl}" again`;
+  throw new SwarmError("Unauthenticated", `the client certificate expired at ${expiry.toISOString()}: ${remedy}`);
 }
 
 /** In TLS 1.3, a rejected client certificate is reported only on the first request. */

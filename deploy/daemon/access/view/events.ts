@@ -4,24 +4,24 @@
 import type { EngineEvent } from "../../../../agent/index.ts";
 import { exhausted } from "../../../../proto/base/errors.ts";
 import type { EventWarning } from "../../../../proto/model/monitoring/events.ts";
-import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
+import { type NormalizedUser, callerName } from "../../../../proto/model/users/user.ts";
 import { withoutCause } from "../../../../proto/model/users/hidden.ts";
 
 const STREAMS_PER_USER_MAX = 8;
 
 export class LimitedEvents {
-  readonly #open = new Set<{ readonly userId: string }>();
+  readonly #open = new Set<{ readonly name: string }>();
 
   /** Throws ResourceExhausted. */
   async *visible(
     user: NormalizedUser,
     items: AsyncIterable<EngineEvent | EventWarning>,
   ): AsyncGenerator<EngineEvent | EventWarning> {
-    if ([...this.#open].filter(({ userId }) => userId === user.id).length >= STREAMS_PER_USER_MAX)
+    const stream = { name: callerName(user) };
+    if ([...this.#open].filter(({ name }) => name === stream.name).length >= STREAMS_PER_USER_MAX)
       throw exhausted(
-        `user ${user.spec.name} has ${STREAMS_PER_USER_MAX} event streams on this manager; close one and try again`,
+        `user ${stream.name} has ${STREAMS_PER_USER_MAX} event streams on this manager; close one and try again`,
       );
-    const stream = { userId: user.id };
     this.#open.add(stream);
     try {
       // Workers have no users, and never load the manager.

@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import type { EngineEvent } from "../../../../agent/index.ts";
 import { type FilterTable, type FilterTest, byLabels } from "../../../../proto/model/filters.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
-import { userAuthor } from "../../../../proto/model/users/user.ts";
+import { isCallerNamed, userAuthor } from "../../../../proto/model/users/user.ts";
 
 /** With a shorter minimum, names would be mistaken for ID prefixes. */
 const ID_LENGTH_MIN = 6;
@@ -36,7 +36,7 @@ function isIdPrefix(id: string | undefined, value: string): boolean {
 export function byAuthor(isUser: (name: string) => boolean): FilterTest<EngineEvent> {
   return (value) => {
     const author = isUser(value) ? userAuthor(value) : value;
-    if (author.endsWith(userAuthor(""))) return ({ attributes }) => attributes["by"] === author;
+    if (author.endsWith(userAuthor(""))) return ({ attributes }) => isCallerNamed(author)(attributes["by"] ?? "");
     return ({ attributes }) => `${attributes["by"] ?? ""} `.startsWith(`${value} `);
   };
 }

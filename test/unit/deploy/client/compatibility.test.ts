@@ -149,6 +149,7 @@ const REQUESTS: Record<string, Call[]> = {
   "mapping a bind of /var/lib/docker": mount({ bindMapped: true }),
   "the form in which a Docker client sent a service": service({ dockerForm: {} }),
   "the IPAM options of a network": network({ ipamOptions: {} }),
+  "single sign-on": calls(["createUser", "updateUser"], { spec: { sso: ["group=a"] } }),
   "granting stacks by pattern": calls(["createUser", "updateUser"], { spec: { stacks: ["shop", "pr-*"] } }),
   "a limit on a user's volumes, backups or builds": ["volumeBytes", "backups", "builds"].flatMap((key) =>
     calls(["createUser", "updateUser"], { spec: { limits: { [key]: 1 } } }),

@@ -19,6 +19,7 @@ import type { Caller } from "../../../../proto/rpc/caller.ts";
 import { memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { newUserKey } from "../../../support/manager/users.ts";
+import { SetSsoRequest, SignInRequest } from "../../../../proto/gen/sso.ts";
 import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
 
 const OPERATOR: Caller = { kind: "local" };
@@ -97,6 +98,11 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   getCurrentUser: {},
   updateUser: UpdateUserRequest.create({ ref: "user", version: 1, spec: { name: "ann" } }),
   rotateUserCa: {},
+  getSso: {},
+  setSso: SetSsoRequest.create({ spec: {}, clientSecret: "secret-ssoProvider-clientSecret" }),
+  signIn: SignInRequest.create({ providerId: "ssoProvider", identity: { subject: "ann" } }),
+  certifySignIn: { id: "signIn", publicKey: newUserKey().publicKey },
+  signOut: { ref: "other" },
   rotateUser: { ref: "user", graceMs: 0, credential: { publicKey: newUserKey().publicKey, lifetimeMs: 0 } },
   removeUser: { ref: "other" },
   runService: RunServiceRequest.create({ ref: "service" }),
@@ -251,7 +257,7 @@ for (const caller of [OPERATOR, WORKER]) {
     const watched = texts.find(({ name }) => name === "watch")?.text ?? "";
     assert.deepEqual(
       KIND_NAMES.filter((kind) => !watched.includes(`"id":"${kind}"`)),
-      ["stackVersion", "userCa", "issuer"],
+      ["stackVersion", "userCa", "signIn", "issuer"],
       "the kinds that are not watched",
     );
     for (const { name, text } of texts)

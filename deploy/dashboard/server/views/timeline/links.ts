@@ -26,6 +26,7 @@ const NOUNS = new Map([
   ["token", "join token for role"],
   ["login", "registry credentials for"],
   ["user_ca", "user CA"],
+  ["sso", "single sign-on provider"],
 ]);
 
 export function objectPhrases(object: Named): readonly Phrase[] {

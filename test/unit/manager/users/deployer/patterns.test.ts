@@ -91,7 +91,10 @@ test("an older client's update keeps the quotas", async () => {
   bench.limit({ volumeBytes: 1, backups: 2, builds: 3 });
   for (const replacesQuotas of [false, true]) {
     const spec = { ...bench.user.spec, limits: UserLimits.create() };
-    await bench.control.updateUser({ ref: "ci", version: bench.user.meta.version, spec, replacesQuotas }, LOCAL);
+    await bench.control.updateUser(
+      { ref: "ci", version: bench.user.meta.version, spec, replacesQuotas, replacesSso: false },
+      LOCAL,
+    );
     const { backups, builds, volumeBytes } = bench.user.spec.limits;
     assert.deepEqual([volumeBytes, backups, builds], replacesQuotas ? [undefined, undefined, undefined] : [1, 2, 3]);
   }
