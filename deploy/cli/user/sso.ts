@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { invalid, notFound } from "../../../proto/base/errors.ts";
 import { printDuration } from "../../../proto/base/units.ts";
-import { SsoSpec, type SsoStatus } from "../../../proto/gen/sso.ts";
+import type { SsoStatus } from "../../../proto/gen/sso.ts";
 import { SSO_DEFAULTS } from "../../../proto/model/users/sso.ts";
 import { readBounded } from "../../client/small-files.ts";
 import type { Json } from "../../docker/json/value.ts";
@@ -63,13 +63,25 @@ export function addSso(command: Command, context: Context): void {
 }
 
 async function set(context: Context, options: SetOptions): Promise<void> {
-  const { caFile, clientSecretFile, lifetime = 0, scope = [] } = options;
-  const spec = SsoSpec.create({
-    ...options,
+  const {
+    caFile,
+    clientId,
+    clientSecretFile,
+    groupsClaim = "",
+    issuer,
+    lifetime = 0,
+    scope = [],
+    trustEmail = false,
+  } = options;
+  const spec = {
+    issuer,
+    clientId,
+    groupsClaim,
+    trustEmail,
     scopes: scope.flatMap((list) => list.split(/[ ,]+/)),
     lifetimeMs: lifetime,
     caPem: caFile === undefined ? "" : readBounded(caFile).toString(),
-  });
+  };
   const clientSecret = clientSecretFile === undefined ? "" : await readSecret(context, clientSecretFile);
   await (await context.control()).setSso({ spec, clientSecret }, { signal: context.signal });
   print(context, spec.issuer);

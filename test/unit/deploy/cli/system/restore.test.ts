@@ -53,6 +53,7 @@ test("warns if the nodes' reports cannot keep --encrypt-data-path on", async () 
       listBackupDestinations: () => Readable.from([{ destinations: [] }]),
       listFiles: () => Readable.from([{ files: [] }]),
       listNetworks: () => Readable.from([{ networks: [Network.create({ meta: {}, spec })] }]),
+      getSso: () => Promise.resolve({ spec: undefined, hasClientSecret: false }),
       listWebhooks: () => Promise.resolve({ webhooks: [] }),
     };
     const { code, err } = await runCommand(["system", "restore", ...flags, "-"], { control, local });
