@@ -19,9 +19,9 @@ async function login(name: string) {
   const ids = await run("events --since 1h --until now --filter type=sso --filter event=create --format {{.Actor.ID}}");
   const identity = { subject: name, email: `${name}@example.com`, groups: ["devs"] };
   const request = SignInRequest.create({ providerId: ids.trim().split("\n").at(-1) ?? "", identity });
-  const { id } = await lab.control.signIn(request, bound());
+  const { id } = await lab.control.signIn(request, { signal: bound() });
   const { privateKey, publicKey } = newKeyPair();
-  const file = contextFileOf(await lab.control.certifySignIn({ id, publicKey }, bound()), privateKey);
+  const file = contextFileOf(await lab.control.certifySignIn({ id, publicKey }, { signal: bound() }), privateKey);
   const env = { TSSWARM_CONTEXT_DATA: JSON.stringify({ ...file, loginUrl: "https://swarm.test" }) };
   const program = ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`];
   return (line: string) => lab.on("m1", [...program, ...line.split(" ")], { env });

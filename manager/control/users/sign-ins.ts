@@ -46,7 +46,7 @@ export async function signIn(
     const earlier = tx.signIns.get(id);
     if (earlier !== undefined && (earlier.userId !== user?.id || earlier.identity.subject !== identity.subject)) {
       tx.signIns.remove(id);
-      return new SwarmError("PermissionDenied", `the access of ${person} has changed; sign in again`);
+      return unauthenticated(`the access of ${person} has changed; sign in again`);
     }
     if (user === undefined || user.suspended) {
       const reason = user ? `user ${user.spec.name} is suspended` : "no user matches their verified address or groups";

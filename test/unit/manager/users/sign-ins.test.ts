@@ -140,7 +140,7 @@ test("only the provider extends a sign-in, which extends no context, and losing 
   await group.clock.advance(30_000);
   await use(session.id);
   await assert.rejects(use(context), ENDED);
-  await assert.rejects(signIn({}, session.id), { code: "PermissionDenied" });
+  await assert.rejects(signIn({}, session.id), { code: "Unauthenticated", message: /access of kim.* has changed/ });
   await assert.rejects(use(session.id), ENDED);
 });
 
