@@ -206,21 +206,22 @@ test("a pasted stack is rejected with a local file, and deployed without it", as
   // Near the size limit, in characters that JSON escapes. Filling the field would take minutes, unlike pasting.
   const large = file + `# ${'"'.repeat(97)}\n`.repeat(5_200);
   await page.evaluate(`navigator.clipboard.writeText(${JSON.stringify(large)})`);
-  await page.getByLabel("Stack file").selectText();
+  await page.getByLabel("Stack file").press("Control+a");
   await page.keyboard.press("Control+v");
-  assert.ok((await page.getByLabel("Stack file").inputValue()) === large);
   await button(page, "Review").click();
   const plan = await planned('TAG="${TAG?}" tsswarm stack deploy --compose-file=- shop < stack.yml', page);
   assert.match(plan, /\+ service shop_api/);
   await button(page, "Deploy").click();
   await page.getByText("Finished", { exact: true }).waitFor();
   await page.getByText("Stack shop is deployed").waitFor();
+  assert.ok((await lab.run("stack", "config", "--deployed", "shop")) === large);
   assert.equal((await service("shop_api")).spec.task.container.image, "tsswarm/demo:2");
 });
 
 test("a deploy that prunes continues after its page is left", async () => {
   await button(page, "Edit the file").click();
-  await page.getByLabel("Stack file").fill(`services:\n  other:\n    image: ${DEMO}\n`);
+  await page.getByLabel("Stack file").press("Control+a");
+  await page.keyboard.insertText(`services:\n  other:\n    image: ${DEMO}\n`);
   await page.getByRole("checkbox").check();
   await button(page, "Review").click();
   await page.getByText("- service shop_api").waitFor();

@@ -150,15 +150,12 @@ test("a deployer deploys and opens a terminal as themselves, until they lose the
     "m2",
   );
   const click = (name: string) => page.getByRole("button", { name, exact: true }).click();
-  const review = async (stack: string) => {
-    await page.goto(`/deploy?stack=${stack}`);
-    const deploy = "{ update_config: { monitor: 100ms } }";
-    await page.getByLabel("Stack file").fill(`services: { api: { image: "${DEMO}", deploy: ${deploy} } }`);
-    await click("Review");
-  };
-  await review("other");
-  await page.getByText("Permission denied").first().waitFor();
-  await review("shop");
+  await page.goto("/deploy?stack=other");
+  await page.getByText("You have no access to stack other").waitFor();
+  await page.goto("/deploy?stack=shop");
+  const deploy = "{ update_config: { monitor: 100ms } }";
+  await page.getByLabel("Stack file").fill(`services: { api: { image: "${DEMO}", deploy: ${deploy} } }`);
+  await click("Review");
   await click("Deploy");
   await page.getByText("Finished", { exact: true }).waitFor();
   const [task] = await lab.untilRunning("shop_api", 1);

@@ -2,8 +2,7 @@
 
 import type { Stream, View } from "./common.ts";
 import type { Failure } from "./protocol.ts";
-
-export const STACK_FILE_BYTES_MAX: number = 512 * 1024;
+import type { StackAction } from "./stack-files.ts";
 
 export type Limit = "limit-cpu" | "limit-memory" | "limit-pids" | "reserve-cpu" | "reserve-memory";
 export type Variable = readonly [name: string, value: string];
@@ -32,16 +31,7 @@ export interface NodeAction {
   readonly node: string;
 }
 
-export interface DeployAction {
-  readonly kind: "deploy";
-  readonly stack: string;
-  readonly file: string;
-  /** One NAME=VALUE per line. */
-  readonly variables: string;
-  readonly prune: boolean;
-}
-
-export type Action = ServiceAction | NodeAction | DeployAction;
+export type Action = ServiceAction | NodeAction | StackAction;
 
 export interface PlannedTaskRow {
   readonly change: "Keep" | "Create" | "Replace" | "Remove";

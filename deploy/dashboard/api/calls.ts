@@ -7,6 +7,7 @@ import type { PermissionViews } from "./permissions.ts";
 import type { ResourceStreams, ResourceViews } from "./resources.ts";
 import type { RouteViews } from "./routes.ts";
 import type { ServiceViews } from "./services.ts";
+import type { StackFileStreams, StackFileViews } from "./stack-files.ts";
 import type { StackViews } from "./stacks.ts";
 import type { StatusViews } from "./status.ts";
 import type { TaskStreams, TaskViews } from "./task.ts";
@@ -20,10 +21,11 @@ export type Views = ActionViews &
   ResourceViews &
   RouteViews &
   ServiceViews &
+  StackFileViews &
   StackViews &
   StatusViews &
   TaskViews &
   TimelineViews &
   UsageViews;
 
-export type Streams = ActionStreams & ResourceStreams & TaskStreams & TimelineStreams;
+export type Streams = ActionStreams & ResourceStreams & StackFileStreams & TaskStreams & TimelineStreams;

@@ -10,14 +10,17 @@ export interface DeploymentSummary {
   readonly startedAtMs: number;
   readonly reason: string;
   readonly failedTaskId: string;
+  readonly canCancel: boolean;
 }
 
 export interface StackRow {
   readonly name: string;
   readonly status: Status;
-  readonly services: readonly Pick<ServiceRow, "name" | "status">[];
+  readonly services: readonly Pick<ServiceRow, "name" | "sites" | "status">[];
   /** Undefined for a past time, and if managers have no recent one. */
   readonly deployment: DeploymentSummary | undefined;
+  /** When the stack is removed with its volumes. */
+  readonly expiry: { readonly status: "expired" | "paused" | "scheduled"; readonly atMs: number } | undefined;
 }
 
 export interface Stack extends StackRow {

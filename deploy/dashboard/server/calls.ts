@@ -9,6 +9,7 @@ import { PERMISSION_VIEWS } from "./views/permissions.ts";
 import { RESOURCE_STREAMS, RESOURCE_VIEWS } from "./views/resources.ts";
 import { ROUTE_VIEWS } from "./views/routes.ts";
 import { SERVICE_VIEWS } from "./views/services.ts";
+import { STACK_FILE_STREAMS, STACK_FILE_VIEWS } from "./views/stack-files.ts";
 import { STACK_VIEWS } from "./views/stacks.ts";
 import { TASK_STREAMS, TASK_VIEWS } from "./views/task.ts";
 import { TIMELINE_STREAMS, TIMELINE_VIEWS } from "./views/timeline.ts";
@@ -23,6 +24,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...RESOURCE_VIEWS,
   ...ROUTE_VIEWS,
   ...SERVICE_VIEWS,
+  ...STACK_FILE_VIEWS,
   ...STACK_VIEWS,
   ...TASK_VIEWS,
   ...TIMELINE_VIEWS,
@@ -32,6 +34,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
 export const STREAMS: StreamHandlers<Streams> = {
   ...ACTION_STREAMS,
   ...RESOURCE_STREAMS,
+  ...STACK_FILE_STREAMS,
   ...TASK_STREAMS,
   ...TIMELINE_STREAMS,
 };

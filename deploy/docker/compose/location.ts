@@ -1,7 +1,7 @@
 // Source locations in Compose files, and their format in errors and warnings. A mapping of the model stores the
 // locations of its keys under a symbol, which survives copying and merging and is not printed.
 
-import { type SwarmError, invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import { SwarmError, invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 
 export interface SourceLocation {
   /** The path as the user gave it. */
@@ -35,8 +35,16 @@ export function withLocation(at: SourceLocation | undefined, message: string): s
   return at === undefined ? message : `${at.file}:${at.line}: ${message}`;
 }
 
+/** Editors read the `details` "file", "line" and "problem". The innermost location is the most exact, so it wins. */
+function located(at: SourceLocation | undefined, error: SwarmError): SwarmError {
+  if (at === undefined) return error;
+  const { cause, code, message, reason } = error;
+  const details = { file: at.file, line: `${at.line}`, problem: message, ...error.details };
+  return new SwarmError(code, withLocation(at, message), { cause, reason, details });
+}
+
 export function errorAt(at: SourceLocation | undefined, message: string): SwarmError {
-  return invalid(withLocation(at, message));
+  return located(at, invalid(message));
 }
 
 /** Runs `work`, and prefixes any SwarmError that it throws with the location and `what`. */
@@ -45,7 +53,7 @@ export function withErrorContext<T>(at: SourceLocation | undefined, what: string
     return work();
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    throw rewrap(error, withLocation(at, `${what}: ${error.message}`));
+    throw located(at, rewrap(error, `${what}: ${error.message}`));
   }
 }
 

@@ -1,7 +1,7 @@
 // Collects warnings or errors about a file. Each message appears once, with all its locations. It prints nothing.
 
 import { type SwarmError, errorText, invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
-import { type SourceLocation, withLocation } from "./location.ts";
+import { type SourceLocation, errorAt, withLocation } from "./location.ts";
 
 const LOCATIONS_MAX = 8;
 
@@ -31,6 +31,12 @@ const OBSTACLES_MAX = 200;
 /** The reasons why a file cannot be deployed, which one run reports together. */
 export class Obstacles extends Notes {
   #first: SwarmError | undefined;
+  #located: SwarmError | undefined;
+
+  override add(at: SourceLocation | undefined, message: string): void {
+    if (at !== undefined) this.#located ??= errorAt(at, message);
+    super.add(at, message);
+  }
 
   /** Returns undefined if `work` throws an error about the file, which becomes an obstacle. */
   attempt<T>(work: () => T): T | undefined {
@@ -56,7 +62,8 @@ export class Obstacles extends Notes {
     if (lines.length === 0) return;
     const rest = lines.length > OBSTACLES_MAX ? ["and more"] : [];
     const message = [...heading, ...lines.slice(0, OBSTACLES_MAX), ...rest].join("\n");
-    throw this.#first === undefined ? invalid(message) : rewrap(this.#first, message);
+    const first = this.#first ?? this.#located;
+    throw first === undefined ? invalid(message) : rewrap(first, message);
   }
 }
 

@@ -58,6 +58,14 @@ export function watchedClient(client: DaemonClient, { onStage, pinned, writes }:
     return {
       ...control,
       ...Object.fromEntries(wrapped),
+      // A deploy may start with dry runs, which change nothing.
+      async *deployStack(requests, options) {
+        const messages = await Array.fromAsync(requests);
+        const isWrite = messages[0]?.options?.dryRun !== true;
+        if (isWrite) reach("sent");
+        yield* control.deployStack(ReadableStream.from(messages), options);
+        if (isWrite) reach("accepted");
+      },
       getService: async (...call) => checked(await control.getService(...call)),
       getNode: async (...call) => checked(await control.getNode(...call)),
     };

@@ -5,7 +5,9 @@ import { fieldsOf, malformed } from "./fields.ts";
 import type { ActionHandler } from "./handler.ts";
 import { AVAILABILITY } from "./node/availability.ts";
 import { SERVICE_CHANGE } from "./service/change.ts";
+import { CANCEL_DEPLOY } from "./stack/cancel.ts";
 import { DEPLOY } from "./stack/deploy.ts";
+import { REMOVE_STACK } from "./stack/remove.ts";
 
 export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> = {
   scale: SERVICE_CHANGE,
@@ -20,6 +22,8 @@ export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> =
   resume: SERVICE_CHANGE,
   drain: AVAILABILITY,
   activate: AVAILABILITY,
+  "cancel-deploy": CANCEL_DEPLOY,
+  "remove-stack": REMOVE_STACK,
   deploy: DEPLOY,
 };
 

@@ -3,7 +3,7 @@
 import type { BackupState } from "../../../../proto/gen/backups.ts";
 import { type StoreChange, StoreChange_Action } from "../../../../proto/gen/control.ts";
 import type { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
-import type { Deployment } from "../../../../proto/gen/stacks.ts";
+import type { Deployment, StackExpiry } from "../../../../proto/gen/stacks.ts";
 import type { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import type { VolumeCopy } from "../../../../proto/gen/volumes.ts";
 import {
@@ -29,6 +29,7 @@ export const WATCHED_KINDS: readonly string[] = [
   "secret",
   "config",
   "deployment",
+  "expiration",
   "volume",
   "volumeMove",
   "volumeJob",
@@ -45,6 +46,7 @@ export interface Snapshot {
   readonly configs: ReadonlyMap<string, NormalizedFile>;
   /** This and the following maps are empty for a past time. */
   readonly deployments: ReadonlyMap<string, Deployment>;
+  readonly expiries: ReadonlyMap<string, StackExpiry>;
   readonly volumes: ReadonlyMap<string, VolumeCopy>;
   readonly volumeMoves: ReadonlyMap<string, NormalizedVolumeMove>;
   readonly volumeJobs: ReadonlyMap<string, VolumeJob>;
@@ -90,6 +92,7 @@ export class Replica implements Snapshot {
   readonly secrets: Map<string, NormalizedFile> = new Map();
   readonly configs: Map<string, NormalizedFile> = new Map();
   readonly deployments: Map<string, Deployment> = new Map();
+  readonly expiries: Map<string, StackExpiry> = new Map();
   readonly volumes: Map<string, VolumeCopy> = new Map();
   readonly volumeMoves: Map<string, NormalizedVolumeMove> = new Map();
   readonly volumeJobs: Map<string, VolumeJob> = new Map();
@@ -117,6 +120,7 @@ export class Replica implements Snapshot {
     else if (object?.$case === "secret") put(this.secrets, normalizeFile(object.value));
     else if (object?.$case === "config") put(this.configs, normalizeFile(object.value));
     else if (object?.$case === "deployment") put(this.deployments, object.value);
+    else if (object?.$case === "expiration") put(this.expiries, object.value);
     else if (object?.$case === "volume") put(this.volumes, object.value);
     else if (object?.$case === "volumeMove") put(this.volumeMoves, withMeta(object.value));
     else if (object?.$case === "volumeJob") put(this.volumeJobs, object.value);

@@ -3,11 +3,14 @@
 import { plural } from "../../../../proto/base/text.ts";
 import { Mount_Type } from "../../../../proto/gen/specs.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
+import { deployFailed } from "../../../../proto/model/monitoring/conditions.ts";
+import { expiryStatusOf } from "../../../../proto/model/service/expiry.ts";
 import { DeploymentState, STACK_LABEL, hasEnded } from "../../../../proto/model/service/stack.ts";
 import type { Deployment } from "../../../../proto/gen/stacks.ts";
 import type { Status } from "../../api/common.ts";
 import type { ServiceRow } from "../../api/services.ts";
 import type { Stack, StackRow, StackViews } from "../../api/stacks.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ViewHandlers } from "../handlers.ts";
 import { STATUS_EVERY_MS } from "./services.ts";
 import { type Cluster, serviceRows } from "./services/rows.ts";
@@ -32,14 +35,14 @@ export function stackRows(cluster: Cluster): readonly StackRow[] {
     .sort(byText)
     .map((name) => {
       const services = serviceRows(cluster, stacks.get(name) ?? []);
-      const brief = services.map((service) => ({ name: service.name, status: service.status }));
-      return { name, services: brief, ...healthOf(services, deployments.get(name)) };
+      const brief = services.map((service) => ({ name: service.name, sites: service.sites, status: service.status }));
+      return { name, services: brief, expiry: expiryOf(snapshot, name), ...healthOf(services, deployments.get(name)) };
     });
 }
 
 export function stackOf(cluster: Cluster, name: string): Stack | null {
   const { snapshot } = cluster;
-  const members = [...snapshot.services.values()].filter(({ spec }) => spec.labels[STACK_LABEL] === name);
+  const members = stackServices(snapshot, name);
   const deployment = latestDeployments(snapshot).get(name);
   if (members.length === 0 && deployment === undefined) return null;
   const services = serviceRows(cluster, members);
@@ -54,27 +57,44 @@ export function stackOf(cluster: Cluster, name: string): Stack | null {
       .map(({ spec }) => spec.name)
       .sort();
   };
-  const volumes = members
-    .flatMap(({ spec }) => spec.task.container.mounts)
-    .filter(({ source, type }) => type === Mount_Type.VOLUME && source !== "");
   return {
     name,
     services,
+    expiry: expiryOf(snapshot, name),
     ...healthOf(services, deployment),
     networks: namesOf("networks", ({ networks }) => networks.map(({ target }) => target)),
     secrets: namesOf("secrets", ({ container }) => container.secrets.map(({ id }) => id)),
     configs: namesOf("configs", ({ container }) => container.configs.map(({ id }) => id)),
-    volumes: [...new Set(volumes.map(({ source }) => source))].sort(),
+    volumes: volumeNames(members),
   };
+}
+
+export function stackServices({ services }: Snapshot, name: string): readonly NormalizedService[] {
+  return [...services.values()].filter(({ spec }) => spec.labels[STACK_LABEL] === name);
+}
+
+export function volumeNames(services: readonly NormalizedService[]): readonly string[] {
+  const named = services
+    .flatMap(({ spec }) => spec.task.container.mounts)
+    .filter(({ source, type }) => type === Mount_Type.VOLUME && source !== "");
+  return [...new Set(named.map(({ source }) => source))].sort();
+}
+
+function expiryOf({ expiries }: Snapshot, name: string): StackRow["expiry"] {
+  const expiry = expiries.values().find(({ stack }) => stack === name);
+  return expiry && { status: expiryStatusOf(expiry), atMs: expiry.expiresAtMs };
 }
 
 function healthOf(
   services: readonly ServiceRow[],
   latest: Deployment | undefined,
 ): Pick<StackRow, "status" | "deployment"> {
-  const deployment = latest && deploymentSummary(latest);
-  const isActive = latest !== undefined && !hasEnded(latest);
-  return { deployment, status: isActive && deployment !== undefined ? deployment.status : servicesStatus(services) };
+  if (latest === undefined) return { deployment: undefined, status: servicesStatus(services) };
+  const deployment = deploymentSummary(latest);
+  if (hasEnded(latest) && typeof deployFailed(latest) === "object")
+    return { deployment, status: { tone: "error", label: "Deploy failed" } };
+  const isSettled = hasEnded(latest) && latest.state !== DeploymentState.FAILED;
+  return { deployment, status: isSettled ? servicesStatus(services) : deployment.status };
 }
 
 function servicesStatus(services: readonly ServiceRow[]): Status {

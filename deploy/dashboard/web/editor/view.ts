@@ -43,6 +43,7 @@ export function openView(host: HTMLElement, { isYaml, label, onInput }: ViewOpti
       highlightSpecialChars(),
       history(),
       keymap.of([...defaultKeymap, ...historyKeymap]),
+      EditorView.domEventHandlers({ beforeinput: typeOverSelection }),
       EditorState.readOnly.of(onInput === undefined),
       EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0" }),
       EditorView.updateListener.of(({ docChanged, state: { doc } }) => {
@@ -70,4 +71,12 @@ export function openView(host: HTMLElement, { isYaml, label, onInput }: ViewOpti
     },
     close: () => view.destroy(),
   };
+}
+
+/** Chromium would keep the replaced text's color with a style attribute, which violates the content security policy. */
+function typeOverSelection({ data, inputType }: InputEvent, view: EditorView): boolean {
+  const { state } = view;
+  if (inputType !== "insertText" || data === null || state.selection.main.empty || state.readOnly) return false;
+  view.dispatch(state.replaceSelection(data), { userEvent: "input.type", scrollIntoView: true });
+  return true;
 }

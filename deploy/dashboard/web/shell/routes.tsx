@@ -7,7 +7,7 @@ import { Page } from "../ui/layout.tsx";
 import { lazy } from "../ui/lazy.tsx";
 import { Empty } from "../ui/states.tsx";
 
-const DeployPage = lazy(async () => (await import("../actions/deploy-page.tsx")).DeployPage);
+const DeployPage = lazy(async () => (await import("../pages/stacks/deploy-page.tsx")).DeployPage);
 const NodesPage = lazy(async () => (await import("../pages/nodes/list-page.tsx")).NodesPage);
 const NodePage = lazy(async () => (await import("../pages/nodes/node-page.tsx")).NodePage);
 const NetworkPage = lazy(async () => (await import("../pages/resources/network.tsx")).NetworkPage);

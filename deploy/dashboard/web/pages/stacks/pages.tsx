@@ -10,14 +10,32 @@ import { Search } from "../../ui/filters.tsx";
 import { Icon } from "../../ui/icon.tsx";
 import { Card, Page, Properties, Tabs } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
-import { Badge } from "../../ui/status.tsx";
+import { Badge, Notice } from "../../ui/status.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
+import { Time } from "../../ui/time.tsx";
+import { useUrls } from "../routes/urls.tsx";
 import { ServiceTable } from "../services/service-table.tsx";
+import { DeployLink, StackButtons } from "./buttons.tsx";
 import { Deployment, DeploymentLine } from "./deployment.tsx";
+import { useDrafts } from "./drafts.ts";
+import { FileTab } from "./file-tab.tsx";
+import { useMine } from "./mine.tsx";
 
 const SERVICES_MAX = 20;
 const COLUMNS: readonly Column<StackRow>[] = [
-  { title: "Stack", cell: ({ name }) => <Link to={pathOf("stacks", name)}>{name}</Link> },
+  {
+    title: "Stack",
+    cell: ({ expiry, name }) => (
+      <>
+        <Link to={pathOf("stacks", name)}>{name}</Link>
+        {expiry && (
+          <div class="service-note">
+            <Expiry {...expiry} />
+          </div>
+        )}
+      </>
+    ),
+  },
   { title: "Health", cell: ({ status }) => <Badge {...status} /> },
   { title: "Services", class: "wide", cell: (row) => <ServiceLinks {...row} /> },
   { title: "Deployment", cell: ({ deployment }) => deployment && <DeploymentLine {...deployment} /> },
@@ -27,24 +45,32 @@ export function StacksPage(): VNode {
   const view = useView("stacks", {});
   const [search] = useQuery("q");
   const isPast = usePastTime() !== undefined;
+  const [mine, urls] = [useMine(), useUrls()];
+  const columns = COLUMNS.slice(0, isPast ? -1 : undefined);
+  if (view.value?.some(({ services }) => sitesOf(services).length > 0) === true)
+    columns.splice(2, 0, { title: "URL", cell: ({ services }) => urls(sitesOf(services)) });
+  const isListed = ({ name, services }: StackRow): boolean =>
+    mine.includes(name) && matches(search, [name, ...services.map((each) => each.name), ...sitesOf(services)]);
   const deploy = (
-    <Link class="button primary" to="/deploy">
+    <DeployLink>
       <Icon name="plus" />
       Deploy a stack
-    </Link>
+    </DeployLink>
   );
   return (
     <Page title="Stacks" actions={!isPast && deploy}>
+      <Drafts />
       <div class="toolbar">
-        <Search label="Search stack or service" />
+        <Search label="Search stack, service or host" />
+        {mine.filter}
       </div>
       <Loaded view={view}>
         {(rows) => (
           <Card isFlush>
             <Table
               label="Stacks"
-              columns={isPast ? COLUMNS.slice(0, -1) : COLUMNS}
-              rows={rows.filter((row) => matches(search, [row.name, ...row.services.map(({ name }) => name)]))}
+              columns={columns}
+              rows={rows.filter(isListed)}
               keyOf={({ name }) => name}
               empty={
                 rows.length === 0 ? (
@@ -53,7 +79,7 @@ export function StacksPage(): VNode {
                   </Empty>
                 ) : (
                   <Empty icon="search" title="No stack matches">
-                    <Link to="/stacks">Clear the search</Link>
+                    <Link to="/stacks">Show all stacks</Link>
                   </Empty>
                 )
               }
@@ -62,6 +88,35 @@ export function StacksPage(): VNode {
         )}
       </Loaded>
     </Page>
+  );
+}
+
+function sitesOf(services: StackRow["services"]): readonly string[] {
+  return [...new Set(services.flatMap(({ sites }) => sites))];
+}
+
+function Expiry({ atMs, status }: NonNullable<StackRow["expiry"]>): VNode {
+  if (status === "scheduled")
+    return (
+      <>
+        Expires <Time atMs={atMs} isFuture />
+      </>
+    );
+  return <>{status === "paused" ? "Expiry paused" : "Expired"}</>;
+}
+
+function Drafts({ stack }: { readonly stack?: string }): VNode {
+  const unsent = [...useDrafts()].filter(
+    ([, draft]) => draft.isSent !== true && draft.stack === (stack ?? draft.stack),
+  );
+  return (
+    <>
+      {unsent.map(([path, draft]) => (
+        <Notice key={path} tone="neutral">
+          Your edits of {draft.stack || "a new stack"} are not deployed. <Link to={path}>Continue editing</Link>
+        </Notice>
+      ))}
+    </>
   );
 }
 
@@ -88,19 +143,30 @@ function ServiceLinks({ services }: StackRow): VNode {
 export function StackPage({ name, tab }: { readonly name: string; readonly tab: string }): VNode {
   const view = useView("stack", { stack: name });
   const isPast = usePastTime() !== undefined;
-  const [main, logs] = [pathOf("stacks", name), pathOf("stacks", name, "logs")];
-  const deploy = (
-    <Link class="button" to={`/deploy?stack=${encodeURIComponent(name)}`}>
-      Deploy this stack
-    </Link>
-  );
+  const [main, file, logs] = [pathOf("stacks", name), pathOf("stacks", name, "file"), pathOf("stacks", name, "logs")];
+  const isFile = tab === "file" && !isPast;
+  const urls = useUrls();
+  const sites = sitesOf(view.value?.services ?? []);
   return (
     <Page
       title={name}
       parents={[{ label: "Stacks", to: "/stacks" }]}
-      status={view.value && <Badge {...view.value.status} />}
-      actions={!isPast && deploy}
+      status={
+        view.value && (
+          <>
+            <Badge {...view.value.status} />
+            {urls(sites)}
+          </>
+        )
+      }
+      actions={!isPast && view.value && <StackButtons {...view.value} />}
     >
+      <Drafts stack={name} />
+      {view.value?.expiry && (
+        <Notice tone="neutral">
+          <Expiry {...view.value.expiry} />. An expired stack is removed with its volumes and images.
+        </Notice>
+      )}
       <Loaded view={view}>
         {(stack) =>
           stack === null ? (
@@ -115,13 +181,16 @@ export function StackPage({ name, tab }: { readonly name: string; readonly tab: 
           ) : (
             <>
               <Tabs
-                current={tab === "logs" ? logs : main}
+                current={isFile ? file : tab === "logs" ? logs : main}
                 tabs={[
                   { label: "Services", to: main },
+                  ...(isPast ? [] : [{ label: "File", to: file }]),
                   { label: "Logs", to: logs },
                 ]}
               />
-              {tab === "logs" && stack.services.length > 0 ? (
+              {isFile ? (
+                <FileTab stack={name} />
+              ) : tab === "logs" && stack.services.length > 0 ? (
                 <Logs services={stack.services.map((service) => service.name)} />
               ) : (
                 <Members {...stack} />

@@ -3,12 +3,19 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { type Action, STACK_FILE_BYTES_MAX } from "../../../../../deploy/dashboard/api/actions.ts";
+import type { Action } from "../../../../../deploy/dashboard/api/actions.ts";
+import { STACK_FILE_BYTES_MAX } from "../../../../../deploy/dashboard/api/stack-files.ts";
 import { argumentsOf, shellLine } from "../../../../../deploy/dashboard/server/actions/command.ts";
 import { HANDLERS, parseAction } from "../../../../../deploy/dashboard/server/actions/handlers.ts";
 
 const service = "web";
-const DEPLOY = { kind: "deploy", stack: "shop", file: "", variables: "", prune: false } as const;
+const DEPLOY = {
+  kind: "deploy",
+  stack: "shop",
+  files: [{ name: "stdin", text: "" }],
+  variables: "",
+  prune: false,
+} as const;
 const AWKWARD = ["", "a b", "it's", '"', "$HOME", "`x`", "a\nb\n", "*", "~", "a;b", "\\", "--force", "é", "#", "=a"];
 
 function lineOf(action: object): string {
@@ -77,7 +84,10 @@ test("invalid actions are rejected with the reason", () => {
     [env(["KEY", "<hidden>"]), /KEY: <hidden> is a placeholder/],
     [env(["KEY", "a\0"]), /zero byte/],
     [env(...Array.from({ length: 1_001 }, () => ["A", ""])), /at most 1000/],
-    [{ ...DEPLOY, file: "é".repeat(STACK_FILE_BYTES_MAX / 2 + 1) }, /stack file is larger than 512KiB/],
+    [
+      { ...DEPLOY, files: ["a", "b"].map((name) => ({ name, text: "é".repeat(STACK_FILE_BYTES_MAX / 4 + 1) })) },
+      /stack file is larger than 512KiB/,
+    ],
     [{ ...DEPLOY, variables: "A=1\nHOME" }, /line 2: it must be NAME=VALUE/],
   ];
   for (const [action, message] of cases) assert.throws(() => lineOf(action), { code: "InvalidArgument", message });

@@ -13,13 +13,13 @@ import type { ResolveImageRequest } from "../../../../../proto/gen/local.ts";
 
 const WEB = "services:\n  web:\n    image: web\n";
 
-const DEPLOY = { kind: "deploy", stack: "shop", file: "", variables: "", prune: false } as const;
+const DEPLOY = { kind: "deploy", stack: "shop", variables: "", prune: false } as const;
 
 /** Plans a deploy, and returns the stack that reaches the daemon. */
 async function read(file: string, variables = ""): Promise<StackSpec> {
   const daemon = new RecordingDaemon();
   const env = { OWN: "1", DOCKER_CONFIG: `${import.meta.dirname}/none` };
-  const last = (await daemon.serve({ ...DEPLOY, file, variables }, { env })).at(-1);
+  const last = (await daemon.serve({ ...DEPLOY, files: [{ name: "stdin", text: file }], variables }, { env })).at(-1);
   if (last?.type === "result" && "error" in last.result) throw Object.assign(new Error(), last.result.error);
   const requests = daemon.requestsOf("deployStack") as DeployStackRequest[];
   return (await receiveStack(ReadableStream.from(requests))).stack;
@@ -96,7 +96,11 @@ test("registry credentials come only from the user's own environment, and never 
   t.mock.property(process, "env", { ...process.env, DOCKER_CONFIG: dir });
   const image = "registry.test/web";
   for (const action of [
-    { ...DEPLOY, file: `services: { web: { image: ${image} } }`, variables: `DOCKER_CONFIG=${dir}` },
+    {
+      ...DEPLOY,
+      files: [{ name: "stdin", text: `services: { web: { image: ${image} } }` }],
+      variables: `DOCKER_CONFIG=${dir}`,
+    },
     { kind: "image", service: "web", image, canary: "" },
   ] as const) {
     assert.equal(await userOf(action, { DOCKER_CONFIG: dir }), "me");

@@ -1,0 +1,92 @@
+// Turns a page's deploy into the request of the client's operations, and into the equivalent command.
+
+import { invalid } from "../../../../../proto/base/errors.ts";
+import type { StoredSource } from "../../../../../proto/gen/stack-versions.ts";
+import { ALLOWANCES, type Allowance } from "../../../../../proto/model/service/privileges.ts";
+import { splitVariable } from "../../../../../proto/model/service/spec-diff.ts";
+import type { OperationClient } from "../../../../client/operation.ts";
+import type { StackDeployRequest } from "../../../../client/operations/stack/deploy.ts";
+import { redeployOf } from "../../../../client/operations/stack/redeploy.ts";
+import { stackVersions } from "../../../../client/operations/stack/versions.ts";
+import { type DeployAction, STACK_FILE_BYTES_MAX, UNNAMED } from "../../../api/stack-files.ts";
+import type { CliCommand } from "../command.ts";
+import { type Fields, VALUE_BYTES_MAX, fieldsOf, list, malformed, text } from "../fields.ts";
+
+export interface Deploy extends DeployAction {
+  /** How the edited version was deployed. It comes from the managers, never from the page. */
+  readonly base?: StoredSource | undefined;
+}
+
+export function parseDeploy(fields: Fields): DeployAction {
+  const files = list(fields["files"])
+    .map(fieldsOf)
+    .map((file) => ({
+      name: text(file["name"], "file name"),
+      text: text(file["text"], "stack file", Infinity),
+    }));
+  text(files.map((file) => file.text).join(""), "stack file", STACK_FILE_BYTES_MAX);
+  return {
+    kind: "deploy",
+    stack: text(fields["stack"], "stack name"),
+    files,
+    variables: text(fields["variables"], "list of variables", VALUE_BYTES_MAX),
+    prune: fields["prune"] === true,
+    allow: fields["allow"] === true,
+    version: versionNumber(fields["version"]),
+    replaces: versionNumber(fields["replaces"]),
+  };
+}
+
+export function versionNumber(value: unknown): number | undefined {
+  if (value === undefined || (typeof value === "number" && value >>> 0 === value)) return value;
+  throw malformed();
+}
+
+export async function withBase(client: OperationClient, action: DeployAction): Promise<Deploy> {
+  if (action.version === undefined) return action;
+  const { source } = await stackVersions(client, { name: action.stack, version: action.version });
+  return { ...action, base: source && { ...source, files: [] } };
+}
+
+/** The other values of `--allow` concern the host that deploys, and never apply to a page. */
+export function privilegesOf({ allow }: StoredSource): readonly Allowance[] {
+  return ALLOWANCES.filter((each) => allow.includes(each));
+}
+
+export function requestOf({ allow, base, files, prune, stack, variables }: Deploy): StackDeployRequest {
+  return {
+    ...(base && { ...redeployOf(base), allow: allow === true ? privilegesOf(base) : [] }),
+    name: stack,
+    texts: files,
+    variables: variablesIn(variables),
+    prune,
+  };
+}
+
+export function deployCommand(action: Deploy): CliCommand {
+  const { allow = [], name, profiles = [], resolveImage, up = false, variables = {} } = requestOf(action);
+  const paths = action.files.map((file) => (file.name === UNNAMED ? "-" : file.name));
+  const words = [
+    ...(up ? ["up", `--project-name=${name}`] : ["stack", "deploy"]),
+    ...paths.map((path) => `${up ? "--file" : "--compose-file"}=${path}`),
+    ...profiles.map((profile) => `--profile=${profile}`),
+    ...allow.map((privilege) => `--allow=${privilege}`),
+    ...(resolveImage === undefined ? [] : [`--resolve-image=${resolveImage}`]),
+    ...(action.prune ? [up ? "--remove-orphans" : "--prune"] : []),
+  ];
+  return {
+    words,
+    target: up ? [] : name,
+    variables: Object.keys(variables),
+    ...(paths.includes("-") && { stdin: "stack.yml" }),
+  };
+}
+
+function variablesIn(lines: string): Readonly<Record<string, string>> {
+  const entries = lines.split(/\r?\n/).flatMap((line, index) => {
+    if (/^\s*(#|$)/.test(line)) return [];
+    if (!/^[a-z_]\w*=/i.test(line)) throw invalid(`invalid variable on line ${index + 1}: it must be NAME=VALUE`);
+    return [splitVariable(line)];
+  });
+  return Object.fromEntries(entries);
+}
