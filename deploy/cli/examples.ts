@@ -163,6 +163,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Deploy a pull request for three days", "tsswarm up -p pr-123 --expires 3d"],
     ["Deploy a second instance with its own settings", "tsswarm up -p staging --env-file staging.env"],
   ],
+  "stack config": [["Print the file that a stack was deployed from", "tsswarm stack config --deployed shop"]],
   "stack deploy": [
     ["Create or update a stack", "tsswarm stack deploy -c compose.yml shop"],
     ["Preview the changes", "tsswarm stack deploy --plan -c compose.yml shop"],

@@ -46,6 +46,8 @@ test("up changes nothing while a manager runs 0.3.0", async () => {
   await assertRefused(/every manager: upgrade m\d, m\d first/);
   await mixed.upgrade("m1");
   await assertRefused(/every manager: upgrade m2 first/);
+  await lab.run(...DEPLOY.split(" "));
+  assert.match((await lab.tsswarm("m1", ["stack", "config", "--deployed", "old"])).stderr, /has no stored file/);
   await lab.run("node", "demote", "m2");
   await eventually(
     async () =>

@@ -116,7 +116,9 @@ export async function markedCluster(): Promise<MarkedCluster> {
       configs: list({ name: "shop_settings", data: Buffer.from("LEAK_config") }),
       services: list({ spec: markedSpec("shop_web", release) }),
     });
-    await collectPages(control.deployStack(stackMessages(stack, { noRollback: true }), as.admin));
+    await collectPages(
+      control.deployStack(stackMessages(stack, { noRollback: true, source: Buffer.from("LEAK_stack_file") }), as.admin),
+    );
   };
   await deploy(1);
   await cluster.live(60_000);

@@ -39,6 +39,7 @@ test("every call on another stack's object is denied, even one that would change
     () => ci.removeStack(stack, LOCAL),
     () => ci.cancelDeployment(stack, LOCAL),
     () => ci.postponeExpiry(stack, LOCAL),
+    () => ci.getStackVersions({ ...stack, number: 0 }, LOCAL),
   ];
   for (const call of calls) await assertDenied(call(), /^user ci \(deployer\) has no access to stack bank; [^\n]*$/);
   await assertDenied(ci.removeFile({ kind, ref: "shop_loose" }, LOCAL), /outside a stack/);
