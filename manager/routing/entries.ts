@@ -11,12 +11,12 @@ import type { NormalizedCertificate } from "../../proto/model/routes/certificate
 import { servesOpenPorts } from "../../proto/model/routes/closed-ports.ts";
 import { routerPorts } from "../../proto/model/routes/defaults.ts";
 import { DEFAULT_HOST, isInDomain } from "../../proto/model/routes/hosts.ts";
-import { clusterRoutesOf, isRedirect, taskRoutesOf } from "../../proto/model/routes/routes.ts";
+import { isInMaintenance, clusterRoutesOf, isRedirect, taskRoutesOf } from "../../proto/model/routes/routes.ts";
 import { listenersOf } from "../../proto/model/routes/targets.ts";
 import { isCompleted, isRollback, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { sameButPlacement } from "../../proto/model/task/version.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { isInMaintenance, liveRoutes, routeId } from "./stored-routes.ts";
+import { liveRoutes, routeId } from "./stored-routes.ts";
 
 export const ROUTER_ID = "router";
 

@@ -2,12 +2,12 @@
 // then serve its requests, so routers get a restricted route in maintenance for that time. Pure.
 
 import type { RouteEntry } from "../../proto/gen/routes.ts";
-import { isRestricted, routesOf, siteName, sitesOf } from "../../proto/model/routes/routes.ts";
+import { isInMaintenance, isRestricted, routesOf, siteName, sitesOf } from "../../proto/model/routes/routes.ts";
 import { DeploymentState, type NormalizedDeployment, StepState } from "../../proto/model/service/stack.ts";
 import { isRollback } from "../../proto/model/service/update-plan.ts";
 import { liveService } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { isInMaintenance, routeId } from "./stored-routes.ts";
+import { routeId } from "./stored-routes.ts";
 
 export function movingEntries(view: ReadTx, deployment: NormalizedDeployment): readonly RouteEntry[] {
   if (!isHalfway(view, deployment)) return [];

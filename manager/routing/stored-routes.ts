@@ -5,7 +5,7 @@ import type { RouteConfig } from "../../proto/gen/route-specs.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { NormalizedNode, NormalizedService } from "../../proto/model/objects.ts";
-import { routeName, routesOf, siteNames } from "../../proto/model/routes/routes.ts";
+import { routeName, routesOf } from "../../proto/model/routes/routes.ts";
 import { ROUTES } from "../../proto/model/routes/features.ts";
 import { meetsConstraints, parseConstraint } from "../../proto/model/service/constraint.ts";
 
@@ -20,10 +20,6 @@ export function routeId(serviceId: string, route: RouteConfig | string): string 
 /** A service that is being removed has none, so that another may take its hosts at once. */
 export function liveRoutes(service: NormalizedService | undefined): readonly RouteConfig[] {
   return service === undefined || service.pendingDelete ? [] : routesOf(service.spec);
-}
-
-export function isInMaintenance({ maintenance }: Pick<NormalizedService, "maintenance">, route: RouteConfig): boolean {
-  return maintenance !== undefined && siteNames(route).some((site) => maintenance.sites.includes(site));
 }
 
 /** Whether the node answers for routes while there are any. */

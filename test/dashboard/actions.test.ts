@@ -47,6 +47,7 @@ async function confirm(name: string, outcome = "Finished"): Promise<void> {
 }
 
 async function edit(name: string, fields: Readonly<Record<string, string>>, on = page): Promise<void> {
+  if (name !== "Scale") await button(on, "Edit").click();
   await button(on, name).click();
   for (const [label, value] of Object.entries(fields))
     await on.getByRole("dialog").getByLabel(label, { exact: true }).fill(value);
@@ -71,6 +72,7 @@ test("scaling shows the plan and the command, and a stale plan is shown again in
 });
 
 test("the environment keeps multi-line values and the variables that were not edited", async () => {
+  await button(page, "Edit").click();
   await button(page, "Environment").click();
   await button(dialog, "Remove OLD").click();
   await button(dialog, "Add variable").click();
@@ -79,7 +81,9 @@ test("the environment keeps multi-line values and the variables that were not ed
   await checkPage(page);
   await lab.run("service", "update", "-d", "--env-add", "KEY=newer", "web");
   await button(dialog, "Review").click();
-  await planned("tsswarm service update --env-add='TEXT=it'\\''s\n--two' --env-rm=OLD web");
+  const plan = await planned('TEXT="${TEXT?}" tsswarm service update --env-add=TEXT --env-rm=OLD web');
+  assert.match(plan, /env.TEXT.: ••••••/);
+  assert.doesNotMatch(await page.content(), /--two/);
   await confirm("Update");
   assert.deepEqual((await service()).spec.task.container.env, ["KEY=newer", "TEXT=it's\n--two"]);
 });

@@ -166,8 +166,8 @@ test("a viewer sees a task, and the daemon's denial of its logs, health results 
   await viewer.getByRole("link", { name: "Logs" }).click();
   await viewer.getByText(/may not run `service logs`/i).waitFor();
   await viewer.getByRole("link", { name: "Terminal" }).click();
-  await viewer.getByRole("button", { name: "Connect", exact: true }).click();
-  await viewer.getByText(/may not run `exec`/i).waitFor();
+  await viewer.getByText("You cannot run commands here").waitFor();
+  assert.equal(await viewer.getByRole("button", { name: "Connect", exact: true }).count(), 0);
   await checkPage(viewer);
   await viewer.close();
 });

@@ -49,3 +49,8 @@ export async function setFile(
     );
   });
 }
+
+export function storedText({ name, serviceIds: { length }, unchanged, version }: FileStored): string {
+  const updates = length === 0 ? "" : `; updating ${count(length, "service")}`;
+  return `${name} ${unchanged ? "is unchanged" : "is now"} at version ${version}${updates}`;
+}

@@ -1,23 +1,47 @@
 // The actions that a page can plan and run, and the views behind their buttons and forms.
 
 import type { Stream, View } from "./common.ts";
+import type { CreateFileAction, SetFileAction } from "./files.ts";
 import type { Failure } from "./protocol.ts";
 import type { StackAction } from "./stack-files.ts";
 
 export type Limit = "limit-cpu" | "limit-memory" | "limit-pids" | "reserve-cpu" | "reserve-memory";
 export type Variable = readonly [name: string, value: string];
 
+export type TextFields = Readonly<Record<string, string>>;
+
+export interface PairEdits {
+  readonly set: readonly Variable[];
+  readonly remove: readonly string[];
+}
+
+export interface RouteEdit {
+  readonly kind: "route";
+  /** A host of the route, with its path. Empty adds a route. */
+  readonly route: string;
+  /** The edited ones of a RouteForm. */
+  readonly fields: TextFields;
+  /** The keys of the options to remove. */
+  readonly drop: readonly string[];
+  /** Further options, as in `--route`. */
+  readonly add: string;
+}
+
 /** Values are text as typed. */
 export type ServiceEdit =
-  | { readonly kind: "scale"; readonly replicas: string }
+  | { readonly kind: "scale"; readonly replicas: string; readonly endsAutoscaling?: boolean }
   /** An empty `canary` updates all tasks. */
   | { readonly kind: "image"; readonly image: string; readonly canary: string }
-  | { readonly kind: "env"; readonly set: readonly Variable[]; readonly remove: readonly string[] }
+  | ({ readonly kind: "env" } & PairEdits)
   | { readonly kind: "limits"; readonly limits: Readonly<Partial<Record<Limit, string>>> }
   | { readonly kind: "restart" | "run" };
 
 export type ServiceChange =
   | ServiceEdit
+  | RouteEdit
+  | { readonly kind: "remove-route"; readonly route: string }
+  /** The edited keys of `--autoscale`. An empty value removes one. */
+  | { readonly kind: "autoscale"; readonly fields: TextFields }
   /** Revision 0 is the previous specification. */
   | { readonly kind: "rollback"; readonly revision: number }
   | { readonly kind: "promote" }
@@ -26,12 +50,37 @@ export type ServiceChange =
 
 export type ServiceAction = ServiceChange & { readonly service: string };
 
+export interface RemoveServiceAction {
+  readonly kind: "remove-service";
+  readonly service: string;
+}
+
+export interface MaintenanceAction {
+  readonly kind: "maintenance";
+  readonly service: string;
+  readonly route: string;
+  readonly enabled: boolean;
+}
+
+export interface LabelsAction extends PairEdits {
+  readonly kind: "labels";
+  readonly node: string;
+}
+
 export interface NodeAction {
   readonly kind: "drain" | "activate";
   readonly node: string;
 }
 
-export type Action = ServiceAction | NodeAction | StackAction;
+export type Action =
+  | ServiceAction
+  | RemoveServiceAction
+  | MaintenanceAction
+  | CreateFileAction
+  | SetFileAction
+  | LabelsAction
+  | NodeAction
+  | StackAction;
 
 export interface PlannedTaskRow {
   readonly change: "Keep" | "Create" | "Replace" | "Remove";
@@ -84,13 +133,23 @@ export interface ServiceAbilities {
 export interface ServiceForm {
   readonly isJob: boolean;
   readonly replicas: number;
+  readonly autoscale: TextFields | undefined;
   readonly image: string;
   readonly env: readonly Variable[];
   /** Empty if not set. */
   readonly limits: Readonly<Record<Limit, string>>;
 }
 
+export interface RouteForm {
+  /** host, path, port and tls. */
+  readonly fields: TextFields;
+  /** The keys of its other options. */
+  readonly options: readonly string[];
+}
+
 export interface ActionViews {
+  readonly routeForm: View<{ readonly service: string; readonly route: string }, RouteForm>;
+  readonly nodeLabels: View<{ readonly node: string }, readonly Variable[]>;
   readonly serviceAbilities: View<{ readonly service: string }, ServiceAbilities>;
   readonly serviceForm: View<{ readonly service: string }, ServiceForm>;
   readonly nodeAbilities: View<

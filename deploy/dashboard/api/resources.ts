@@ -1,6 +1,7 @@
 // The views of networks, volumes, secrets and configs.
 
 import type { NoParams, Stream, TaskRow, View } from "./common.ts";
+import type { ConfigContent, FileNoun } from "./files.ts";
 import type { VolumeActivity } from "./volumes.ts";
 
 export interface NetworkRow {
@@ -107,10 +108,11 @@ export interface FileUse {
   readonly isOutdated: boolean;
 }
 
-/** Invariant: no view has the content of a secret or config. */
 export interface FileRow {
   readonly id: string;
-  readonly kind: "secret" | "config";
+  readonly kind: FileNoun;
+  /** Empty outside a stack. */
+  readonly stack: string;
   readonly name: string;
   readonly version: number;
   readonly updatedAtMs: number;
@@ -129,6 +131,7 @@ export interface ResourceViews {
   readonly volumes: View<NoParams, VolumeList>;
   readonly volumeActivity: View<NoParams, VolumeActivity>;
   readonly files: View<NoParams, readonly FileRow[]>;
+  readonly configContent: View<{ readonly id: string }, ConfigContent>;
   readonly fileVersions: View<{ readonly id: string }, readonly FileVersionRow[]>;
 }
 

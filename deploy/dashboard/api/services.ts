@@ -92,6 +92,8 @@ export interface Explanation {
     readonly nodeId: string;
     readonly node: string;
     readonly rejections: readonly string[];
+    /** The labels that the task's constraints require, and the node lacks. */
+    readonly missingLabels: readonly (readonly [key: string, value: string])[];
   }[];
 }
 

@@ -13,17 +13,17 @@ export type TerminalInput =
   | { readonly type: "drawn"; readonly bytes: number };
 
 export type TerminalItem =
-  | { readonly type: "started" }
+  | { readonly type: "started"; readonly warnings?: readonly string[] }
   | { readonly type: "data"; readonly data: string }
   | { readonly type: "accepted"; readonly inputs: number }
   | { readonly type: "exit"; readonly code: number }
   /** The node could not run the command. */
   | { readonly type: "failed"; readonly message: string; readonly isMissing: boolean };
 
+type Params<Target extends string> = Readonly<Record<Target | "command" | "user" | "columns" | "rows", string>>;
+
 export interface TerminalStreams {
-  readonly terminal: Stream<
-    Readonly<Record<"task" | "command" | "user" | "columns" | "rows", string>>,
-    TerminalItem,
-    TerminalInput
-  >;
+  readonly terminal: Stream<Params<"task">, TerminalItem, TerminalInput>;
+  /** Runs the command in a new task, as `service run` does. */
+  readonly shell: Stream<Params<"service">, TerminalItem, TerminalInput>;
 }

@@ -2,9 +2,8 @@
 
 import { invalid, notFound } from "../../../proto/base/errors.ts";
 import type { SetRouteMaintenanceRequest, SetRouteMaintenanceResponse } from "../../../proto/gen/routes.ts";
-import { routesOf, siteNames } from "../../../proto/model/routes/routes.ts";
+import { isInMaintenance, routesOf, siteNames } from "../../../proto/model/routes/routes.ts";
 import { findSite, parseRouteName } from "../../../proto/model/routes/text.ts";
-import { isInMaintenance } from "../../routing/stored-routes.ts";
 import type { Store } from "../../store/store.ts";
 import { claimsOn, ownerOf } from "./claims.ts";
 import { checkRouterVersions } from "./options.ts";

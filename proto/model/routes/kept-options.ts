@@ -4,10 +4,16 @@
 import { equalValues } from "../../base/equal.ts";
 import { preconditionError } from "../../base/errors.ts";
 import { type RouteConfig, type RouteList, RouteOptions } from "../../gen/route-specs.ts";
+import type { ServiceSpec } from "../../gen/specs.ts";
 
 /** Returns a request for exactly these routes. */
 export function explicitRoutes(routes: readonly RouteConfig[]): RouteList {
   return { routes: routes.map((route) => ({ ...route, options: route.options ?? RouteOptions.create() })) };
+}
+
+/** Returns the request that gives a stored spec these routes. */
+export function withRoutes<T extends Pick<ServiceSpec, "routes">>(spec: T, routes: readonly RouteConfig[]): T {
+  return { ...spec, routes: hasOptions(spec.routes) ? explicitRoutes(routes) : { routes } };
 }
 
 export function hasOptions(list: RouteList | undefined): boolean {

@@ -82,7 +82,7 @@ function parseHeader(text: string): RouteOptions_Header {
 }
 
 /** `printBytes` rounds, so its text would not read back as the same size. */
-function exactSize(bytes: number): string {
+export function exactSize(bytes: number): string {
   const units = ["", "k", "m", "g"];
   const power = units.findLastIndex((_, index) => bytes % 1024 ** index === 0);
   return `${bytes / 1024 ** power}${units[power] ?? ""}`;

@@ -1,5 +1,6 @@
 // Finds the routes of services and of the cluster, and names them.
 
+import type { Service } from "../../gen/objects.ts";
 import type { RouteConfig, RouterConfig } from "../../gen/route-specs.ts";
 import type { ServiceSpec } from "../../gen/specs.ts";
 
@@ -59,4 +60,8 @@ export function sitesOf(spec: Pick<ServiceSpec, "routes"> | undefined): readonly
 /** Whether a request for this path matches the route, if no other route takes precedence. */
 export function matchesPath(route: RouteConfig, path: string): boolean {
   return route.options?.exact === true ? path === (route.path || "/") : `${path}/`.startsWith(`${route.path}/`);
+}
+
+export function isInMaintenance({ maintenance }: Pick<Service, "maintenance">, route: RouteConfig): boolean {
+  return maintenance !== undefined && siteNames(route).some((site) => maintenance.sites.includes(site));
 }

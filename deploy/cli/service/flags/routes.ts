@@ -1,7 +1,7 @@
 // The --route flag of services.
 
 import type { RouteConfig } from "../../../../proto/gen/route-specs.ts";
-import { explicitRoutes, hasOptions } from "../../../../proto/model/routes/kept-options.ts";
+import { withRoutes } from "../../../../proto/model/routes/kept-options.ts";
 import { routeName, routesOf } from "../../../../proto/model/routes/routes.ts";
 import { findSite, parseRoute, parseRouteName } from "../../../../proto/model/routes/text.ts";
 import type { ListFlag } from "./types.ts";
@@ -14,7 +14,7 @@ export const ROUTES: ListFlag<RouteConfig> = {
   help: "Send HTTP and HTTPS requests for a host name to a port of the tasks (HOST[/PATH]:PORT[,OPTION...])",
   parse: (text) => [parseRoute(text)],
   get: routesOf,
-  set: (spec, routes) => ({ ...spec, routes: hasOptions(spec.routes) ? explicitRoutes(routes) : { routes } }),
+  set: withRoutes,
   key: routeName,
   select: (routes, text) => [findSite(text, routes, (route) => [routeName(route)]) ?? []].flat(),
   checkRemoval: (text) => void parseRouteName(text),

@@ -17,28 +17,33 @@ export interface NodeUpdate {
 }
 
 export async function updateNode(client: OperationClient, request: NodeUpdate, onProgress: OnProgress): Promise<void> {
-  const { availability, labelAdd, labelRm = [], ref, relay, role } = request;
+  const { availability, ref, relay, role } = request;
   const ofDrain = availability === NodeSpec_Availability.DRAIN ? await drainWarnings(client, { refs: [ref] }) : [];
-  const { warnings } = await changeNode(client, { ref, warns: true }, ({ spec }) => {
-    const labels = { ...spec.labels };
-    for (const key of labelRm) {
-      if (!(key in labels)) throw notFound(`key ${key} doesn't exist in node's labels`);
-      Reflect.deleteProperty(labels, key);
-    }
-    return {
-      labels: { ...labels, ...labelAdd },
-      availability: availability ?? spec.availability,
-      role: role ?? spec.role,
-      relay,
-      // Setting the availability clears an earlier forced drain.
-      drainForce: availability === undefined && spec.drainForce,
-      // The leader keeps it while the drain lasts. Sending it would retry failed moves.
-      drainMovesVolumes: undefined,
-    };
-  });
+  const { warnings } = await changeNode(client, { ref, warns: true }, ({ spec }) => ({
+    labels: changedLabels(spec.labels, request),
+    availability: availability ?? spec.availability,
+    role: role ?? spec.role,
+    relay,
+    // Setting the availability clears an earlier forced drain.
+    drainForce: availability === undefined && spec.drainForce,
+    // The leader keeps it while the drain lasts. Sending it would retry failed moves.
+    drainMovesVolumes: undefined,
+  }));
   const others = warnings.filter((warning) => !ofDrain.includes(warning));
   reportWarnings(onProgress, ofDrain);
   reportLabeled(onProgress, others);
+}
+
+export function changedLabels(
+  before: Readonly<Record<string, string>>,
+  { labelAdd, labelRm = [] }: Pick<NodeUpdate, "labelAdd" | "labelRm">,
+): Record<string, string> {
+  const labels = { ...before };
+  for (const key of labelRm) {
+    if (!(key in labels)) throw notFound(`key ${key} doesn't exist in node's labels`);
+    Reflect.deleteProperty(labels, key);
+  }
+  return { ...labels, ...labelAdd };
 }
 
 /** Sets the desired role, which the managers and the node then apply. Returns false if it was already set. */

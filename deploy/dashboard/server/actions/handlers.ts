@@ -2,9 +2,14 @@
 
 import type { Action } from "../../api/actions.ts";
 import { fieldsOf, malformed } from "./fields.ts";
+import { CREATE_FILE } from "./file/create.ts";
+import { SET_FILE } from "./file/set.ts";
 import type { ActionHandler } from "./handler.ts";
 import { AVAILABILITY } from "./node/availability.ts";
+import { LABELS } from "./node/labels.ts";
 import { SERVICE_CHANGE } from "./service/change.ts";
+import { MAINTENANCE } from "./service/maintenance.ts";
+import { REMOVE_SERVICE } from "./service/remove.ts";
 import { CANCEL_DEPLOY } from "./stack/cancel.ts";
 import { DEPLOY } from "./stack/deploy.ts";
 import { REMOVE_STACK } from "./stack/remove.ts";
@@ -20,6 +25,14 @@ export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> =
   promote: SERVICE_CHANGE,
   pause: SERVICE_CHANGE,
   resume: SERVICE_CHANGE,
+  autoscale: SERVICE_CHANGE,
+  route: SERVICE_CHANGE,
+  "remove-route": SERVICE_CHANGE,
+  maintenance: MAINTENANCE,
+  "remove-service": REMOVE_SERVICE,
+  "create-file": CREATE_FILE,
+  "set-file": SET_FILE,
+  labels: LABELS,
   drain: AVAILABILITY,
   activate: AVAILABILITY,
   "cancel-deploy": CANCEL_DEPLOY,

@@ -11,7 +11,10 @@ import { splitVariable } from "../../../../proto/model/service/spec-diff.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { isPaused, isUpdateInProgress } from "../../../../proto/model/service/update-plan.ts";
 import type { ActionStreams, ActionViews, ServiceAbilities } from "../../api/actions.ts";
+import { byText } from "../../api/order.ts";
 import { serveAction } from "../actions/serve.ts";
+import { autoscaleFields } from "../actions/service/resolve.ts";
+import { requireRoute, routeForm } from "../actions/service/route.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { StreamHandlers, ViewHandlers } from "../handlers.ts";
 import { requireNode } from "./find.ts";
@@ -33,6 +36,7 @@ export const ACTION_VIEWS: ViewHandlers<ActionViews> = {
       return {
         isJob: isJob(spec),
         replicas: replicasOf(spec) ?? completionsOf(spec) ?? 0,
+        autoscale: autoscaleFields(spec),
         image: shortImageName(container),
         env: [...new Map(container.env.map(splitVariable))],
         limits: {
@@ -44,6 +48,13 @@ export const ACTION_VIEWS: ViewHandlers<ActionViews> = {
         },
       };
     },
+  },
+  routeForm: {
+    load: ({ snapshot }, { route = "", service }) => routeForm(requireRoute(serviceIn(snapshot, service).spec, route)),
+  },
+  nodeLabels: {
+    load: ({ snapshot }, { node }) =>
+      Object.entries(requireNode(snapshot, node).spec.labels).sort(([a], [b]) => byText(a, b)),
   },
   nodeAbilities: {
     load: ({ snapshot }, params) => {

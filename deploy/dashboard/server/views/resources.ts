@@ -4,7 +4,7 @@ import { NETWORK_DOCTOR_MS } from "../../../client/describe/network-doctor.ts";
 import type { ResourceStreams, ResourceViews, VolumeList } from "../../api/resources.ts";
 import type { StreamHandlers, ViewContext, ViewHandlers } from "../handlers.ts";
 import { doctorReport } from "./resources/doctor.ts";
-import { fileRows, fileVersions } from "./resources/files.ts";
+import { configContent, fileRows, fileVersions } from "./resources/files.ts";
 import { networkDetail, networkRows, portRows } from "./resources/networks.ts";
 import { volumeActivity } from "./resources/volume-activity.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
@@ -23,6 +23,10 @@ export const RESOURCE_VIEWS: ViewHandlers<ResourceViews> = {
   // Replicas and backups also become late without a change.
   volumeActivity: { load: ({ nowMs, snapshot }) => volumeActivity(snapshot, nowMs), everyMs: 10_000 },
   files: { load: ({ snapshot }) => fileRows(snapshot) },
+  configContent: {
+    load: (context, { id = "" }) => configContent(context, id),
+    dependsOn: ({ configs }, { id = "" }) => [configs.get(id)],
+  },
   fileVersions: { load: (context, { id = "" }) => fileVersions(context, id), throttleMs: 2_000 },
 };
 

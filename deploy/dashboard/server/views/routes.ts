@@ -22,7 +22,7 @@ export const ROUTE_VIEWS: ViewHandlers<RouteViews> = {
       const { snapshot } = context;
       const chosen = service === "" ? undefined : requireService(snapshot, service);
       const found = await listRoutes(context, chosen === undefined ? [] : [chosen.id]);
-      if (found !== undefined) return currentRoutes(found);
+      if (found !== undefined) return currentRoutes(found, snapshot.services);
       return storedRoutes(chosen === undefined ? [...snapshot.services.values()] : [chosen]);
     },
   },

@@ -6,6 +6,7 @@ import { logTasks } from "./logs/sources.ts";
 import { streamLogs } from "./logs/stream.ts";
 import { taskDetails, taskUsage } from "./task/details.ts";
 import { streamCapsule, streamHealth } from "./task/reports.ts";
+import { streamShell } from "./services/shell.ts";
 import { streamTerminal } from "./task/terminal.ts";
 
 const USAGE_MS = 5_000;
@@ -21,4 +22,5 @@ export const TASK_STREAMS: StreamHandlers<TaskStreams> = {
   taskHealth: streamHealth,
   taskCapsule: streamCapsule,
   terminal: streamTerminal,
+  shell: streamShell,
 };

@@ -1,13 +1,17 @@
 // The buttons for services and nodes.
 
 import type { VNode } from "preact";
-import type { ServiceAction } from "../../api/actions.ts";
+import type { ServiceAction, Variable } from "../../api/actions.ts";
 import { useView } from "../connection/calls.ts";
+import { usePastTime } from "../router.tsx";
+import { Menu } from "../ui/menu.tsx";
 import { ActionButton } from "./button.tsx";
 import type { DialogRequest } from "./dialog.tsx";
-import { Initial } from "./form.tsx";
-import { EnvForm } from "./env-form.tsx";
-import { type FormProps, ImageForm, LimitsForm, ScaleForm } from "./forms.tsx";
+import { type Frame, Initial } from "./form.tsx";
+import { EnvForm, ImageForm, LimitsForm } from "./forms.tsx";
+import { PairsForm } from "./pairs-form.tsx";
+import { AddRouteButton } from "./routes.tsx";
+import { ScaleForm } from "./scale-form.tsx";
 
 interface ServiceProps {
   readonly service: string;
@@ -33,37 +37,55 @@ function rollback(service: string, revision: number): DialogRequest {
   return { confirm: "Roll back", title: `Roll back ${service} to ${to}`, action };
 }
 
+const FORMS = {
+  scale: [ScaleForm, "Scale"],
+  image: [ImageForm, "Change the image of"],
+  env: [EnvForm, "Change the environment of"],
+  limits: [LimitsForm, "Change the limits of"],
+} as const;
+
+type EditProps = ServiceProps & {
+  readonly kind: "scale" | "image" | "env" | "limits";
+  readonly label: string;
+  readonly class?: string;
+};
+
+export function EditButton({ kind, service, ...button }: EditProps): VNode {
+  const [Form, title] = FORMS[kind];
+  const form = (frame: Frame): VNode => (
+    <Initial view="serviceForm" params={{ service }} frame={frame}>
+      {(initial) => <Form initial={initial} frame={(fields, edit) => frame(fields, edit && { ...edit, service })} />}
+    </Initial>
+  );
+  const confirm = kind === "scale" ? "Scale" : "Update";
+  return <ActionButton {...button} title={`${title} ${service}`} confirm={confirm} kind={kind} form={form} />;
+}
+
 export function ServiceActions({ service }: { readonly service: string }): VNode | null {
   const { value } = useView("serviceAbilities", { service }, { isLive: true });
-  if (value === undefined) return null;
+  if (usePastTime() !== undefined || value === undefined) return null;
   const { canScale, hasPrevious, isJob, stack, update } = value;
-  const change = (kind: ServiceAction["kind"], what: string, Form: (props: FormProps) => VNode): DialogRequest => ({
-    title: `Change the ${what} of ${service}`,
-    confirm: "Update",
-    kind,
-    form: (frame) => (
-      <Initial view="serviceForm" params={{ service }} frame={frame}>
-        {(initial) => <Form initial={initial} frame={(fields, edit) => frame(fields, edit && { ...edit, service })} />}
-      </Initial>
-    ),
-  });
+  const own = { service, stack };
   return (
     <>
-      {canScale && (
-        <ActionButton
-          stack={stack}
-          {...change("scale", "scale", ScaleForm)}
-          title={`Scale ${service}`}
-          confirm="Scale"
-        />
-      )}
-      <ActionButton stack={stack} label="Image" {...change("image", "image", ImageForm)} />
-      <ActionButton stack={stack} label="Environment" {...change("env", "environment", EnvForm)} />
-      <ActionButton stack={stack} label="Limits" {...change("limits", "limits", LimitsForm)} />
+      {canScale && <EditButton {...own} kind="scale" label="Scale" />}
       <ActionButton stack={stack} {...plain(isJob ? "run" : "restart", service)} />
       {hasPrevious && <ActionButton stack={stack} {...rollback(service, 0)} />}
       {update === "running" && <ActionButton stack={stack} {...plain("pause", service)} />}
       {update === "paused" && <ActionButton stack={stack} {...plain("resume", service)} />}
+      <Menu label="Edit">
+        <EditButton {...own} kind="image" label="Image" />
+        <EditButton {...own} kind="env" label="Environment" />
+        <EditButton {...own} kind="limits" label="Limits" />
+        {!isJob && <AddRouteButton {...own} />}
+        <hr />
+        <ActionButton
+          stack={stack}
+          title={`Remove ${service}`}
+          confirm="Remove service"
+          action={{ kind: "remove-service", service }}
+        />
+      </Menu>
     </>
   );
 }
@@ -86,10 +108,35 @@ export function NodeActions({ node }: { readonly node: string }): VNode | null {
   const { canActivate, canDrain, name } = value;
   return (
     <>
+      <LabelsButton node={node} name={name} label="Edit labels" />
       {canActivate && (
         <ActionButton title={`Activate ${name}`} confirm="Activate" action={{ kind: "activate", node }} />
       )}
       {canDrain && <ActionButton title={`Drain ${name}`} confirm="Drain" action={{ kind: "drain", node }} />}
     </>
   );
+}
+
+interface LabelsProps {
+  readonly node: string;
+  readonly name: string;
+  readonly label: string;
+  readonly suggested?: readonly Variable[];
+  readonly class?: string;
+}
+
+export function LabelsButton({ name, node, suggested, ...button }: LabelsProps): VNode {
+  const form = (frame: Frame): VNode => (
+    <Initial view="nodeLabels" params={{ node }} frame={frame}>
+      {(initial) => (
+        <PairsForm
+          noun="label"
+          initial={initial}
+          suggested={suggested}
+          frame={(fields, edits) => frame(fields, edits && { kind: "labels", node, ...edits })}
+        />
+      )}
+    </Initial>
+  );
+  return <ActionButton {...button} title={`Change the labels of ${name}`} confirm="Update" kind="labels" form={form} />;
 }

@@ -3,8 +3,9 @@
 
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
-import type { Limit, ServiceChange, ServiceForm } from "../../api/actions.ts";
-import { Field } from "./field.tsx";
+import type { Limit, ServiceChange, ServiceForm, TextFields } from "../../api/actions.ts";
+import { Field, type FieldProps } from "./field.tsx";
+import { PairsForm } from "./pairs-form.tsx";
 
 export interface FormProps {
   readonly initial: ServiceForm;
@@ -12,12 +13,30 @@ export interface FormProps {
   readonly frame: (fields: ComponentChildren, change: ServiceChange | undefined) => VNode;
 }
 
-export function ScaleForm({ frame, initial }: FormProps): VNode {
-  const [replicas, setReplicas] = useState(String(initial.replicas));
-  const label = initial.isJob ? "Completions" : "Replicas";
-  return frame(
-    <Field label={label} hint={`Now ${initial.replicas}.`} min={0} isRequired value={replicas} onInput={setReplicas} />,
-    { kind: "scale", replicas },
+/** `edited` has the trimmed values that differ from the initial ones, and `bind` returns the props of a field. */
+export function useFields(initial: TextFields): {
+  readonly edited: TextFields;
+  readonly isEdited: boolean;
+  readonly bind: (key: string) => Pick<FieldProps, "value" | "onInput">;
+} {
+  const [values, setValues] = useState(initial);
+  const edited = Object.entries(values)
+    .map(([key, value]) => [key, value.trim()] as const)
+    .filter(([key, value]) => value !== (initial[key] ?? ""));
+  return {
+    edited: Object.fromEntries(edited),
+    isEdited: edited.length > 0,
+    bind: (key) => ({ value: values[key] ?? "", onInput: (value) => setValues((all) => ({ ...all, [key]: value })) }),
+  };
+}
+
+export function EnvForm({ frame, initial }: FormProps): VNode {
+  return (
+    <PairsForm
+      noun="variable"
+      initial={initial.env}
+      frame={(fields, edits) => frame(fields, edits && { kind: "env", ...edits })}
+    />
   );
 }
 
@@ -50,25 +69,16 @@ const LIMITS: readonly (readonly [Limit, string])[] = [
 ];
 
 export function LimitsForm({ frame, initial }: FormProps): VNode {
-  const [values, setValues] = useState(initial.limits);
-  const edited = LIMITS.map(([name]) => [name, values[name].trim()] as const).filter(
-    ([name, value]) => value !== initial.limits[name],
-  );
+  const { bind, edited, isEdited } = useFields(initial.limits);
   return frame(
     <>
       <p class="muted">Per task. Write CPUs as 0.5 or 2, and memory as 512m or 2g. An empty field means none.</p>
       <div class="action-pairs">
         {LIMITS.map(([name, label]) => (
-          <Field
-            key={name}
-            label={label}
-            placeholder="None"
-            value={values[name]}
-            onInput={(value) => setValues((all) => ({ ...all, [name]: value }))}
-          />
+          <Field key={name} label={label} placeholder="None" {...bind(name)} />
         ))}
       </div>
     </>,
-    edited.length === 0 ? undefined : { kind: "limits", limits: Object.fromEntries(edited) },
+    isEdited ? { kind: "limits", limits: edited } : undefined,
   );
 }

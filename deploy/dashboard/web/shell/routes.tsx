@@ -12,6 +12,7 @@ const NodesPage = lazy(async () => (await import("../pages/nodes/list-page.tsx")
 const NodePage = lazy(async () => (await import("../pages/nodes/node-page.tsx")).NodePage);
 const NetworkPage = lazy(async () => (await import("../pages/resources/network.tsx")).NetworkPage);
 const NetworksPage = lazy(async () => (await import("../pages/resources/networks.tsx")).NetworksPage);
+const ConfigPage = lazy(async () => (await import("../pages/resources/config.tsx")).ConfigPage);
 const SecretsPage = lazy(async () => (await import("../pages/resources/secrets.tsx")).SecretsPage);
 const VolumesPage = lazy(async () => (await import("../pages/resources/volumes.tsx")).VolumesPage);
 const RoutesPage = lazy(async () => (await import("../pages/routes/page.tsx")).RoutesPage);
@@ -45,7 +46,7 @@ export function pageAt(path: string): VNode {
     case "volumes":
       return <VolumesPage />;
     case "secrets":
-      return <SecretsPage />;
+      return ref === "configs" ? <ConfigPage key={tab} name={tab} /> : <SecretsPage />;
     case "timeline":
       return <TimelinePage />;
     default:

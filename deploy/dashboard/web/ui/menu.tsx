@@ -28,6 +28,10 @@ export function Menu({ children, class: size, label, subject }: MenuProps): VNod
     root.current?.querySelector("button")?.focus();
     setOpen(false);
   };
+  // A denied item shows its reason inside the menu.
+  const choose = ({ target }: Event): void => {
+    if ((target as Element).closest("[aria-disabled]") === null) close();
+  };
   return (
     <div class="menu" ref={root} onKeyDown={({ key }) => key === "Escape" && close()}>
       <button
@@ -39,7 +43,7 @@ export function Menu({ children, class: size, label, subject }: MenuProps): VNod
       >
         {label} <Icon name="down" />
       </button>
-      <div class="menu-items" hidden={!isOpen} onClickCapture={close}>
+      <div class="menu-items" hidden={!isOpen} onClickCapture={choose}>
         {children}
       </div>
     </div>

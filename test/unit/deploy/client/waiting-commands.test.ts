@@ -28,7 +28,7 @@ const ROWS: readonly Row[] = [
   ["stack wait shop", "fails", "stack/wait", "stack/deployed"],
   ["stack rm shop", "fails", "stack/stop"],
   ["stack cancel shop", "fails"],
-  ["secret set key -", "fails", "set-file", "cli/secrets/set"],
+  ["secret set key -", "fails", "set-file", "file-users"],
   ["config set key -", "fails"],
   ["node drain --wait w1", "detaches", "node/drain-wait"],
   ["node drain --wait edge", "detaches", "node/drain"],

@@ -12,17 +12,21 @@ import { planUpdateService, updateService } from "../../../../client/operations/
 import type { Result, ServiceAction } from "../../../api/actions.ts";
 import { text } from "../fields.ts";
 import type { ActionContext, ActionHandler } from "../handler.ts";
-import { readService } from "../target.ts";
 import { changeOf } from "./parse.ts";
 import { describeChange } from "./plan.ts";
+import { type ResolvedAction, changeIn, resolveAction } from "./resolve.ts";
 import { updateOf } from "./update.ts";
 import { serviceWords } from "./words.ts";
 
-export const SERVICE_CHANGE: ActionHandler<ServiceAction> = {
+export const SERVICE_CHANGE: ActionHandler<ResolvedAction> = {
   writes: ["updateService", "steerUpdate"],
   parse: (fields) => ({ ...changeOf(fields), service: text(fields["service"], "service") }),
-  read: readService,
-  command: (action) => ({ words: ["service", ...serviceWords(action)], target: action.service }),
+  read: resolveAction,
+  command: (action) => ({
+    words: ["service", ...serviceWords(changeIn(action))],
+    target: action.service,
+    variables: action.kind === "env" ? action.set.map(([name]) => name) : [],
+  }),
   plan: async (context, action) => describeChange(context.client, action, await operationOf(context, action).plan?.()),
   run: async (context, action) => {
     await operationOf(context, action).run();
@@ -37,9 +41,11 @@ interface Operation {
 
 function operationOf(
   { client, env: credentialEnv, fail, print, status }: ActionContext,
-  action: ServiceAction,
+  action: ResolvedAction,
 ): Operation {
-  const { kind, service: ref } = action;
+  const { service: ref } = action;
+  const change = changeIn(action);
+  const { kind } = change;
   const show: OnProgress<ServiceProgress> = (event) => {
     if (event.kind === "warning") print(event.message);
     else if (event.kind === "image-kept") fail();
@@ -49,13 +55,13 @@ function operationOf(
   if (kind === "promote" || kind === "pause" || kind === "resume")
     return { run: () => steerUpdate(client, { ref, action: kind }, show) };
   if (kind === "rollback") {
-    const request = { ref, revision: action.revision };
+    const request = { ref, revision: change.revision };
     return {
       plan: () => planRollbackService(client, request),
       run: () => rollbackService(client, request, show),
     };
   }
-  const request = { ...updateOf(action, print), ref, credentialEnv };
+  const request = { ...updateOf(change, print), ref, credentialEnv };
   return {
     plan: () => planUpdateService(client, request, show),
     run: () => updateService(client, request, show),

@@ -2,7 +2,10 @@
 
 import { plural } from "../../../../../proto/base/text.ts";
 import { parseCanary } from "../../../../../proto/fields/text-forms.ts";
+import type { NormalizedService } from "../../../../../proto/model/objects.ts";
+import { sameRouteTargets } from "../../../../../proto/model/routes/targets.ts";
 import { specDifferences } from "../../../../../proto/model/service/spec-diff.ts";
+import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { isRollback, isUpdateHeld } from "../../../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../../../proto/model/service/working-spec.ts";
 import type { OperationClient } from "../../../../client/operation.ts";
@@ -12,6 +15,8 @@ import { networkNameResolver } from "../../../../client/queries/network-names.ts
 import type { ServiceAction } from "../../../api/actions.ts";
 import type { Draft } from "../handler.ts";
 import { describeTasks } from "../task-plan.ts";
+import { type Change, type ResolvedAction, changeIn } from "./resolve.ts";
+import { describeRoute, withRoute } from "./route.ts";
 
 const RELEASED =
   "This also continues the update that is on hold. The remaining tasks get its changes, unless this plan replaces them:";
@@ -27,18 +32,39 @@ const NOTES: Readonly<Partial<Record<ServiceAction["kind"], string>>> = {
 /** `planned` is undefined for an operation without a plan. */
 export async function describeChange(
   client: OperationClient,
-  action: ServiceAction,
+  action: ResolvedAction,
   planned: TaskPlan | undefined,
 ): Promise<Draft> {
   const note = noteOf(action);
   // A job's plan has no tasks of its next run.
   const isChange = action.kind !== "run" && (planned?.differences.length ?? 0) > 0;
-  const released = await releasedChanges(client, action, isChange);
+  const service = await currentService(client, action.service);
+  const change = changeIn(action);
+  const released = releases(service, change, isChange) ? concealed(await heldChanges(client, service)) : [];
   if (planned === undefined) return { note, changes: released };
   const found = describeTasks(planned);
-  const warnings = released.length > 0 ? [[RELEASED, ...released].join("\n"), ...found.warnings] : found.warnings;
+  const route = change.kind === "route" && isChange ? describeRoute(service, change) : undefined;
+  const stack = service.spec.labels[STACK_LABEL];
+  const isUndone = stack !== undefined && isChange && action.kind !== "restart";
+  const warnings = [
+    ...(released.length > 0 ? [[RELEASED, ...released].join("\n")] : []),
+    ...(route?.warnings ?? []),
+    ...found.warnings,
+    ...(isUndone ? [`The next deploy of stack ${stack} undoes this change, unless the stack file has it too.`] : []),
+  ];
   const summary = (isChange ? "" : "No settings change. ") + found.summary;
-  return { ...(action.kind !== "run" && { ...found, summary }), note, warnings, dependsOn: released };
+  return {
+    ...(action.kind !== "run" && { ...found, changes: concealed(found.changes), summary }),
+    note,
+    ...route,
+    warnings,
+    dependsOn: released,
+  };
+}
+
+/** Variables often hold passwords. */
+function concealed(differences: readonly string[]): readonly string[] {
+  return differences.map((line) => line.replace(/^(. task\.container\.env(?:\[.*?\])?): .*/s, "$1: ••••••"));
 }
 
 function noteOf(action: ServiceAction): string {
@@ -49,30 +75,22 @@ function noteOf(action: ServiceAction): string {
 
 /**
  * Describes an update that is paused or waits for a promotion. A plan compares with the stored specification, so it
- * lacks this update's changes although the action may spread them to all tasks. Returns the changes of the held update
- * that the action lets continue. `isChange` is false if it changes no setting.
+ * lacks this update's changes although the action may spread them to all tasks.
  */
-async function releasedChanges(
-  client: OperationClient,
-  action: ServiceAction,
-  isChange: boolean,
-): Promise<readonly string[]> {
-  const service = await currentService(client, action.service);
+async function heldChanges(client: OperationClient, service: NormalizedService): Promise<readonly string[]> {
   const { previousSpec, spec, updateStatus } = service;
   const before = isRollback(updateStatus) ? previousSpec : workingSpecOf(service);
   if (before === undefined || !isUpdateHeld(updateStatus)) return [];
-  if (!releases(action, { isChange, hasCanary: (updateStatus?.canary ?? 0) > 0 })) return [];
   const named = await networkNameResolver(client);
   return specDifferences(named(before), named(spec));
 }
 
-function releases(
-  action: ServiceAction,
-  { hasCanary, isChange }: Readonly<Record<"hasCanary" | "isChange", boolean>>,
-): boolean {
+/** Whether the action would let a held update continue. `isChange` is false if it changes no setting. */
+function releases({ spec, updateStatus }: NormalizedService, action: Change, isChange: boolean): boolean {
   if (action.kind === "promote" || action.kind === "resume") return true;
   if (action.kind === "pause" || action.kind === "rollback") return false;
   // Submitting the same specification again resumes a paused update.
-  if (!isChange) return !hasCanary;
-  return action.kind !== "scale" && (action.kind !== "image" || action.canary === "");
+  if (!isChange) return (updateStatus?.canary ?? 0) === 0;
+  if (action.kind === "route") return !sameRouteTargets(spec, withRoute(spec, action));
+  return action.kind !== "scale" && action.kind !== "autoscale" && (action.kind !== "image" || action.canary === "");
 }

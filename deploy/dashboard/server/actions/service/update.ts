@@ -2,6 +2,7 @@
 
 import { errorText, invalid, isSwarmError } from "../../../../../proto/base/errors.ts";
 import { parseBytes, parseCpus } from "../../../../../proto/base/units.ts";
+import { parseAutoscale } from "../../../../../proto/fields/autoscale.ts";
 import { CONTAINER } from "../../../../../proto/fields/container.ts";
 import { LIMITS, RESERVATIONS } from "../../../../../proto/fields/resources.ts";
 import { parseCanary, parsePidsLimit, parseReplicas } from "../../../../../proto/fields/text-forms.ts";
@@ -11,6 +12,8 @@ import { withMemoryLimit } from "../../../../../proto/model/task/swap.ts";
 import { invalidFlagText } from "../../../../client/errors.ts";
 import type { UpdateRequest } from "../../../../client/operations/service/update.ts";
 import type { Limit, ServiceEdit } from "../../../api/actions.ts";
+import type { Completed } from "./resolve.ts";
+import { withRoute } from "./route.ts";
 
 export const LIMIT_SETTERS: Readonly<Record<Limit, (spec: Spec, text: string) => Spec>> = {
   "limit-cpu": (spec, text) => LIMITS.set(spec, { nanoCpus: parseCpus(text) }),
@@ -20,10 +23,17 @@ export const LIMIT_SETTERS: Readonly<Record<Limit, (spec: Spec, text: string) =>
   "reserve-memory": (spec, text) => RESERVATIONS.set(spec, { memoryBytes: parseBytes(text) }),
 };
 
-export function updateOf(change: ServiceEdit, warn: (text: string) => void): Omit<UpdateRequest, "ref"> {
+export function updateOf(change: ServiceEdit | Completed, warn: (text: string) => void): Omit<UpdateRequest, "ref"> {
   switch (change.kind) {
     case "scale":
-      return { replicas: parseFlag("replicas", change.replicas, parseReplicas) };
+      return {
+        replicas: parseFlag("replicas", change.replicas, parseReplicas),
+        ...(change.endsAutoscaling === true && withPolicy("none")),
+      };
+    case "autoscale":
+      return withPolicy(change.policy);
+    case "route":
+      return { edit: (spec) => withRoute(spec, change) };
     case "image":
       return { image: change.image, canary: change.canary === "" ? undefined : parseCanary(change.canary) };
     case "env":
@@ -34,6 +44,11 @@ export function updateOf(change: ServiceEdit, warn: (text: string) => void): Omi
     case "run":
       return { force: true };
   }
+}
+
+function withPolicy(policy: string): Pick<UpdateRequest, "edit"> {
+  const autoscale = parseFlag("autoscale", policy, (text) => parseAutoscale(text, "--autoscale"));
+  return { edit: (spec) => ({ ...spec, autoscale }) };
 }
 
 function withVariables(spec: Spec, change: ServiceEdit & { kind: "env" }, warn: (text: string) => void): Spec {

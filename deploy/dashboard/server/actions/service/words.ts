@@ -1,18 +1,27 @@
 // The subcommand and flags for a change of a service.
 
 import { never } from "../../../../../proto/base/assert.ts";
-import type { ServiceChange } from "../../../api/actions.ts";
+import type { Change } from "./resolve.ts";
+import { routeFlags } from "./route.ts";
 
-export function serviceWords(change: ServiceChange): readonly string[] {
+export function serviceWords(change: Change): readonly string[] {
   switch (change.kind) {
     case "scale":
-      return ["update", `--replicas=${change.replicas}`];
+      return [
+        "update",
+        ...(change.endsAutoscaling === true ? ["--autoscale=none"] : []),
+        `--replicas=${change.replicas}`,
+      ];
+    case "autoscale":
+      return ["update", `--autoscale=${change.policy}`];
+    case "route":
+      return ["update", ...routeFlags(change)];
     case "image":
       return ["update", `--image=${change.image}`, ...(change.canary === "" ? [] : [`--canary=${change.canary}`])];
     case "env":
       return [
         "update",
-        ...change.set.map(([name, value]) => `--env-add=${name}=${value}`),
+        ...change.set.map(([name]) => `--env-add=${name}`),
         ...change.remove.map((name) => `--env-rm=${name}`),
       ];
     case "limits":

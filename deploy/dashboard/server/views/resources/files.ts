@@ -1,12 +1,15 @@
-// Secrets and configs with their users. Only metadata is copied, never the content.
+// Secrets and configs with their users.
 
 import { notFound } from "../../../../../proto/base/errors.ts";
-import type { NormalizedService } from "../../../../../proto/model/objects.ts";
+import { type NormalizedService, normalizeFile } from "../../../../../proto/model/objects.ts";
 import { FILE_KINDS, FILE_KIND_NAMES, targetPath } from "../../../../../proto/model/secrets/files.ts";
+import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { specStillNeeded } from "../../../../../proto/model/service/working-spec.ts";
 import { wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { labelTexts } from "../../../../client/describe/labels.ts";
+import type { ConfigContent } from "../../../api/files.ts";
 import type { FileRow, FileUse, FileVersionRow } from "../../../api/resources.ts";
+import { textOf } from "../../actions/file/content.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";
 import { byName } from "../../../api/order.ts";
@@ -20,6 +23,7 @@ export function fileRows(snapshot: Snapshot): readonly FileRow[] {
     [...snapshot[`${kind}s`].values()].map(({ current, id, meta, spec }) => ({
       id,
       kind,
+      stack: spec.labels[STACK_LABEL] ?? "",
       name: spec.name,
       version: current,
       updatedAtMs: meta.updatedAtMs,
@@ -58,4 +62,14 @@ export async function fileVersions(
   if (kind === undefined) throw notFound(`secret or config ${id} not found`);
   const { versions } = await control.getFile({ kind: FILE_KINDS[kind], ref: id }, { signal });
   return versions.map(({ createdAtMs, number }) => ({ number, createdAtMs })).reverse();
+}
+
+export async function configContent({ control, signal }: ViewContext, id: string): Promise<ConfigContent> {
+  const { data, file } = await control.getFile({ kind: FILE_KINDS.config, ref: id }, { signal });
+  const { current: version, spec } = normalizeFile(file);
+  const text = textOf(data);
+  const endings = new Set(text?.match(/\r\n?|\n/g));
+  const mixed = endings.size > 1 || endings.has("\r") ? "The editor would change its line endings." : "";
+  const obstacle = text === undefined ? `Its ${data.length} bytes are not UTF-8 text.` : mixed;
+  return { version, isTemplate: spec.templateDriver !== "", text, obstacle };
 }

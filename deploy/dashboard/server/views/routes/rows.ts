@@ -10,6 +10,7 @@ import type { NormalizedService } from "../../../../../proto/model/objects.ts";
 import { hostProblem, pathProblem } from "../../../../../proto/model/routes/hosts.ts";
 import { isRedirect, routesOf, siteName } from "../../../../../proto/model/routes/routes.ts";
 import { routeOptions } from "../../../../../proto/model/routes/text.ts";
+import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { type Routing, type Site, errorOf, hasTasks, isReady } from "../../../../client/queries/routes.ts";
 import type { Status } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
@@ -29,10 +30,14 @@ const STATES: Readonly<Partial<Record<State, Status>>> = {
   [State.EXPIRED]: { tone: "error", label: "Expired" },
 };
 
-export function currentRoutes({ routers, sites }: Routing): RouteList {
+export function currentRoutes(
+  { routers, sites }: Routing,
+  services?: ReadonlyMap<string, NormalizedService>,
+): RouteList {
   const rows = sites.map((site): RouteRow => ({
     ...storedRow(site.route.config, { host: site.certificate.host, service: site.route.serviceName }),
     url: linkOf(site),
+    editable: editableOf(site, services?.get(site.route.serviceId)),
     status: siteStatus(site, routers),
     certificate: certificateInfo(site.certificate),
   }));
@@ -63,6 +68,10 @@ export function certificateInfo({ expiresAtMs, message, source, state }: Certifi
     expiresAtMs,
     reason: message,
   };
+}
+
+function editableOf({ route }: Site, service: NormalizedService | undefined): RouteRow["editable"] {
+  return service && { stack: service.spec.labels[STACK_LABEL] ?? "", isInMaintenance: route.maintenance === true };
 }
 
 function limited(rows: RouteRow[]): RouteList {

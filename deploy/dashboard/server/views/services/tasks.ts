@@ -1,6 +1,7 @@
 // Lists the current task of each slot of a service and the earlier tasks of one slot, and explains why tasks wait.
 
-import { type NormalizedService, normalizeTask } from "../../../../../proto/model/objects.ts";
+import { type NormalizedNode, type NormalizedService, normalizeTask } from "../../../../../proto/model/objects.ts";
+import { meetsConstraint, parseConstraint } from "../../../../../proto/model/service/constraint.ts";
 import { isFailed } from "../../../../../proto/model/task/state.ts";
 import { matches } from "../../../api/search.ts";
 import type { Explanation, ServiceTasks } from "../../../api/services.ts";
@@ -57,7 +58,15 @@ export async function explainWaiting(
             nodeId,
             node: hostname,
             rejections: refusals,
+            missingLabels: missingLabels(snapshot.nodes.get(nodeId), task.spec?.placement?.constraints),
           })),
         },
   );
+}
+
+function missingLabels(node: NormalizedNode | undefined, constraints: readonly string[] = []): [string, string][] {
+  return constraints
+    .map(parseConstraint)
+    .filter((each) => node !== undefined && each.equal && !meetsConstraint(node, each))
+    .flatMap(({ subject, value }) => (subject.kind === "nodeLabel" ? [[subject.label, value]] : []));
 }

@@ -4,7 +4,7 @@ import { invalid, unavailable } from "../../../../../proto/base/errors.ts";
 import { MergedStream } from "../../../../../proto/base/merge.ts";
 import { Notifier } from "../../../../../proto/base/notifier.ts";
 import { Queue } from "../../../../../proto/base/queue.ts";
-import type { StreamFrame, TerminalSize } from "../../../../../proto/gen/streams.ts";
+import type { ExecOpen, StreamFrame, TerminalSize } from "../../../../../proto/gen/streams.ts";
 import { splitWords } from "../../../../../proto/parse/words.ts";
 import { INPUT_CHUNK_BYTES, INPUT_WINDOW, type TerminalItem, type TerminalStreams } from "../../../api/terminal.ts";
 import type { StreamContext } from "../../handlers.ts";
@@ -27,7 +27,7 @@ export async function* streamTerminal(
 }
 
 export interface TerminalRelay {
-  readonly open: StreamFrame;
+  readonly open?: StreamFrame;
   readonly input: AsyncIterable<unknown>;
   readonly exec: (frames: AsyncIterable<StreamFrame>) => AsyncIterable<StreamFrame>;
 }
@@ -55,7 +55,7 @@ export async function* relayTerminal(
     yield* [];
   }
   async function* frames(): AsyncGenerator<StreamFrame> {
-    yield open;
+    if (open !== undefined) yield open;
     for await (const frame of queued) {
       inputs += 1;
       taken.raise();
@@ -97,10 +97,15 @@ export async function* relayTerminal(
   }
 }
 
-export function openFrame({ columns, command = "", rows, task = "", user = "" }: TerminalParams): StreamFrame {
+export function openFrame(params: TerminalParams): StreamFrame {
+  const kind = { $case: "exec", value: execOf(params) } as const;
+  return { frame: { $case: "open", value: { taskId: params.task ?? "", kind } } };
+}
+
+export function execOf({ columns, command = "", rows, user = "" }: TerminalParams): ExecOpen {
   if (command.length > COMMAND_LENGTH_MAX)
     throw invalid(`invalid command: it is longer than ${COMMAND_LENGTH_MAX} characters`);
-  const exec = {
+  return {
     args: splitWords(command),
     env: ["TERM=xterm-256color"],
     dir: "",
@@ -110,7 +115,6 @@ export function openFrame({ columns, command = "", rows, task = "", user = "" }:
     size: sizeOf({ columns: Number(columns), rows: Number(rows) }),
     privileged: false,
   };
-  return { frame: { $case: "open", value: { taskId: task, kind: { $case: "exec", value: exec } } } };
 }
 
 /** Returns a frame for the task, or the number of bytes that the page has drawn. */

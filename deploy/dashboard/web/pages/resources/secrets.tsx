@@ -1,7 +1,8 @@
-// Secrets and configs with their versions and users. The page never receives their content.
+// Secrets and configs with their versions and users.
 
 import type { VNode } from "preact";
 import type { FileRow, FileUse } from "../../../api/resources.ts";
+import { CreateFileButton, SetFileButton } from "../../actions/files.tsx";
 import { useView } from "../../connection/calls.ts";
 import { Link, pathOf, usePastTime, useQuery } from "../../router.tsx";
 import { Filter, Search, matches } from "../../ui/filters.tsx";
@@ -14,11 +15,15 @@ import { Time } from "../../ui/time.tsx";
 import { Tags } from "./lists.tsx";
 
 const COLUMNS: readonly Column<FileRow>[] = [
-  { title: "Name", cell: ({ name }) => name },
+  {
+    title: "Name",
+    cell: ({ kind, name }) => (kind === "config" ? <Link to={pathOf("secrets", "configs", name)}>{name}</Link> : name),
+  },
   { title: "Version", class: "nowrap", cell: (file) => <Version {...file} /> },
   { title: "Used by", class: "wide", cell: ({ uses }) => <Uses uses={uses} /> },
   { title: "Updated", class: "nowrap", cell: ({ updatedAtMs }) => <Time atMs={updatedAtMs} /> },
   { title: "Labels", cell: ({ labels }) => <Tags texts={labels} /> },
+  { title: "Actions", cell: (file) => <SetFileButton class="small" file={file} /> },
 ];
 
 export function SecretsPage(): VNode {
@@ -40,7 +45,7 @@ export function SecretsPage(): VNode {
             ["unused", "Unused"],
           ]}
         />
-        <span class="muted">The dashboard never shows their content.</span>
+        <span class="muted">A secret's value can be replaced, but never read.</span>
       </div>
       <Loaded view={view}>
         {(files) =>
@@ -53,7 +58,7 @@ export function SecretsPage(): VNode {
             const all = files.filter((file) => file.kind === kind);
             const none = <Empty icon="secret" title={`No ${kind}s`} command={`tsswarm ${kind} create NAME FILE`} />;
             return (
-              <Card key={kind} title={title} isFlush>
+              <Card key={kind} title={title} actions={<CreateFileButton noun={kind} />} isFlush>
                 <Table
                   label={title}
                   columns={COLUMNS}
@@ -70,7 +75,7 @@ export function SecretsPage(): VNode {
   );
 }
 
-function Uses({ uses }: { readonly uses: readonly FileUse[] }): VNode {
+export function Uses({ uses }: { readonly uses: readonly FileUse[] }): VNode {
   if (uses.length === 0) return <Badge tone="neutral" label="Unused" />;
   return (
     <ul class="resource-lines">

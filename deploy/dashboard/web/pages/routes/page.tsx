@@ -60,7 +60,7 @@ function NoRoutes({ service }: { readonly service: string }): VNode {
       title="No routes"
       command={`tsswarm service update --route-add shop.example.com:8080 ${service}`}
     >
-      A route sends the HTTP and HTTPS requests for a host name to a service.
+      A route sends the HTTP and HTTPS requests for a host name to a service. Add one in the service's Edit menu.
     </Empty>
   );
 }

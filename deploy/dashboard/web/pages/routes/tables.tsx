@@ -3,6 +3,7 @@
 import "./routes.css";
 import type { ComponentChildren, VNode } from "preact";
 import type { CertificateInfo, RouteRow, RouterRow } from "../../../api/routes.ts";
+import { RouteMenu } from "../../actions/routes.tsx";
 import { Link, pathOf } from "../../router.tsx";
 import { Card } from "../../ui/layout.tsx";
 import { Empty } from "../../ui/states.tsx";
@@ -39,6 +40,10 @@ const PORT: Column<RouteRow> = { title: "Port", class: "nowrap", cell: ({ port }
 const STATE: readonly Column<RouteRow>[] = [
   { title: "Status", cell: ({ status }) => status && <Badge {...status} /> },
   { title: "Certificate", class: "wide", cell: ({ certificate }) => certificate && <Certificate {...certificate} /> },
+  {
+    title: "Actions",
+    cell: ({ editable, name, service }) => editable && <RouteMenu {...editable} route={name} service={service} />,
+  },
 ];
 const ROUTER_COLUMNS: readonly Column<RouterRow>[] = [
   { title: "Node", cell: ({ node, nodeId }) => <Link to={pathOf("nodes", nodeId)}>{node}</Link> },

@@ -16,6 +16,7 @@ import { Card, Page, Tabs } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { Badge } from "../../ui/status.tsx";
 import { ServiceRoutes } from "../routes/page.tsx";
+import { ShellTab } from "../task/terminal/tab.tsx";
 import { Revisions } from "./revisions.tsx";
 import { useMine } from "../stacks/mine.tsx";
 import { Scaling } from "./scaling.tsx";
@@ -32,6 +33,7 @@ const TABS = [
   ["routes", "Routes"],
   ["scaling", "Scaling"],
   ["revisions", "Revisions"],
+  ["shell", "Shell"],
   ["settings", "Settings"],
 ] as const;
 const MODES = [
@@ -155,9 +157,11 @@ function Tab({ service, tab }: { readonly service: ServiceSummary; readonly tab:
     case "routes":
       return <ServiceRoutes service={service.name} />;
     case "scaling":
-      return <Scaling service={service.name} />;
+      return <Scaling service={service.name} stack={service.stack} />;
     case "revisions":
       return <Revisions service={service} />;
+    case "shell":
+      return <ShellTab service={service.name} stack={service.stack} />;
     case "settings":
       return <Settings service={service.id} />;
     default:

@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import type { TimelineEvent } from "../../../api/timeline.ts";
+import { EditButton } from "../../actions/buttons.tsx";
 import { useView } from "../../connection/calls.ts";
 import { usePastTime } from "../../router.tsx";
 import { Card, Properties } from "../../ui/layout.tsx";
@@ -20,13 +21,18 @@ const COLUMNS: readonly Column<TimelineEvent>[] = [
   { title: "Reason", class: "wide", cell: ({ reason }) => reason },
 ];
 
-export function Scaling({ service }: { readonly service: string }): VNode {
+export function Scaling({ service, stack }: Readonly<Record<"service" | "stack", string>>): VNode {
   const view = useView("serviceScaling", { service });
   return (
     <Loaded view={view}>
       {(scaling) => (
         <>
-          <Card title="Autoscaling">
+          <Card
+            title="Autoscaling"
+            actions={
+              scaling && <EditButton class="small" kind="scale" label="Change" service={service} stack={stack} />
+            }
+          >
             {scaling === null ? (
               <Empty icon="service" title="This service does not autoscale" />
             ) : (

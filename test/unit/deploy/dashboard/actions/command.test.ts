@@ -28,7 +28,7 @@ test("each action has its command", () => {
     [{ kind: "scale", service, replicas: "3" }, "service update --replicas=3 web"],
     [{ kind: "image", service, image: "a/b:2", canary: "" }, "service update --image=a/b:2 web"],
     [{ kind: "image", service, image: "b", canary: "1" }, "service update --image=b --canary=1 web"],
-    [{ kind: "env", service, set: [["A", ""]], remove: ["B"] }, "service update --env-add=A= --env-rm=B web"],
+    [{ kind: "env", service, set: [], remove: ["B"] }, "service update --env-rm=B web"],
     [
       { kind: "limits", service, limits: { "limit-cpu": "", "reserve-memory": "1g" } },
       "service update --limit-cpu=0 --reserve-memory=1g web",
@@ -46,6 +46,10 @@ test("each action has its command", () => {
     [{ ...DEPLOY, stack: "--build" }, "stack deploy --compose-file=- -- --build < stack.yml"],
   ];
   for (const [action, expected] of cases) assert.equal(lineOf(action), `tsswarm ${expected}`);
+  assert.equal(
+    lineOf({ kind: "env", service, set: [["A", "password"]], remove: [] }),
+    'A="${A?}" tsswarm service update --env-add=A web',
+  );
   assert.match(
     lineOf({ ...DEPLOY, variables: "# note\nA=1\r\n\nB=x y" }),
     /^A="\$\{A\?\}" B="\$\{B\?\}" tsswarm stack /,

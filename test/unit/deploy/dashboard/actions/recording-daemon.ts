@@ -1,18 +1,27 @@
 // A fake daemon that records its requests. It accepts every change and denies every watch, which ends an operation.
 
 import type { DaemonClient } from "../../../../../deploy/client/client.ts";
+import { withChecks } from "../../../../../deploy/client/compatibility.ts";
 import type { Action, ActionItem } from "../../../../../deploy/dashboard/api/actions.ts";
 import { serveAction } from "../../../../../deploy/dashboard/server/actions/serve.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { ControlService } from "../../../../../proto/gen/control.ts";
 import { LocalService } from "../../../../../proto/gen/local.ts";
-import { Node, Service } from "../../../../../proto/gen/objects.ts";
+import { Node, Service, StoredFile } from "../../../../../proto/gen/objects.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
+import { parseRoute } from "../../../../../proto/model/routes/text.ts";
 import type { Client, Method } from "../../../../../proto/rpc/methods.ts";
 
 const SPEC = {
   name: "web",
   mode: { $case: "replicated", value: { replicas: 2 } },
+  autoscale: { min: 1, max: 4, memoryBytes: 123_456_789, downDelayMs: 90_000 },
+  routes: {
+    routes: [
+      "a.test:80,host=b.test,tls=internal,basic-auth=users,compress",
+      "c.test:80,request-header=x-token:hunter2,forward-auth=auth:80/?key=hunter2",
+    ].map(parseRoute),
+  },
   task: {
     container: { image: "web:1", env: ["A=1", "B=2", "BARE", "C=3"] },
     limits: { nanoCpus: 1e9, memoryBytes: 2 ** 26, memorySwapBytes: 2 ** 27, pids: 9 },
@@ -26,6 +35,7 @@ const RESPONSES: Readonly<Record<string, object>> = {
   updateService: { service },
   steerUpdate: service,
   listRevisions: { revisions: [{ number: 4, spec: service.spec }] },
+  getFile: { file: StoredFile.create({ id: "f1", current: 1, spec: { name: "key" } }) },
   getNode: node,
   updateNode: node,
 };
@@ -45,7 +55,7 @@ export class RecordingDaemon {
     }: { env?: Record<string, string> | undefined; token?: string; typedName?: string } = {},
   ): Promise<ActionItem[]> {
     const client = {
-      control: () => Promise.resolve(this.control),
+      control: () => Promise.resolve(withChecks(this.control, () => Promise.resolve(this.local))),
       local: () => Promise.resolve(this.local),
     } as DaemonClient;
     const caller = { client, env, signal: new AbortController().signal };

@@ -16,11 +16,9 @@ export type ExecEvent =
   | Extract<TerminalItem, { readonly type: "started" | "exit" | "failed" }>
   | { readonly type: "error"; readonly error: Failure };
 
-export interface ExecOptions {
-  readonly task: string;
-  readonly command: string;
-  readonly user: string;
-}
+/** A running task, or a service that gets a one-off task. */
+export type ExecTarget = { readonly task: string } | { readonly service: string };
+export type ExecOptions = ExecTarget & { readonly command: string; readonly user: string };
 
 /** Returns a function that disconnects. */
 export function startExec(terminal: Terminal, options: ExecOptions, onEvent: (event: ExecEvent) => void): () => void {
@@ -67,7 +65,7 @@ export function startExec(terminal: Terminal, options: ExecOptions, onEvent: (ev
   };
 
   const call = openStream(
-    "terminal",
+    "task" in options ? "terminal" : "shell",
     { ...options, columns: String(terminal.cols), rows: String(terminal.rows) },
     { onItem, onEnd: (error) => error && finish({ type: "error", error }) },
   );

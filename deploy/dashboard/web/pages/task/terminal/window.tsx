@@ -57,6 +57,12 @@ export function TerminalWindow({ onClose, options }: TerminalWindowProps): VNode
   return (
     <>
       {state.type === "error" && <ErrorNotice error={state.error} />}
+      {state.type === "started" &&
+        state.warnings?.map((text) => (
+          <Notice key={text} tone="warning">
+            {text.replace(/^WARNING: /, "")}
+          </Notice>
+        ))}
       {state.type === "failed" && (
         <Notice tone="error" title="The command could not run">
           {state.message}

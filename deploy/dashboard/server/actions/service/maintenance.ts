@@ -1,0 +1,39 @@
+// Turns a route's maintenance on or off.
+
+import { ROUTE_MAINTENANCE } from "../../../../../proto/model/routes/features.ts";
+import { optionFile, siteNames } from "../../../../../proto/model/routes/routes.ts";
+import { requireFeature } from "../../../../client/compatibility.ts";
+import { setRouteMaintenance } from "../../../../client/operations/route/maintenance.ts";
+import { currentService } from "../../../../client/operations/service/change.ts";
+import type { MaintenanceAction } from "../../../api/actions.ts";
+import { text } from "../fields.ts";
+import type { ActionHandler } from "../handler.ts";
+import { readService } from "../target.ts";
+import { requireRoute } from "./route.ts";
+
+export const MAINTENANCE: ActionHandler<MaintenanceAction> = {
+  writes: ["setRouteMaintenance"],
+  parse: ({ enabled, route, service }) => ({
+    kind: "maintenance",
+    service: text(service, "service"),
+    route: text(route, "route"),
+    enabled: enabled === true,
+  }),
+  read: readService,
+  command: ({ enabled, route }) => ({ words: ["route", "maintenance", enabled ? "on" : "off"], target: route }),
+  plan: async ({ client }, { enabled, route, service }) => {
+    const found = requireRoute((await currentService(client, service)).spec, route);
+    const page = optionFile(found, "config");
+    return {
+      note: enabled
+        ? `Requests get status 503${page && ` and the page ${page}`}. The tasks keep running. It lasts through deploys, until you turn it off.`
+        : "Requests are served again.",
+      changes: siteNames(found).map((site) => `~ route ${site}: maintenance ${enabled ? "on" : "off"}`),
+    };
+  },
+  run: async ({ client, print }, { enabled, route: ref }) => {
+    await requireFeature(client, ROUTE_MAINTENANCE);
+    await setRouteMaintenance(client, { ref, enabled }, ({ message }) => print(message));
+    return { kind: "done" };
+  },
+};
