@@ -8,6 +8,7 @@ import { RepositoryActivity } from "../../../manager/control/backups/maintenance
 import { type ControlDeps, createControl } from "../../../manager/control/create-control.ts";
 import { BackupWorker } from "../../../manager/leader/backup-worker.ts";
 import { deployerControl } from "../../../manager/users/deployer/control.ts";
+import { restrictReads } from "../../../manager/users/view/control.ts";
 import { printSeriesTag, repositoryForRun } from "../../../manager/volumes/backups/series.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
@@ -104,11 +105,18 @@ export class BackupCluster extends EpochCluster {
     }
   }
 
+  /** The API of an admin, or of the deployer of `stack`. */
+  controlOf(stack?: string): ReturnType<typeof clientOf> {
+    const admin = createControl(this.deps);
+    if (stack === undefined) return clientOf(admin);
+    const spec = { name: "ci", role: UserRole.DEPLOYER, stacks: [stack] as readonly string[] };
+    const user = normalizeUser(User.fromPartial({ id: "u1", spec: { ...this.view.users.get("u1")?.spec, ...spec } }));
+    return clientOf({ ...deployerControl(this.deps, user), watch: restrictReads(admin, this.deps, user).watch });
+  }
+
   /** Runs `tsswarm volume ...` as an admin, or as the deployer of `stack`. Standard input holds a secret. */
   async cli(line: string, stack?: string): Promise<CommandOutcome> {
-    const spec = { name: "ci", role: UserRole.DEPLOYER, stacks: [stack ?? ""] as readonly string[] };
-    const user = normalizeUser(User.fromPartial({ id: "u1", spec: { ...this.view.users.get("u1")?.spec, ...spec } }));
-    const control = clientOf(stack === undefined ? createControl(this.deps) : deployerControl(this.deps, user));
+    const control = this.controlOf(stack);
     const ended: CommandOutcome[] = [];
     const running = runCommand(["volume", ...line.split(" ")], {
       control: {

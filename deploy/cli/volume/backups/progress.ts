@@ -1,10 +1,9 @@
 // Prints the progress of a backup or a restore, and names its subject.
 
 import { invalid } from "../../../../proto/base/errors.ts";
-import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import type { OnProgress } from "../../../client/operation.ts";
-import type { JobProgress } from "../../../client/operations/volume/backup.ts";
+import { type JobProgress, jobLine } from "../../../client/operations/volume/backup.ts";
 import { type Context, warn } from "../../context.ts";
 import { printing } from "../../progress.ts";
 
@@ -18,17 +17,12 @@ export function jobPrinter(context: Context, { quiet = false }: { quiet?: boolea
       warn(context, "The operation continues in the background.");
       return;
     }
-    const line = lineOf(event);
+    const line = jobLine(event);
     const isEarly = event.waiting === "" && context.now() < shown.atMs + LINE_INTERVAL_MS;
     if (quiet || line === "" || line === shown.line || isEarly) return;
     shown = { line, atMs: context.now() };
     warn(context, line);
   });
-}
-
-function lineOf({ doneBytes, totalBytes, waiting }: Extract<JobProgress, { kind: "job" }>): string {
-  if (waiting !== "") return `Waiting: ${waiting}`;
-  return totalBytes === 0 ? "" : `${printDecimalBytes(doneBytes)} of ${printDecimalBytes(totalBytes)}`;
 }
 
 /** The API's name for what a command is about: a volume, "" for the cluster's state, or undefined for neither. */

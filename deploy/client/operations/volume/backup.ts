@@ -1,6 +1,7 @@
 // Backs up a volume, maintains a destination, and follows the jobs that use one.
 
 import { type SwarmError, hasReason, preconditionError } from "../../../../proto/base/errors.ts";
+import { printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { BackupProgress } from "../../../../proto/gen/backup-control.ts";
 import type { MaintenanceProgress, MaintenanceRequest } from "../../../../proto/gen/backup-maintenance.ts";
 import { BackupState } from "../../../../proto/gen/backups.ts";
@@ -28,6 +29,12 @@ export type JobProgress =
   | ({ readonly kind: "job" } & Pick<BackupProgress, "doneBytes" | "totalBytes" | "waiting">)
   /** The wait is about to fail, but the job continues. */
   | { readonly kind: "detached" };
+
+/** Empty if there is nothing to report. */
+export function jobLine({ doneBytes, totalBytes, waiting }: Extract<JobProgress, { kind: "job" }>): string {
+  if (waiting !== "") return `Waiting: ${waiting}`;
+  return totalBytes === 0 ? "" : `${printDecimalBytes(doneBytes)} of ${printDecimalBytes(totalBytes)}`;
+}
 
 export async function backupVolume(
   client: OperationClient,

@@ -10,6 +10,7 @@ import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
 import { nodeRef } from "../node/ref.ts";
 import { type JobProgress, followJob } from "./backup.ts";
+import { untilRestarted } from "./restarted.ts";
 
 type Backups = BackupChoices["backups"];
 
@@ -17,7 +18,7 @@ export interface RestoreSettings {
   /** The destination. The default is any. */
   readonly from?: string;
   readonly overwrite?: boolean;
-  /** Stops the tasks that use the volume, and starts them again afterwards. */
+  /** Stops the tasks that use the volume, and waits until they run again afterwards. */
   readonly stop?: boolean;
   readonly detach?: boolean;
 }
@@ -59,7 +60,9 @@ export async function restoreVolume(
     response = await control.restoreVolume({ ...request, backupRef: chosen.id, destination: chosen.destination }, call);
   }
   announce(response, onProgress);
-  if (settings.detach !== true) await untilRestored(client, response, onProgress);
+  if (settings.detach === true) return;
+  const restored = await untilRestored(client, response, onProgress);
+  if (stop === true) await untilRestarted(client, restored, onProgress);
 }
 
 /** Restores a stack's volumes, or every volume. One that fails does not stop the others. */
@@ -81,15 +84,19 @@ export async function restoreVolumes(
     else announce(each, onProgress);
   }
   const failed = volumes.filter(({ error }) => error !== "");
+  const restored: VolumeRestore[] = [];
   for (const each of volumes) {
     if (each.restore === undefined || settings.detach === true) continue;
-    await untilRestored(client, each, onProgress).catch((error: unknown) => {
+    try {
+      restored.push(await untilRestored(client, each, onProgress));
+    } catch (error) {
       if (!isSwarmError(error, "FailedPrecondition")) throw error;
       onProgress({ kind: "failed", volume: each.volume, message: error.message });
       failed.push(each);
-    });
+    }
   }
   if (failed.length > 0) throw preconditionError(`not restored: ${failed.map(({ volume }) => volume).join(", ")}`);
+  if (stop) for (const each of restored) await untilRestarted(client, each, onProgress);
 }
 
 function announce(response: RestoreVolumeResponse, onProgress: OnProgress<RestoreProgress>): void {
@@ -101,12 +108,13 @@ async function untilRestored(
   client: OperationClient,
   { restore = VolumeRestore.create() }: RestoreVolumeResponse,
   onProgress: OnProgress<RestoreProgress>,
-): Promise<void> {
+): Promise<VolumeRestore> {
   const ended = await followRestore(client, restore.id, onProgress);
   if (ended.phase !== Phase.COMPLETE)
     throw preconditionError(`the restore of volume ${restore.volume} failed: ${ended.error}`);
   onProgress({ kind: "restored", restore });
   reportLabeled(onProgress, ended.warnings);
+  return ended;
 }
 
 /** Returns the restore once it has ended. */

@@ -42,6 +42,7 @@ const ROWS: readonly Row[] = [
   ["volume destination prune disk", "fails"],
   ["volume destination unlock disk", "fails"],
   ["volume restore data", "fails"],
+  ["volume restore data --overwrite --stop", "fails", "volume/restarted"],
   ["volume restore --all", "fails"],
   ["volume restore --test data", "fails"],
   ["swarm init --encrypt-data-path", "detaches"],
