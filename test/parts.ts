@@ -159,7 +159,13 @@ export const PARTS: readonly Part[] = [
     coreSetup: "test",
     core: { "http/routes.test.ts": "routes from the CLI, stack files and a deployer" },
   }),
-  suite("dashboard", { setup: "cluster", core: { "dashboard/actions.test.ts": "every action, in a browser" } }),
+  suite("dashboard", {
+    setup: "cluster",
+    core: {
+      "dashboard/actions.test.ts": "every action, in a browser",
+      "dashboard/journey.test.ts": "a deployer restores PostgreSQL in a browser",
+    },
+  }),
   suite("images", {
     variants: () => storageVariants(/./),
     core: { "images/round-trip.test.ts": "digests survive real registries" },

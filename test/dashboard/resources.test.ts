@@ -79,9 +79,9 @@ test("the doctor's matrix shows each direction of a path", async () => {
 test("a volume shows its node, its service and its size", async () => {
   await page.goto("/volumes");
   const volume = row(page, "Volumes", "data");
-  await untilTexts(volume.getByRole("link"), ["w1", "db"]);
-  await row(page, "Backup summary", "data").getByText("No backup").waitFor();
-  await volume.getByText("Home", { exact: true }).waitFor();
+  await untilTexts(volume.getByRole("link"), ["data", "w1", "db"]);
+  await volume.getByText("No backup").waitFor();
+  await volume.getByText("Available", { exact: true }).waitFor();
   await page.getByRole("button", { name: "Measure sizes" }).click();
   await volume.getByText(/^2(\.\d+)?MB$/).waitFor();
   await checkPage(page);
@@ -156,7 +156,8 @@ test("a viewer sees the resources and the timeline, and the daemon's denial of t
     ["/services/db/settings", "Restart policy"],
     ["/services/db/revisions", "Differences"],
     ["/networks/back", "of 253 in use"],
-    ["/volumes", "The data is here"],
+    ["/volumes", "No backup"],
+    ["/volumes/data", "The data is here"],
     ["/secrets", "/run/secrets/password"],
     ["/timeline", "Service db created"],
   ] as const) {

@@ -27,17 +27,18 @@ await lab.create("db", "--mount", `source=rows,target=/data,${SIZED}`, ...WRITER
 await lab.create("web", "--mount", "source=files,target=/data", ...WRITER);
 const browser = await launchBrowser();
 const page = await openPage(browser, (await startDashboardOn(lab, "m1")).link);
-await Promise.all([lab.untilRunning("db", 1), lab.untilRunning("web", 1), page.goto("/volumes")]);
+await Promise.all([lab.untilRunning("db", 1), lab.untilRunning("web", 1), page.goto("/volumes/rows")]);
 
 test("a node lists its engines", async () => {
   assert.match(await lab.run("node", "inspect", "--pretty", "w1"), /Volume Engines:\s+btrfs, restic, rsync\n/);
 });
 
 test("an open page shows a replica and a move as they happen", async () => {
-  await row(page, "Replicas", "rows").getByText("Current").waitFor();
+  await row(page, "Replicas", "Current").waitFor();
+  await page.goto("/volumes/files");
   const home = await lab.run("volume", "ls", "--cluster", "-f", "name=files", "--format", "{{.Node}}");
   await lab.run("volume", "move", "--detach", "files", home.trim() === "m1" ? "w1" : "m1");
-  await row(page, "Moves", "files").getByText("Complete").waitFor();
+  await row(page, "Moves and restores", "Move from").getByText("Complete").waitFor();
 });
 
 test("an open page shows a backup that succeeds and one that fails", async () => {
@@ -47,19 +48,21 @@ test("an open page shows a backup that succeeds and one that fails", async () =>
   const added = await lab.tsswarm("m1", add, { input: "a long enough passphrase\n" });
   assert.equal(added.code, 0, added.stderr);
   await lab.run("volume", "backup", "files");
-  await row(page, "Backups", "files").getByText("Backed up").waitFor();
+  await row(page, "Backup destinations", "disk").getByText("Backed up").waitFor();
+  await page.goto("/volumes/rows");
   await rename(dir, `${dir}-gone`);
   await lab.run("volume", "backup", "--detach", "rows");
-  await row(page, "Backups", "rows").getByText("Failed", { exact: true }).waitFor();
+  await row(page, "Backup destinations", "disk").getByText("Failed", { exact: true }).waitFor();
   await checkPage(page);
 });
 
 test("a viewer sees them too", async () => {
   const viewer = await openViewer(browser, lab);
-  await viewer.goto("/volumes");
-  await row(viewer, "Moves", "files").getByText("Complete").waitFor();
-  await row(viewer, "Replicas", "rows").getByText("Current").waitFor();
-  await row(viewer, "Backups", "rows").getByText("Failed", { exact: true }).waitFor();
+  await viewer.goto("/volumes/files");
+  await row(viewer, "Moves and restores", "Move from").getByText("Complete").waitFor();
+  await viewer.goto("/volumes/rows");
+  await row(viewer, "Replicas", "Current").waitFor();
+  await row(viewer, "Backup destinations", "disk").getByText("Failed", { exact: true }).waitFor();
 });
 
 test("the leader exports the documented metrics", async () => {

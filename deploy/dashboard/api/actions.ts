@@ -4,6 +4,7 @@ import type { Stream, View } from "./common.ts";
 import type { CreateFileAction, SetFileAction } from "./files.ts";
 import type { Failure } from "./protocol.ts";
 import type { StackAction } from "./stack-files.ts";
+import type { VolumeAction } from "./volumes.ts";
 
 export type Limit = "limit-cpu" | "limit-memory" | "limit-pids" | "reserve-cpu" | "reserve-memory";
 export type Variable = readonly [name: string, value: string];
@@ -80,7 +81,8 @@ export type Action =
   | SetFileAction
   | LabelsAction
   | NodeAction
-  | StackAction;
+  | StackAction
+  | VolumeAction;
 
 export interface PlannedTaskRow {
   readonly change: "Keep" | "Create" | "Replace" | "Remove";

@@ -13,6 +13,7 @@ import type { StatusViews } from "./status.ts";
 import type { TaskStreams, TaskViews } from "./task.ts";
 import type { TimelineStreams, TimelineViews } from "./timeline.ts";
 import type { UsageViews } from "./usage.ts";
+import type { VolumeStreams, VolumeViews } from "./volumes.ts";
 
 export type Views = ActionViews &
   NodeViews &
@@ -26,6 +27,12 @@ export type Views = ActionViews &
   StatusViews &
   TaskViews &
   TimelineViews &
-  UsageViews;
+  UsageViews &
+  VolumeViews;
 
-export type Streams = ActionStreams & ResourceStreams & StackFileStreams & TaskStreams & TimelineStreams;
+export type Streams = ActionStreams &
+  ResourceStreams &
+  StackFileStreams &
+  TaskStreams &
+  TimelineStreams &
+  VolumeStreams;

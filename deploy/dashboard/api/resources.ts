@@ -1,8 +1,7 @@
-// The views of networks, volumes, secrets and configs.
+// The views of networks, secrets and configs.
 
 import type { NoParams, Stream, TaskRow, View } from "./common.ts";
 import type { ConfigContent, FileNoun } from "./files.ts";
-import type { VolumeActivity } from "./volumes.ts";
 
 export interface NetworkRow {
   readonly id: string;
@@ -83,23 +82,6 @@ export interface DoctorReport {
   readonly notes: readonly string[];
 }
 
-export interface VolumeRow {
-  readonly name: string;
-  readonly nodeId: string;
-  readonly node: string;
-  /** As in `volume ls --cluster`. */
-  readonly status: string;
-  readonly services: readonly string[];
-  readonly homeOf: readonly string[];
-  /** Absent unless it was measured. */
-  readonly sizeBytes?: number;
-}
-
-export interface VolumeList {
-  readonly copies: readonly VolumeRow[];
-  readonly warnings: readonly string[];
-}
-
 export interface FileUse {
   readonly service: string;
   readonly target: string;
@@ -128,15 +110,12 @@ export interface FileVersionRow {
 export interface ResourceViews {
   readonly networks: View<NoParams, { readonly networks: readonly NetworkRow[]; readonly ports: readonly PortRow[] }>;
   readonly network: View<{ readonly name: string }, NetworkDetail>;
-  readonly volumes: View<NoParams, VolumeList>;
-  readonly volumeActivity: View<NoParams, VolumeActivity>;
   readonly files: View<NoParams, readonly FileRow[]>;
   readonly configContent: View<{ readonly id: string }, ConfigContent>;
   readonly fileVersions: View<{ readonly id: string }, readonly FileVersionRow[]>;
 }
 
-/** Each has one item. They are not views, because they load the nodes and must run only on request. */
+/** It has one item, and is not a view because it loads the nodes and must run only on request. */
 export interface ResourceStreams {
   readonly networkDoctor: Stream<NoParams, DoctorReport>;
-  readonly volumeSizes: Stream<NoParams, VolumeList>;
 }

@@ -14,6 +14,7 @@ import { STACK_VIEWS } from "./views/stacks.ts";
 import { TASK_STREAMS, TASK_VIEWS } from "./views/task.ts";
 import { TIMELINE_STREAMS, TIMELINE_VIEWS } from "./views/timeline.ts";
 import { USAGE_VIEWS } from "./views/usage.ts";
+import { VOLUME_STREAMS, VOLUME_VIEWS } from "./views/volumes.ts";
 
 /** The status view comes from the feed itself, because it must work without the cluster's state. */
 export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
@@ -29,6 +30,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...TASK_VIEWS,
   ...TIMELINE_VIEWS,
   ...USAGE_VIEWS,
+  ...VOLUME_VIEWS,
 };
 
 export const STREAMS: StreamHandlers<Streams> = {
@@ -37,4 +39,5 @@ export const STREAMS: StreamHandlers<Streams> = {
   ...STACK_FILE_STREAMS,
   ...TASK_STREAMS,
   ...TIMELINE_STREAMS,
+  ...VOLUME_STREAMS,
 };

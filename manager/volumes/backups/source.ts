@@ -3,12 +3,11 @@
 import { shortList } from "../../../proto/base/text.ts";
 import type { BackupState } from "../../../proto/gen/backups.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
-import { diskStateOf } from "../../../proto/model/volume/epoch.ts";
+import { currentAmong } from "../../../proto/model/volume/current.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { hostOf, isHome } from "../copies.ts";
+import { hostOf } from "../copies.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { whyUnsupported } from "../jobs.ts";
 import { explainBlocked, explainLost } from "../remedies/remedies.ts";
@@ -23,10 +22,7 @@ const NODES_NAMED_MAX = 5;
 
 /** The homes of a volume or, if it has none, the copies that could become one. */
 export function currentCopies(tx: ReadTx, name: string): readonly NormalizedVolumeCopy[] {
-  const copies = tx.volumes.byName(name).toSorted((a, b) => (a.id < b.id ? -1 : 1));
-  if (copies.some(isHome)) return copies.filter(isHome);
-  const usable = copies.filter((copy) => !copy.stale && diskStateOf(copy) === VolumeDisk_State.ACTIVE);
-  return usable.some(({ hasData }) => hasData) ? usable.filter(({ hasData }) => hasData) : usable;
+  return currentAmong(tx.volumes.byName(name).toSorted((a, b) => (a.id < b.id ? -1 : 1)));
 }
 
 /** The current copies, narrowed to the homes of the services that have a schedule. */

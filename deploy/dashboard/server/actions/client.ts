@@ -45,6 +45,8 @@ export function watchedClient(client: DaemonClient, { onStage, pinned, writes }:
         return Reflect.apply(control[name], control, call);
       };
       async function unary(...call: unknown[]): Promise<unknown> {
+        if ((call[0] as { readonly dryRun?: boolean }).dryRun === true)
+          return Reflect.apply(control[name], control, call);
         const response = await send(call);
         reach("accepted");
         return response;

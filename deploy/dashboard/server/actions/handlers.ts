@@ -13,6 +13,10 @@ import { REMOVE_SERVICE } from "./service/remove.ts";
 import { CANCEL_DEPLOY } from "./stack/cancel.ts";
 import { DEPLOY } from "./stack/deploy.ts";
 import { REMOVE_STACK } from "./stack/remove.ts";
+import { VOLUME_BACKUP } from "./volume/backup.ts";
+import { VOLUME_FAILOVER } from "./volume/failover.ts";
+import { VOLUME_MOVE } from "./volume/move.ts";
+import { VOLUME_RESTORE } from "./volume/restore.ts";
 
 export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> = {
   scale: SERVICE_CHANGE,
@@ -33,6 +37,10 @@ export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> =
   "create-file": CREATE_FILE,
   "set-file": SET_FILE,
   labels: LABELS,
+  "volume-backup": VOLUME_BACKUP,
+  "volume-failover": VOLUME_FAILOVER,
+  "volume-move": VOLUME_MOVE,
+  "volume-restore": VOLUME_RESTORE,
   drain: AVAILABILITY,
   activate: AVAILABILITY,
   "cancel-deploy": CANCEL_DEPLOY,

@@ -1,6 +1,6 @@
 // The cluster's objects as one user may see them, by ID.
 
-import type { BackupState } from "../../../../proto/gen/backups.ts";
+import type { BackupState, VolumeRestore } from "../../../../proto/gen/backups.ts";
 import { type StoreChange, StoreChange_Action } from "../../../../proto/gen/control.ts";
 import type { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
 import type { Deployment, StackExpiry } from "../../../../proto/gen/stacks.ts";
@@ -33,6 +33,7 @@ export const WATCHED_KINDS: readonly string[] = [
   "volume",
   "volumeMove",
   "volumeJob",
+  "volumeRestore",
   "backupState",
   "restoreTest",
 ];
@@ -50,6 +51,7 @@ export interface Snapshot {
   readonly volumes: ReadonlyMap<string, VolumeCopy>;
   readonly volumeMoves: ReadonlyMap<string, NormalizedVolumeMove>;
   readonly volumeJobs: ReadonlyMap<string, VolumeJob>;
+  readonly volumeRestores: ReadonlyMap<string, VolumeRestore>;
   readonly backupStates: ReadonlyMap<string, BackupState>;
   readonly restoreTests: ReadonlyMap<string, RestoreTest>;
   tasksOf(serviceId: string): readonly NormalizedTask[];
@@ -96,6 +98,7 @@ export class Replica implements Snapshot {
   readonly volumes: Map<string, VolumeCopy> = new Map();
   readonly volumeMoves: Map<string, NormalizedVolumeMove> = new Map();
   readonly volumeJobs: Map<string, VolumeJob> = new Map();
+  readonly volumeRestores: Map<string, VolumeRestore> = new Map();
   readonly backupStates: Map<string, BackupState> = new Map();
   readonly restoreTests: Map<string, RestoreTest> = new Map();
   readonly #byService = new TaskIndex();
@@ -124,6 +127,7 @@ export class Replica implements Snapshot {
     else if (object?.$case === "volume") put(this.volumes, object.value);
     else if (object?.$case === "volumeMove") put(this.volumeMoves, withMeta(object.value));
     else if (object?.$case === "volumeJob") put(this.volumeJobs, object.value);
+    else if (object?.$case === "volumeRestore") put(this.volumeRestores, object.value);
     else if (object?.$case === "backupState") put(this.backupStates, object.value);
     else if (object?.$case === "restoreTest") put(this.restoreTests, object.value);
     else if (object?.$case === "task") this.#applyTask(action, normalizeTask(object.value));

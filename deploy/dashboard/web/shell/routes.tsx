@@ -14,7 +14,8 @@ const NetworkPage = lazy(async () => (await import("../pages/resources/network.t
 const NetworksPage = lazy(async () => (await import("../pages/resources/networks.tsx")).NetworksPage);
 const ConfigPage = lazy(async () => (await import("../pages/resources/config.tsx")).ConfigPage);
 const SecretsPage = lazy(async () => (await import("../pages/resources/secrets.tsx")).SecretsPage);
-const VolumesPage = lazy(async () => (await import("../pages/resources/volumes.tsx")).VolumesPage);
+const VolumesPage = lazy(async () => (await import("../pages/volumes/list-page.tsx")).VolumesPage);
+const VolumePage = lazy(async () => (await import("../pages/volumes/volume-page.tsx")).VolumePage);
 const RoutesPage = lazy(async () => (await import("../pages/routes/page.tsx")).RoutesPage);
 const ServicePage = lazy(async () => (await import("../pages/services/pages.tsx")).ServicePage);
 const ServicesPage = lazy(async () => (await import("../pages/services/pages.tsx")).ServicesPage);
@@ -44,7 +45,7 @@ export function pageAt(path: string): VNode {
     case "networks":
       return isList ? <NetworksPage /> : <NetworkPage key={ref} name={ref} />;
     case "volumes":
-      return <VolumesPage />;
+      return isList ? <VolumesPage /> : <VolumePage key={ref} name={ref} />;
     case "secrets":
       return ref === "configs" ? <ConfigPage key={tab} name={tab} /> : <SecretsPage />;
     case "timeline":

@@ -4,13 +4,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
 import { attentionOf } from "../../../../deploy/dashboard/server/views/overview/attention.ts";
-import { volumeActivity } from "../../../../deploy/dashboard/server/views/resources/volume-activity.ts";
+import { volumeActivity } from "../../../../deploy/dashboard/server/views/volumes/activity.ts";
+import { volumeRows } from "../../../../deploy/dashboard/server/views/volumes/rows.ts";
 import { volume } from "../../../../manager/users/view/objects.ts";
 import * as masks from "../../../../manager/users/view/volumes.ts";
 import { StoreChange } from "../../../../proto/gen/control.ts";
 import { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
 import { CopyWork, VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
+import { ClusterVolume, VolumeCopy } from "../../../../proto/gen/volumes.ts";
 import { backupState, homeCopy, replicaCopy, volumeMove } from "../../../support/fixtures/volume-activity.ts";
 
 const NOW_MS = 100_000_000;
@@ -33,8 +35,9 @@ test("a move shows the progress of its current pass over all volumes", () => {
     const move = { $case: "volumeMove", value: masks.volumeMove(volumeMove({ phase, jobIds })) } as const;
     const [row] = volumeActivity(
       snapshotOf(move, copy("a", false, 100), copy("b", false, 20), copy("c", true, 5)),
+      "data",
       NOW_MS,
-    ).moves;
+    ).operations;
     return [row?.status.label, row?.transfer];
   };
   assert.deepEqual(shown(VolumeMove_Phase.COPYING, "a", "b"), ["Copying", { doneBytes: 120, totalBytes: 200 }]);
@@ -46,7 +49,7 @@ test("a replica is missing, current or outdated, and the overview lists an outda
   const shown = (...times: readonly number[]): unknown[] => {
     const copies = [{ ...homeCopy(), meta: { ...homeCopy().meta, updatedAtMs: NOW_MS } }, ...times.map(replicaCopy)];
     const snapshot = snapshotOf(...copies.map((copy) => ({ $case: "volume", value: volume(copy) }) as const));
-    const rows = volumeActivity(snapshot, NOW_MS).replicas.map(({ atMs, status }) => [status.label, atMs]);
+    const rows = volumeActivity(snapshot, "data", NOW_MS).replicas.map(({ atMs, status }) => [status.label, atMs]);
     return [...rows.flat(), attentionOf(snapshot, NOW_MS).items.length];
   };
   assert.deepEqual(shown(), ["Missing", 0, 0]);
@@ -63,7 +66,8 @@ test("a viewer sees that a backup failed or is overdue, but not the error's text
       return { $case: "backupState", value } as const;
     }),
   );
-  const [{ backups }, { items }] = [volumeActivity(snapshot, NOW_MS), attentionOf(snapshot, NOW_MS)];
+  const backups = states.flatMap((_, id) => volumeActivity(snapshot, `v${id}`, NOW_MS).destinations);
+  const { items } = attentionOf(snapshot, NOW_MS);
   assert.deepEqual(
     backups.map(({ status }) => status.label),
     ["Failed", "Overdue", "Running", "Backed up"],
@@ -83,19 +87,46 @@ test("the summary has volumes without a backup, and a failed test needs attentio
     { $case: "restoreTest", value: tested },
   );
   assert.deepEqual(
-    volumeActivity(snapshot, NOW_MS).summaries.map((row) => [
-      row.id,
-      row.status.label,
-      row.backedUpAtMs,
-      row.testedAtMs,
-    ]),
+    volumeRows(snapshot, [ClusterVolume.create({ ...homeCopy(), status: "home" })], NOW_MS).map(
+      ({ backup, name, status }) => [name, status.label, backup?.status.label, backup?.atMs, backup?.testedAtMs],
+    ),
     [
-      ["data", "No backup", 0, 0],
-      ["db", "Test failed", 7, 5],
+      ["data", "Available", "No backup", 0, 0],
+      ["db", "Backup only", "Test failed", 7, 5],
     ],
   );
   assert.deepEqual(
     attentionOf(snapshot, NOW_MS).items.map(({ label }) => label),
     ["Restore test failed"],
   );
+});
+
+test("a volume's row follows its current copies, and tells separate data from copies", () => {
+  const shown = (...copies: readonly (readonly [status: string, record: Partial<VolumeCopy>])[]): unknown[] => {
+    const all = copies.map(([status, record], at) => ({
+      hasData: true,
+      ...record,
+      status,
+      name: "data",
+      nodeId: `n${at}`,
+      id: `n${at}.data`,
+    }));
+    const snapshot = snapshotOf(
+      { $case: "backupState", value: backupState({ volume: "data", succeededAtMs: 7, dueAtMs: NOW_MS + 1 }) },
+      ...all.map((copy) => ({ $case: "volume", value: { ...VolumeCopy.create(), ...copy } }) as const),
+    );
+    const rows = volumeRows(
+      snapshot,
+      all.map((copy) => ClusterVolume.create(copy)),
+      NOW_MS,
+    );
+    return rows.flatMap(({ backup, isSeparate, status }) => [status.label, isSeparate, backup?.status.label]);
+  };
+  const [home, replica, shared] = [homeCopy(), replicaCopy(1), { shared: true }];
+  assert.deepEqual(shown(["home", home], ["node down", replica]), ["Available", false, "Not tested"]);
+  assert.deepEqual(shown(["node down", home], ["replica", replica]), ["Node down", false, "Not tested"]);
+  assert.deepEqual(shown(["stale", { stale: true }]), ["No current copy", false, "Not tested"]);
+  assert.deepEqual(shown(["local", {}], ["local", {}]), ["Available", true, "Of one node"]);
+  assert.deepEqual(shown(["local", {}], ["node down", {}]), ["Node down", true, "Of one node"]);
+  assert.deepEqual(shown(["shared", shared], ["node down", shared]), ["Shared", false, "Not tested"]);
 });

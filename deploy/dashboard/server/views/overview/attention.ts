@@ -170,23 +170,27 @@ function* stackProblems(deployment: Deployment): Generator<Problem> {
 
 function* volumeProblems(snapshot: Snapshot, nowMs: number): Generator<Problem> {
   const { backupStates, restoreTests, volumeJobs, volumes } = snapshot;
-  const problem = (label: Problem["label"], found: Finding): readonly Problem[] =>
-    typeof found === "object" ? [{ label, subject: found.objectName, reason: found.reason, path: ["volumes"] }] : [];
+  const problem = (label: Problem["label"], found: Finding, name: string): readonly Problem[] =>
+    typeof found === "object"
+      ? [{ label, subject: found.objectName, reason: found.reason, path: ["volumes", name] }]
+      : [];
   for (const state of backupStates.values()) {
-    yield* problem("New backup series", backupSeriesLeft(state));
-    yield* problem("Backup schedule ended", backupScheduleEnded(state));
-    yield* problem("Backup failed", backupFailed(state, nowMs));
-    yield* problem("Backup overdue", backupOverdue(state, nowMs));
+    yield* problem("New backup series", backupSeriesLeft(state), state.volume);
+    yield* problem("Backup schedule ended", backupScheduleEnded(state), state.volume);
+    yield* problem("Backup failed", backupFailed(state, nowMs), state.volume);
+    yield* problem("Backup overdue", backupOverdue(state, nowMs), state.volume);
   }
-  for (const test of restoreTests.values()) yield* problem("Restore test failed", restoreTestFailed([test]));
+  for (const test of restoreTests.values())
+    yield* problem("Restore test failed", restoreTestFailed([test]), test.volume);
   const named = Map.groupBy(activeServices(snapshot), ({ spec }) => spec.name);
   const jobs = Map.groupBy(volumeJobs.values(), ({ volume }) => volume);
   for (const [name, copies] of Map.groupBy(volumes.values(), (copy) => copy.name)) {
-    yield* problem("Volume nearly full", volumeFull(copies));
+    yield* problem("Volume nearly full", volumeFull(copies), name);
     const users = copies.flatMap(({ homeOf }) => homeOf).flatMap((each) => named.get(each) ?? []);
     yield* problem(
       "Replica outdated or missing",
       replicaTrouble({ copies, services: users, jobs: jobs.get(name) ?? [] }, nowMs),
+      name,
     );
   }
 }

@@ -64,8 +64,9 @@ function pageOf(object: Named): string | undefined {
       return `/routes?q=${name}`;
     case "volume":
     case "volume_copy":
-    case "volume_move":
     case "volume_job":
+      return `/volumes/${name}`;
+    case "volume_move":
     case "backup":
       return `/volumes?q=${name}`;
     default:
