@@ -40,6 +40,11 @@ export function by<T>(keyOf: (object: T) => string): Lookup<T, string> {
   return { keyOf, isSame: (a, { b }) => keyOf(a) === keyOf(b), requestedKey: (key) => key };
 }
 
+/** An index in which an object may have several keys. */
+export function byEach<T>(keys: Omit<Lookup<T, string>, "requestedKey">): Lookup<T, string> {
+  return { ...keys, requestedKey: (key) => key };
+}
+
 /** The paths of string and bytes fields, except those inside lists. */
 type SecretPath<T> = {
   [Name in keyof T & string]: NonNullable<T[Name]> extends string | Uint8Array

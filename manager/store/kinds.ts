@@ -78,7 +78,7 @@ import {
 } from "../../proto/model/users/sso.ts";
 import { type NormalizedUser, type NormalizedUserCa, normalizeUser } from "../../proto/model/users/user.ts";
 import { routesOf } from "../../proto/model/routes/routes.ts";
-import { type KindDescriptor, type KindName, by } from "./kind.ts";
+import { type KindDescriptor, type KindName, by, byEach } from "./kind.ts";
 import { type SlotName, isSameSlot, slotKey } from "./slot-name.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
 import { isTemplate } from "../../proto/model/task/template.ts";
@@ -284,11 +284,10 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: {
       byName: by(({ name }) => name),
       byNode: by(({ nodeId }) => nodeId),
-      byServiceName: {
+      byServiceName: byEach({
         keyOf: ({ homeOf, needs }) => [...new Set([...homeOf, ...needs.map(({ service }) => service)])],
         isSame: (a, { b }) => a.homeOf === b.homeOf && a.needs === b.needs,
-        requestedKey: (name) => name,
-      },
+      }),
     },
     secrets: {},
   },
@@ -347,34 +346,30 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
         if (pendingDelete) return "removing";
         return isOneOff(spec) ? "one-off" : spec.routes === undefined ? "" : "routed";
       }),
-      byRouteHost: {
+      byRouteHost: byEach({
         keyOf: ({ pendingDelete, spec }) => (pendingDelete ? [] : routesOf(spec).flatMap(({ hosts }) => hosts)),
         isSame: (a, { b }) => a.spec.routes === b.spec.routes && a.pendingDelete === b.pendingDelete,
-        requestedKey: (host) => host,
-      },
-      byVolume: {
+      }),
+      byVolume: byEach({
         keyOf: ({ pendingDelete, spec }) =>
           spec.task.container.mounts
             .filter(({ type }) => type === Mount_Type.VOLUME && !pendingDelete)
             .map(({ source }) => (isTemplate(source) ? ANY_TEMPLATE : source)),
         isSame: (a, { b }) => a.spec === b.spec && a.pendingDelete === b.pendingDelete,
-        requestedKey: (name) => name,
-      },
-      byFollowed: {
+      }),
+      byFollowed: byEach({
         keyOf: ({ pendingDelete, spec }) => (pendingDelete ? [] : spec.task.placement.follows),
         isSame: (a, { b }) => a.spec === b.spec && a.pendingDelete === b.pendingDelete,
-        requestedKey: (name) => name,
-      },
+      }),
       byDnsName: {
         keyOf: ({ spec }) => (spec.task.networks.length === 0 ? [] : [spec.name.toLowerCase()]),
         isSame: (a, { b }) => a.spec === b.spec,
         requestedKey: (name) => name.toLowerCase(),
       },
-      byNetwork: {
+      byNetwork: byEach({
         keyOf: ({ endpoint }) => endpoint?.virtualAddresses.map(({ networkId }) => networkId) ?? [],
         isSame: (a, { b }) => a.endpoint === b.endpoint,
-        requestedKey: (networkId) => networkId,
-      },
+      }),
     },
     secrets: {},
     serviceId: ({ id }) => id,
@@ -385,11 +380,10 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: {
       byService: by(({ serviceId }) => serviceId),
       byNode: by(({ nodeId }) => nodeId),
-      byNetwork: {
+      byNetwork: byEach({
         keyOf: ({ networks }) => networks.map(({ networkId }) => networkId),
         isSame: (a, { b }) => a.networks === b.networks,
-        requestedKey: (networkId) => networkId,
-      },
+      }),
       bySlot: {
         keyOf: slotKey,
         isSame: isSameSlot,
@@ -414,11 +408,10 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     lookups: {
       byDeployment: by(({ deploymentId }) => deploymentId),
       byObject: by(({ objectId }) => objectId),
-      byFollowed: {
+      byFollowed: byEach({
         keyOf: ({ service }) => service?.task?.placement?.follows ?? [],
         isSame: (a, { b }) => a.service === b.service,
-        requestedKey: (name) => name,
-      },
+      }),
     },
     secrets: {},
   },
@@ -446,7 +439,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     normalize: normalizeUser,
     lookups: {
       byName: by(({ spec }) => spec.name),
-      byMatcher: { keyOf: ({ spec }) => spec.sso, isSame: (a, { b }) => a.spec === b.spec, requestedKey: (key) => key },
+      byMatcher: byEach({ keyOf: ({ spec }) => spec.sso, isSame: (a, { b }) => a.spec === b.spec }),
     },
     secrets: {},
   },

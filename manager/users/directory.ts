@@ -12,7 +12,7 @@ import type { TlsIdentity } from "../../proto/rpc/tls.ts";
 import { UserAuthority } from "../ca/user-authority.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { signedInUser } from "./sign-ins.ts";
+import { signedInUser } from "../control/users/identities.ts";
 
 /** Some browsers reject certificates that are valid for years, whatever their CA. */
 const BROWSER_CERTIFICATE_MS = 90 * 86_400_000;

@@ -17,7 +17,7 @@ import { normalizeEmail, normalizeSignIn } from "../../../proto/model/users/sso.
 import { callerName } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { matchUser, personOf, signedInUser } from "../../users/sign-ins.ts";
+import { matchUser, personOf, signedInUser } from "./identities.ts";
 import { type CredentialDeps, endpointsOf, signerOf } from "./credentials.ts";
 
 export const SIGN_INS_MAX = 2_000;

@@ -1,11 +1,11 @@
 // Sets and reads the single sign-on provider.
 
-import { X509Certificate } from "node:crypto";
-import { isDeepStrictEqual } from "node:util";
+import { equalValues } from "../../../proto/base/equal.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import type { SetSsoRequest, SsoSpec, SsoStatus } from "../../../proto/gen/sso.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { SSO_DEFAULTS, normalizeSsoProvider } from "../../../proto/model/users/sso.ts";
+import { rootDigests } from "../../../proto/rpc/roots.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkList, fieldError } from "../validate/fields.ts";
 import type { CredentialDeps } from "./credentials.ts";
@@ -28,7 +28,7 @@ export async function setSso({ random, store }: CredentialDeps, request: SetSsoR
     throw fieldError("clientSecret", "invalid client secret: it must be one line of up to 4096 ASCII characters");
   await store.update((tx) => {
     const [stored] = tx.ssoProviders.all();
-    if (stored?.clientSecret === clientSecret && isDeepStrictEqual({ ...stored.spec }, spec)) return;
+    if (stored?.clientSecret === clientSecret && equalValues(stored.spec, spec)) return;
     if (stored !== undefined) tx.ssoProviders.remove(stored.id);
     if (spec !== undefined)
       tx.ssoProviders.create(normalizeSsoProvider({ id: newId(random), meta: undefined, spec, clientSecret }));
@@ -74,8 +74,9 @@ function checkCa(caPem: string): void {
   if (caPem.length > CA_LENGTH_MAX || caPem.includes("PRIVATE KEY"))
     throw fieldError("caPem", "invalid CA file: it must hold only certificates, and at most 64 KiB");
   try {
-    void new X509Certificate(caPem);
+    if (rootDigests(caPem).length > 0) return;
   } catch (error) {
-    throw fieldError("caPem", `invalid CA file: expected certificates in PEM form (${errorText(error)})`);
+    throw fieldError("caPem", `invalid CA file: ${errorText(error)}`);
   }
+  throw fieldError("caPem", "invalid CA file: expected certificates in PEM form");
 }

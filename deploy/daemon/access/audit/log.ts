@@ -1,5 +1,5 @@
-// The node's audit log. Execs, reads and denials have separate files, and each user's denials are rate-limited, so that
-// a flood of denials cannot push out other entries.
+// The node's audit log. Execs, reads, sign-ins and denials have separate files, and each user's denials are
+// rate-limited, so that a flood of denials cannot push out other entries.
 
 import { join } from "node:path";
 import type { Clock } from "../../../../proto/base/clock.ts";
@@ -36,6 +36,7 @@ export class AuditLog {
   readonly #execs: AuditFile;
   readonly #denials: AuditFile;
   readonly #reads: AuditFile;
+  readonly #signIns: AuditFile;
   /** By user, in the current minute. */
   readonly #denialCounts = new Map<string, number>();
   #minute = 0;
@@ -44,6 +45,7 @@ export class AuditLog {
     this.#options = options;
     this.#execs = new AuditFile(join(options.stateDir, "audit", "execs.jsonl"), FILE_BYTES_MAX);
     this.#reads = new AuditFile(join(options.stateDir, "audit", "reads.jsonl"), FILE_BYTES_MAX);
+    this.#signIns = new AuditFile(join(options.stateDir, "audit", "sign-ins.jsonl"), FILE_BYTES_MAX);
     this.#denials = new AuditFile(join(options.stateDir, "audit", "denials.jsonl"), FILE_BYTES_MAX);
   }
 
@@ -63,9 +65,9 @@ export class AuditLog {
     return this.#write(this.#reads, caller, { action: "list", target, detail: "" });
   }
 
-  /** Stored with the reads, because a viewer can repeat it. Never rejects. */
+  /** Never rejects. */
   signIn(caller: Caller, target: string): Promise<void> {
-    return this.#write(this.#reads, caller, { action: "sign-in", target, detail: "" });
+    return this.#write(this.#signIns, caller, { action: "sign-in", target, detail: "" });
   }
 
   /** Never rejects. */
@@ -82,7 +84,9 @@ export class AuditLog {
 
   async *read({ filters, sinceMs, untilMs }: ReadAuditRequest): AsyncGenerator<ReadAuditResponse> {
     const matches = compileFilters(filters, FILTERS);
-    const found = [...(await this.#execs.read()), ...(await this.#denials.read()), ...(await this.#reads.read())]
+    const files = [this.#execs, this.#denials, this.#reads, this.#signIns];
+    const found = (await Array.fromAsync(files, (file) => file.read()))
+      .flat()
       .filter((entry) => entry.atMs >= sinceMs && (untilMs === 0 || entry.atMs <= untilMs) && matches(entry))
       .sort((a, b) => a.atMs - b.atMs);
     for (const entries of paginate(found, AuditEntry)) yield { entries };

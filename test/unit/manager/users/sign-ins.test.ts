@@ -5,6 +5,7 @@ import { X509Certificate } from "node:crypto";
 import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
+import { LimitedEvents } from "../../../../deploy/daemon/access/view/events.ts";
 import { SIGN_INS_PER_PERSON_MAX } from "../../../../manager/control/users/sign-ins.ts";
 import { Manager } from "../../../../manager/manager.ts";
 import { sha256Hex } from "../../../../proto/base/sha256.ts";
@@ -165,6 +166,18 @@ test("too many sign-ins end only that person's oldest, and turning the provider 
   for (const id of ids) await use(id);
   await group.settle(control.setSso(SetSsoRequest.create(), LOCAL));
   for (const id of ids) assert.throws(() => manager.users.find(id), /has ended/);
+});
+
+test("the members of a group do not share the limit on event streams", async (t) => {
+  const { signIn, use } = await open(t);
+  const events = new LimitedEvents();
+  const follow = async (subject: string) => {
+    const user = await use((await signIn({ subject, email: "" })).id);
+    return events.visible(user, Readable.from([{ warning: "first" }])).next();
+  };
+  for (let n = 0; n < 8; n += 1) await follow("busy");
+  await assert.rejects(follow("busy"), { code: "ResourceExhausted" });
+  for (let n = 0; n < 25; n += 1) await follow(`other${n}`);
 });
 
 test("history and an unencrypted backup lack the client secret, and a restore signs nobody in", async (t) => {

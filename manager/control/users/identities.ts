@@ -1,13 +1,13 @@
 // Decides which user an identity from the provider acts as. A sign-in is matched again on every use, so a change of
 // users or of the provider needs no write to end it.
 
-import { unauthenticated } from "../../proto/base/errors.ts";
-import { sha256Hex } from "../../proto/base/sha256.ts";
-import type { SsoIdentity } from "../../proto/gen/sso.ts";
-import { normalizeEmail } from "../../proto/model/users/sso.ts";
-import type { NormalizedUser } from "../../proto/model/users/user.ts";
-import { compareText } from "../control/text.ts";
-import type { ReadTx } from "../store/tx.ts";
+import { unauthenticated } from "../../../proto/base/errors.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
+import type { SsoIdentity } from "../../../proto/gen/sso.ts";
+import { normalizeEmail } from "../../../proto/model/users/sso.ts";
+import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { compareText } from "../text.ts";
+import type { ReadTx } from "../../store/tx.ts";
 
 /** An address decides alone. Among groups, active users come first, then the highest role, then the first name. */
 export function matchUser({ users }: ReadTx, { email, groups }: SsoIdentity): NormalizedUser | undefined {
