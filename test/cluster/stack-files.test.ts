@@ -72,7 +72,7 @@ test("only an encrypted backup has the file", async () => {
   await lab.run("system", "backup", "-o", path("sealed"), ...passphrase);
   assert.ok(!readFileSync(path("plain")).includes(MARK));
   await lab.kill("m3");
-  await lab.run("swarm", "leave", "--force");
+  await lab.replaceHosts(["m2"]);
   await lab.run("system", "restore", path("plain"));
   assert.match((await lab.tsswarm("m2", SHOW)).stderr, /restored from a backup without secrets/);
   await lab.run("swarm", "leave", "--force");

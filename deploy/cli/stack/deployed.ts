@@ -29,8 +29,10 @@ export async function showDeployed(context: Context, name: string, flags: Deploy
     throw notFound(
       `stack ${name} has no stored file: "tsswarm stack deploy" stores it, if every manager runs 0.4.0 or later`,
     );
-  if (flags.history === true)
-    return printList(context, { rows: versions.map(rowOf), columns: COLUMNS, id: "Version" }, {});
+  if (flags.history === true) {
+    printList(context, { rows: versions.map(rowOf), columns: COLUMNS, id: "Version" }, {});
+    return;
+  }
   const shown = versions.find(({ isCurrent, number }) => (version === 0 ? isCurrent : number === version));
   if (shown === undefined || source === undefined)
     throw notFound(
