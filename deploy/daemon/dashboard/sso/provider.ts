@@ -91,10 +91,11 @@ export class Provider {
     const { clientSecret, spec } = this.#options.stored;
     const { clientId, issuer } = spec;
     const authenticate: oidc.ClientAuth = (server, ...rest) => {
-      if (clientSecret === "") return oidc.None()(server, ...rest);
       // Providers disagree on how to escape the secret in a header, so the form is preferred.
       const takesForm = server.token_endpoint_auth_methods_supported?.includes("client_secret_post") === true;
-      return (takesForm ? oidc.ClientSecretPost : oidc.ClientSecretBasic)(clientSecret)(server, ...rest);
+      const withSecret = takesForm ? oidc.ClientSecretPost : oidc.ClientSecretBasic;
+      const method = clientSecret === "" ? oidc.None() : withSecret(clientSecret);
+      method(server, ...rest);
     };
     const base = issuer.replace(/\/$/, "");
     const url = new URL(`${base}/.well-known/openid-configuration`);

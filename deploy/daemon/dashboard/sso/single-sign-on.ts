@@ -129,8 +129,11 @@ export class SingleSignOn {
 
   async #certify(cli: CliLogin, { id }: SignInResponse, signal: AbortSignal): Promise<string> {
     const signIns = await this.#options.signIns(signal);
-    const certified = signIns.certify({ id, publicKey: cli.publicKey }, signal);
-    return cliCallbackUrl(cli, await certified.finally(() => this.#end(id)));
+    try {
+      return cliCallbackUrl(cli, await signIns.certify({ id, publicKey: cli.publicKey }, signal));
+    } finally {
+      await this.#end(id);
+    }
   }
 
   async #openSession(login: Verified, { id, name }: SignInResponse): Promise<string> {

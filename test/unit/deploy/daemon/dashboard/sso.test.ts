@@ -52,7 +52,9 @@ async function open(t: TestContext, configuration: object = {}) {
   const tickets = new Tickets({ clock, find: (id) => directory.find(id) });
   const context = { caller: { kind: "local" }, signal: t.signal } as const;
   let outcomes = 0;
-  const count = (): void => void outcomes++;
+  const count = (): void => {
+    outcomes++;
+  };
   const sso = new SingleSignOn({
     settings: { origins: [ORIGIN], routeOrigins: [], managerPath: "" },
     signIns: () =>
