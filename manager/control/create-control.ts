@@ -3,6 +3,7 @@
 import { defined } from "../../proto/base/assert.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import type { RecordSink } from "../../proto/model/redis/sink.ts";
+import type { QuotaUse } from "../../proto/gen/users.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { BeforeDemotion } from "./nodes/members.ts";
 import { setRouteMaintenance } from "./routes/maintenance.ts";
@@ -86,6 +87,7 @@ export interface ControlDeps
     CredentialDeps {
   /** These are built on the control layer, so the leader supplies them. */
   readonly checks?: Pick<ClusterControl, "listAlerts" | "checkImages">;
+  readonly getQuotaUse?: (deps: BackupDeps, ...call: Parameters<ClusterControl["getQuotaUse"]>) => Promise<QuotaUse>;
   readonly beforeDemotion?: BeforeDemotion;
   /** Absent if no node reports its images. */
   readonly replicateFiles?: (request: ReplicateFilesRequest, signal: AbortSignal) => Promise<boolean>;
@@ -123,6 +125,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     listUsers: paged(() => listUsers(store.view())),
     getUser: asHandler(({ ref }) => resolveUser(store.view(), ref)),
     getCurrentUser: asHandler((_request, context) => currentUser(context)),
+    getQuotaUse: (request, context) => defined(deps.getQuotaUse, "getQuotaUse")(deps, request, context),
     updateUser: (request) => updateUser(store, request),
     rotateUser: (request, context) => rotateUser(deps, request, context),
     rotateUserCa: (_request, context) => rotateUserCa(deps, context),

@@ -15,6 +15,7 @@ import type { Repositories } from "../../proto/model/volume/repository.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { isRehearsal } from "../../proto/model/recovery.ts";
 import type { Alerts } from "../alerts/alerts.ts";
+import { getQuotaUse } from "../users/deployer/quotas/use.ts";
 import { checkHandlers } from "../alerts/handlers.ts";
 import { Advisor } from "../autoscale/advisor.ts";
 import { nodeCaHandlers } from "../ca/handlers.ts";
@@ -190,6 +191,7 @@ export class LeaderServices {
       replicateFiles: (request, signal) => replicateFiles(this.#transfers, request, signal),
       beforeDemotion,
       managerTags: () => this.imageSources.locations.managerTags(),
+      getQuotaUse,
       checks: checkHandlers({ ...this.#imageChecks, hasSession: (nodeId) => this.dispatcher.hasSession(nodeId) }),
       verifyImage: options.verifyImage,
       whyImageIsLost,

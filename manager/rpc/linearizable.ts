@@ -68,6 +68,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getUser",
   "getCurrentUser",
   "getSso",
+  "getQuotaUse",
   "listFiles",
   "getFile",
   "why",

@@ -22,7 +22,8 @@ import { RPCS, relayClusterPort, userClient } from "./support/user-client.ts";
 
 const words = (text: string): string[] => text.split(/,\s+/);
 
-const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, getCurrentUser, listNodes, getNode,
+const VIEWER = words(`version, info, openPast, readPast, diffPast, getCluster, getCurrentUser,
+  getQuotaUse, listNodes, getNode,
   listVolumeOperations,
   listClusterVolumes, listNetworks, getNetwork, listServices, getService, listRevisions, watchDeployment, listTasks,
   getTask, listBackupStates, listBackupSummaries, listRoutes, getRouteCa, why, stats, listFiles, getFile, watch, createDashboardLink,

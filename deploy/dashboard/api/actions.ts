@@ -4,6 +4,7 @@ import type { Stream, View } from "./common.ts";
 import type { CreateFileAction, SetFileAction } from "./files.ts";
 import type { Failure } from "./protocol.ts";
 import type { StackAction } from "./stack-files.ts";
+import type { UserAccessAction, UserEdit } from "./users.ts";
 import type { VolumeAction } from "./volumes.ts";
 
 export type Limit = "limit-cpu" | "limit-memory" | "limit-pids" | "reserve-cpu" | "reserve-memory";
@@ -82,6 +83,8 @@ export type Action =
   | LabelsAction
   | NodeAction
   | StackAction
+  | UserEdit
+  | UserAccessAction
   | VolumeAction;
 
 export interface PlannedTaskRow {

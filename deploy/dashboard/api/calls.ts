@@ -1,6 +1,8 @@
 // Everything that a page can request from the server, by name.
 
 import type { ActionStreams, ActionViews } from "./actions.ts";
+import type { AlertViews } from "./alerts.ts";
+import type { AuditStreams } from "./audit.ts";
 import type { NodeViews } from "./nodes.ts";
 import type { OverviewViews } from "./overview.ts";
 import type { PermissionViews } from "./permissions.ts";
@@ -13,9 +15,11 @@ import type { StatusViews } from "./status.ts";
 import type { TaskStreams, TaskViews } from "./task.ts";
 import type { TimelineStreams, TimelineViews } from "./timeline.ts";
 import type { UsageViews } from "./usage.ts";
+import type { UserViews } from "./users.ts";
 import type { VolumeStreams, VolumeViews } from "./volumes.ts";
 
 export type Views = ActionViews &
+  AlertViews &
   NodeViews &
   OverviewViews &
   PermissionViews &
@@ -28,9 +32,11 @@ export type Views = ActionViews &
   TaskViews &
   TimelineViews &
   UsageViews &
+  UserViews &
   VolumeViews;
 
 export type Streams = ActionStreams &
+  AuditStreams &
   ResourceStreams &
   StackFileStreams &
   TaskStreams &

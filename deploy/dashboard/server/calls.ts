@@ -3,6 +3,8 @@
 import type { Streams, Views } from "../api/calls.ts";
 import type { StreamHandlers, ViewHandlers } from "./handlers.ts";
 import { ACTION_STREAMS, ACTION_VIEWS } from "./views/actions.ts";
+import { ALERT_VIEWS } from "./views/alerts.ts";
+import { AUDIT_STREAMS } from "./views/audit.ts";
 import { NODE_VIEWS } from "./views/nodes.ts";
 import { OVERVIEW_VIEWS } from "./views/overview.ts";
 import { PERMISSION_VIEWS } from "./views/permissions.ts";
@@ -14,11 +16,13 @@ import { STACK_VIEWS } from "./views/stacks.ts";
 import { TASK_STREAMS, TASK_VIEWS } from "./views/task.ts";
 import { TIMELINE_STREAMS, TIMELINE_VIEWS } from "./views/timeline.ts";
 import { USAGE_VIEWS } from "./views/usage.ts";
+import { USER_VIEWS } from "./views/users.ts";
 import { VOLUME_STREAMS, VOLUME_VIEWS } from "./views/volumes.ts";
 
 /** The status view comes from the feed itself, because it must work without the cluster's state. */
 export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...ACTION_VIEWS,
+  ...ALERT_VIEWS,
   ...NODE_VIEWS,
   ...OVERVIEW_VIEWS,
   ...PERMISSION_VIEWS,
@@ -30,11 +34,13 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...TASK_VIEWS,
   ...TIMELINE_VIEWS,
   ...USAGE_VIEWS,
+  ...USER_VIEWS,
   ...VOLUME_VIEWS,
 };
 
 export const STREAMS: StreamHandlers<Streams> = {
   ...ACTION_STREAMS,
+  ...AUDIT_STREAMS,
   ...RESOURCE_STREAMS,
   ...STACK_FILE_STREAMS,
   ...TASK_STREAMS,

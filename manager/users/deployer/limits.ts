@@ -118,6 +118,10 @@ export function checkTotals(review: Review, changes: readonly SpecChange[]): voi
   }
 }
 
+export function taskTotals(review: Review): Partial<Record<Measure["key"], number>> {
+  return Object.fromEntries(MEASURES.map((measure) => [measure.key, sum([...currentUse(review, measure).values()])]));
+}
+
 /** They are not part of the total, so that a service at the limit can be updated. */
 function stoppingUse(review: Review, { perTask }: Measure): number {
   const { view } = review;

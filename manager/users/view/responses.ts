@@ -39,6 +39,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
   getCluster: (reader) => visible("cluster", reader),
   // The caller's own record.
   getCurrentUser: () => (user) => user,
+  getQuotaUse: () => (use) => use,
   getNode: () => node,
   listNodes: () =>
     maskOf<Control.ListNodesResponse>()(["warnings", "needsRotationIds"], {

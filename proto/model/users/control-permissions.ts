@@ -15,6 +15,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   listUsers: ["admin", "user ls", "users"],
   getUser: ["admin", "user inspect USER", "users"],
   getCurrentUser: "view",
+  getQuotaUse: "view",
   updateUser: ["admin", "user update", "users"],
   rotateUser: ["admin", "user rotate", "users"],
   rotateUserCa: ["admin", "swarm ca", "cluster"],

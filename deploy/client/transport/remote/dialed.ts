@@ -6,7 +6,7 @@ import { type DaemonClient, createDaemonClient } from "../../client.ts";
 import { HttpTransport } from "../http.ts";
 import { type Dial, Link } from "./link.ts";
 import { createRemoteClient, reconnecting } from "./rpc.ts";
-import { upgradeToRpc } from "./upgrade.ts";
+import { nodeDialer, upgradeToRpc } from "./upgrade.ts";
 
 const UPGRADE_MS = 20_000;
 
@@ -14,7 +14,7 @@ const UPGRADE_MS = 20_000;
 export function openDialedClient(peer: string, dial: Dial, signal: AbortSignal): DaemonClient {
   const link = new Link(peer, dial, signal);
   const session = reconnecting(peer, () => upgradeToRpc(link, UPGRADE_MS));
-  return createDaemonClient({
+  const client = createDaemonClient({
     local: () => Promise.resolve(createRemoteClient(LocalService, session)),
     control: () => Promise.resolve(createRemoteClient(ControlService, session)),
     http: () => Promise.resolve(new HttpTransport(link, signal)),
@@ -22,4 +22,13 @@ export function openDialedClient(peer: string, dial: Dial, signal: AbortSignal):
     mayBeUser: () => Promise.resolve(true),
     signal,
   });
+  return {
+    ...client,
+    onNode: (ref) =>
+      openDialedClient(
+        `node ${ref}`,
+        nodeDialer((until) => new HttpTransport(link, until), ref),
+        signal,
+      ),
+  };
 }

@@ -13,10 +13,10 @@ import { openHttpTransport } from "../open-http.ts";
 import type { Transports } from "../transports.ts";
 import { type Candidates, contextFor } from "./commands.ts";
 import { type Chosen, chooseEndpoint, isTemporary } from "./failover.ts";
-import { Link, closeOnAbort } from "./link.ts";
+import { Link } from "./link.ts";
 import type { Connect } from "./rpc.ts";
 import { SSH_CONNECT_MS } from "./ssh.ts";
-import { dialNode, upgradeToRpc } from "./upgrade.ts";
+import { nodeDialer, upgradeToRpc } from "./upgrade.ts";
 
 const UPGRADE_MS = 20_000;
 
@@ -82,14 +82,8 @@ export function openRemote(options: RemoteOptions): Transports | string {
 async function openLink(context: Candidates, options: RemoteOptions): Promise<Link> {
   const { node } = options.target;
   const path = socketPathOf(context.endpoints[0] ?? "");
-  const through = (manager: (signal: AbortSignal) => HttpTransport, ref: string): Link => {
-    const dial = async (signal: AbortSignal): ReturnType<typeof dialNode> => {
-      const stream = await dialNode(manager(signal), ref);
-      closeOnAbort(stream, signal);
-      return stream;
-    };
-    return new Link(`node ${ref}`, dial, options.closed);
-  };
+  const through = (manager: (signal: AbortSignal) => HttpTransport, ref: string): Link =>
+    new Link(`node ${ref}`, nodeDialer(manager, ref), options.closed);
   if (path !== undefined && node !== undefined) return through((signal) => openHttpTransport(path, signal), node);
   const { link } = await openManager(context, options);
   return node === undefined ? link : through((signal) => new HttpTransport(link, signal), node);

@@ -5,7 +5,7 @@ import { withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { SwarmError, hasReason } from "../../../../proto/base/errors.ts";
 import { HttpTransport } from "../http.ts";
-import { type Link, closeOnAbort } from "./link.ts";
+import { type Dial, type Link, closeOnAbort } from "./link.ts";
 
 /** Needs a time limit, because a reused connection may lead to a host that has lost power. */
 export async function upgradeToRpc(link: Link, timeoutMs: number): Promise<Duplex> {
@@ -18,8 +18,13 @@ export async function upgradeToRpc(link: Link, timeoutMs: number): Promise<Duple
   return stream;
 }
 
-export function dialNode(manager: HttpTransport, ref: string): Promise<Duplex> {
-  return orTooOld(manager.hijack("POST /tsswarm/nodes/{ref}/dial", { ref }), "the manager cannot serve --node");
+export function nodeDialer(manager: (signal: AbortSignal) => HttpTransport, ref: string): Dial {
+  return async (signal) => {
+    const dialed = manager(signal).hijack("POST /tsswarm/nodes/{ref}/dial", { ref });
+    const stream = await orTooOld(dialed, "the manager cannot serve --node");
+    closeOnAbort(stream, signal);
+    return stream;
+  };
 }
 
 async function orTooOld(upgraded: Promise<Duplex>, problem: string): Promise<Duplex> {

@@ -17,6 +17,8 @@ import { VOLUME_BACKUP } from "./volume/backup.ts";
 import { VOLUME_FAILOVER } from "./volume/failover.ts";
 import { VOLUME_MOVE } from "./volume/move.ts";
 import { VOLUME_RESTORE } from "./volume/restore.ts";
+import { USER_ACCESS } from "./user/access.ts";
+import { USER_EDIT } from "./user/edit.ts";
 
 export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> = {
   scale: SERVICE_CHANGE,
@@ -46,6 +48,11 @@ export const HANDLERS: Readonly<Record<Action["kind"], ActionHandler<Action>>> =
   "cancel-deploy": CANCEL_DEPLOY,
   "remove-stack": REMOVE_STACK,
   deploy: DEPLOY,
+  "user-create": USER_EDIT,
+  "user-update": USER_EDIT,
+  "user-suspend": USER_ACCESS,
+  "user-resume": USER_ACCESS,
+  "user-remove": USER_ACCESS,
 };
 
 /** Throws InvalidArgument. */

@@ -37,9 +37,9 @@ export function Chart({ chart, data, open }: ChartProps): VNode {
   const legend = chart.lines.map((line) => {
     const value = valueOf(sample, line);
     return (
-      value !== null && (
+      (value !== null || line.kind !== "limit") && (
         <span key={line.field} class={`usage-key usage-${line.kind}`}>
-          {line.label} <strong>{chart.text(value)}</strong>
+          {line.label} <strong>{value === null ? "–" : chart.text(value)}</strong>
         </span>
       )
     );

@@ -23,6 +23,10 @@ const StackPage = lazy(async () => (await import("../pages/stacks/pages.tsx")).S
 const StacksPage = lazy(async () => (await import("../pages/stacks/pages.tsx")).StacksPage);
 const TaskPage = lazy(async () => (await import("../pages/task/page.tsx")).TaskPage);
 const TimelinePage = lazy(async () => (await import("../pages/timeline/page.tsx")).TimelinePage);
+const AlertsPage = lazy(async () => (await import("../pages/alerts/page.tsx")).AlertsPage);
+const AuditPage = lazy(async () => (await import("../pages/audit/page.tsx")).AuditPage);
+const UsersPage = lazy(async () => (await import("../pages/users/list-page.tsx")).UsersPage);
+const UserPage = lazy(async () => (await import("../pages/users/user-page.tsx")).UserPage);
 
 export function pageAt(path: string): VNode {
   const [section = "", ref = "", tab = ""] = segmentsOf(path);
@@ -50,6 +54,12 @@ export function pageAt(path: string): VNode {
       return ref === "configs" ? <ConfigPage key={tab} name={tab} /> : <SecretsPage />;
     case "timeline":
       return <TimelinePage />;
+    case "alerts":
+      return <AlertsPage />;
+    case "audit":
+      return <AuditPage />;
+    case "users":
+      return isList ? <UsersPage /> : <UserPage key={ref} name={ref} />;
     default:
       return (
         <Page title="Page not found">

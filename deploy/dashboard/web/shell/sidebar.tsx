@@ -19,7 +19,10 @@ const SECTIONS: readonly (readonly [label: string, icon: IconName, ...paths: str
   ["Networks", "network", "networks"],
   ["Volumes", "volume", "volumes"],
   ["Secrets", "secret", "secrets"],
+  ["Alerts", "alert", "alerts"],
   ["Timeline", "timeline", "timeline"],
+  ["Users", "user", "users"],
+  ["Audit log", "audit", "audit"],
 ];
 
 export function Sidebar(): VNode {

@@ -19,6 +19,9 @@ export type IconName =
   | "volume"
   | "secret"
   | "timeline"
+  | "alert"
+  | "user"
+  | "audit"
   | "search"
   | "terminal"
   | "copy"
@@ -44,6 +47,9 @@ const PATHS: Readonly<Record<IconName, string>> = {
   volume: "M4 6c0-4 16-4 16 0S4 10 4 6v12c0 4 16 4 16 0V6M4 12c0 4 16 4 16 0",
   secret: "M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4M12 15v2",
   timeline: "M3.5 12a8.5 8.5 0 1 0 2.7-6.2L3.5 8.5M3.5 4v4.5H8M12 7.5V12l3 2",
+  alert: "M4 17h16l-2-3V9a6 6 0 0 0-12 0v5zM10 21h4",
+  user: "M12 3a4 4 0 1 0 0 8 4 4 0 0 0 0-8zM4 21c0-8 16-8 16 0",
+  audit: "M5 3h14v18H5zM9 8h6M9 12h6M9 16h3",
   search: "M11 4a7 7 0 1 0 0 14 7 7 0 0 0 0-14zM16 16l5 5",
   terminal: "m5 7 5 5-5 5M12 18h7",
   copy: "M9 9h11v11H9zM5 15H4V4h11v1",

@@ -77,6 +77,18 @@ export async function admitBackup(
   };
 }
 
+/** Undefined without a limit. */
+export async function backupTotal(
+  deps: BackupDeps,
+  user: NormalizedUser,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  if (user.spec.limits.backups === undefined) return undefined;
+  const countOthers = await readOthers(deps, user, signal);
+  const view = deps.store.view();
+  return scheduledCount(new Review(view, user), []) + countOthers(view);
+}
+
 /** Counts the backups that no schedule will remove. A destination that is down must not stop backups to another. */
 async function readOthers(
   deps: BackupDeps,

@@ -72,11 +72,14 @@ function whyUncountable({ mode }: NormalizedServiceSpec, mount: Mount, mayBePlai
   return varies ? "needs a name that is fixed, or varies only by the slot of a replicated service" : undefined;
 }
 
+export function volumeTotal(review: Review, requested: readonly Demand[] = []): number {
+  return volumeBytes(review, [...currentSpecs(review).flatMap((spec) => demandsOf(review.view, spec)), ...requested]);
+}
+
 function checkTotal(review: Review, requested: readonly Demand[]): void {
   const { volumeBytes: limit = Infinity } = review.user.spec.limits;
-  const current = currentSpecs(review).flatMap((spec) => demandsOf(review.view, spec));
-  const total = volumeBytes(review, [...current, ...requested]);
-  if (total > limit && total > volumeBytes(review, current))
+  const total = volumeTotal(review, requested);
+  if (total > limit && total > volumeTotal(review))
     review.reject(
       `volume size: all copies of the user's volumes would total ${printBytes(total)}, and the limit is ${printBytes(limit)}: remove unused volumes with "tsswarm volume rm", or ask an admin to raise --limit-volume-size`,
     );

@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClusterControl } from "../../../../manager/control/cluster-control.ts";
+import { getQuotaUse } from "../../../../manager/users/deployer/quotas/use.ts";
 import { checkHandlers } from "../../../../manager/alerts/handlers.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import { KINDS, KIND_NAMES, type Kind } from "../../../../manager/store/kinds.ts";
@@ -96,6 +97,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   listUsers: {},
   getUser: { ref: "user" },
   getCurrentUser: {},
+  getQuotaUse: { ref: "user" },
   updateUser: UpdateUserRequest.create({ ref: "user", version: 1, spec: { name: "ann" } }),
   rotateUserCa: {},
   getSso: {},
@@ -228,6 +230,7 @@ for (const caller of [OPERATOR, WORKER]) {
       store,
       clock,
       random: seededRandom(3),
+      getQuotaUse,
       checks: checkHandlers({ store, clock }),
       members: () => [],
       playOut: () => Promise.resolve([]),

@@ -39,7 +39,7 @@ export function objectPhrases(object: Named): readonly Phrase[] {
   return [noun, to === undefined ? text : { text, to }];
 }
 
-function pageOf(object: Named): string | undefined {
+export function pageOf(object: Omit<Named, "isGone">): string | undefined {
   const [id, name] = [encodeURIComponent(object.id), encodeURIComponent(object.name)];
   switch (object.type) {
     case "service":
@@ -55,6 +55,7 @@ function pageOf(object: Named): string | undefined {
     case "leader":
       return `/nodes/${id}`;
     case "stack":
+    case "user":
     case "network":
       return `/${object.type}s/${name}`;
     case "secret":

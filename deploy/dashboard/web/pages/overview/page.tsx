@@ -9,6 +9,7 @@ import { Link } from "../../router.tsx";
 import { readStored, writeStored } from "../../storage.ts";
 import { Card, Page } from "../../ui/layout.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
+import { AlertsLink } from "../alerts/link.tsx";
 import { useNodeHealth, withHealth } from "../nodes/node-state.tsx";
 import { Attention } from "./attention.tsx";
 import { NextSteps } from "./next-steps.tsx";
@@ -28,7 +29,7 @@ export function OverviewPage(): VNode {
   };
   const steps = hasSteps && <NextSteps onHide={hideSteps} />;
   return (
-    <Page title="Overview">
+    <Page title="Overview" status={<AlertsLink />}>
       <Loaded view={view}>
         {(overview) => {
           const nodes = overview.nodes.map((node) => withHealth(node, health));

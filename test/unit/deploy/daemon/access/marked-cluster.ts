@@ -23,6 +23,7 @@ import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
 import { currentSettings } from "../../../../../manager/certificates/origin.ts";
 import type { ClusterControl } from "../../../../../manager/control/cluster-control.ts";
+import { getQuotaUse } from "../../../../../manager/users/deployer/quotas/use.ts";
 import { checkHandlers } from "../../../../../manager/alerts/handlers.ts";
 import { type ControlDeps, createControl } from "../../../../../manager/control/create-control.ts";
 import { authoredStore, withAuthors } from "../../../../../manager/events/authors.ts";
@@ -89,6 +90,7 @@ export async function markedCluster(): Promise<MarkedCluster> {
     redis,
     store: authoredStore(store, "n1"),
     userAuthority: new UserAuthority({ clock, random }),
+    getQuotaUse,
     checks: checkHandlers({ store, clock }),
     members: () => [],
     playOut: () => Promise.resolve([]),

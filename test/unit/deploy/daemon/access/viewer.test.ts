@@ -36,6 +36,7 @@ const WEB = { ref: "shop_web" };
 const CONTROL: Readonly<Record<string, readonly object[]>> = {
   getCluster: [{}],
   getCurrentUser: [{}],
+  getQuotaUse: [{ ref: "self" }],
   getTunnel: [{}],
   listNodes: [ALL],
   getNode: [{ ref: "m1" }],

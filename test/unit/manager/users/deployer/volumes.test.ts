@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { deployerControl } from "../../../../../manager/users/deployer/control.ts";
+import { getQuotaUse } from "../../../../../manager/users/deployer/quotas/use.ts";
 import { restrictReads } from "../../../../../manager/users/view/control.ts";
 import { REMOVAL_MS, createJob } from "../../../../../manager/volumes/jobs.ts";
 import { BackupSchedules } from "../../../../../proto/gen/backup-specs.ts";
@@ -127,6 +128,19 @@ test("restores count while they run, also those of a plain volume", async (t) =>
   await cluster.fails("restore shop_data --as shop_two", /total 2GiB/, "shop");
   await cluster.fails("restore shop_plain --as shop_two", /total 3GiB/, "shop");
   await cluster.fails("restore --stack shop", /total 2GiB/, "shop");
+});
+
+test("the reported use is what the limits count, and only admins read another user's", async (t) => {
+  const { cluster, deploy } = await open(t, { backups: 3 });
+  await deploy([local("shop_data")], schedule(2));
+  await cluster.ok("backup shop_data", "shop");
+  await deploy([local("shop_data"), sized("shop_more", "1G", "2")], schedule(2));
+  const user = cluster.view.users.get("u1") ?? assert.fail();
+  const asUser = { ...LOCAL, user, caller: { kind: "user", name: "ci", keyHash: "", addr: "" } } as const;
+  const use = { replicas: 1, nanoCpus: 0, memoryBytes: 0, volumeBytes: 2 * GIB, backups: 3 };
+  assert.deepEqual(await getQuotaUse(cluster.deps, { ref: "ci" }, LOCAL), use);
+  assert.deepEqual(await getQuotaUse(cluster.deps, { ref: "self" }, asUser), use);
+  await assertDenied(getQuotaUse(cluster.deps, { ref: "other" }, asUser), /only their own quotas/);
 });
 
 test("the backup limit rejects requests, and never stops a schedule", async (t) => {

@@ -1,0 +1,101 @@
+// The form for a new user, or for the settings of an existing one.
+
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import {
+  USER_LISTS,
+  USER_QUOTAS,
+  USER_SWITCHES,
+  type UserDetails,
+  type UserSetting,
+  type UserSettings,
+  keysOf,
+} from "../../../api/users.ts";
+import { Field, type FieldProps } from "../../actions/field.tsx";
+import type { Frame } from "../../actions/form.tsx";
+import { Select } from "../../actions/select.tsx";
+
+export const ROLES: Readonly<Record<string, string>> = {
+  viewer: "Viewer: sees the cluster, without logs or secret values",
+  deployer: "Deployer: manages their own stacks",
+  admin: "Admin: has full access",
+};
+
+type Bind = (name: UserSetting) => Pick<FieldProps, "value" | "onInput">;
+
+export function UserForm({ frame, user }: { readonly frame: Frame; readonly user?: UserDetails }): VNode {
+  const before = user?.settings ?? {};
+  const [name, setName] = useState(user?.name ?? "");
+  const [after, setAfter] = useState<UserSettings>({ role: "viewer", ...before });
+  const bind: Bind = (key) => ({
+    value: after[key] ?? "",
+    onInput: (value) => setAfter((last) => ({ ...last, [key]: value })),
+  });
+  const kind = user === undefined ? "user-create" : "user-update";
+  return frame(
+    <>
+      {user === undefined && (
+        <Field
+          label="Name"
+          hint="In lower case, such as alice, shop-team or ci."
+          value={name}
+          onInput={setName}
+          isRequired
+        />
+      )}
+      <Select label="Role" options={Object.entries(ROLES)} {...bind("role")} />
+      <Field
+        label={USER_LISTS.sso}
+        rows={2}
+        hint="Who may sign in as this user, one per line: email=alice@example.com or group=developers. Leave it empty to use only a context file."
+        {...bind("sso")}
+      />
+      {after.role === "deployer" && <DeployerFields bind={bind} />}
+    </>,
+    JSON.stringify(after) === JSON.stringify(before) ? undefined : { kind, user: name.trim(), before, after },
+  );
+}
+
+function DeployerFields({ bind }: { readonly bind: Bind }): VNode {
+  return (
+    <>
+      <Field
+        label={USER_LISTS.stack}
+        rows={2}
+        hint="One per line: a name, or a pattern such as pr-*."
+        isRequired
+        {...bind("stack")}
+      />
+      <Field
+        label={USER_LISTS.allow}
+        rows={3}
+        hint="What the stacks may use, one per line, such as host=shop.example.com, port=8080 or network=proxy."
+        {...bind("allow")}
+      />
+      <div class="action-field">
+        <h3>Quotas</h3>
+        <small>Totals for all of the user's stacks. Give sizes a unit, such as 512M or 20G.</small>
+      </div>
+      <div class="action-pairs">
+        {keysOf(USER_QUOTAS).map((name) => (
+          <Field
+            key={name}
+            label={USER_QUOTAS[name]}
+            placeholder={name === "limit-builds" ? "Default" : "Unlimited"}
+            {...bind(name)}
+          />
+        ))}
+      </div>
+      {keysOf(USER_SWITCHES).map((name) => (
+        <label key={name} class="action-check">
+          <input
+            type="checkbox"
+            checked={bind(name).value === "on"}
+            onChange={(event) => bind(name).onInput(event.currentTarget.checked ? "on" : "")}
+          />
+          {USER_SWITCHES[name]}
+        </label>
+      ))}
+    </>
+  );
+}
