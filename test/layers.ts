@@ -309,7 +309,7 @@ const LAYERS: readonly Layer[] = [
     name: "deploy/dashboard/server",
     files: /^deploy\/dashboard\//,
     may: /^(proto\/|deploy\/(?!dashboard\/web\/))/,
-    packages: /^(ws$|node:)/,
+    packages: /^(ws$|node:|@bufbuild\/protobuf\/wire$)/,
   },
   {
     name: "deploy/cli",

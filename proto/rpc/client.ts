@@ -37,7 +37,7 @@ export function clientMethod(
     return (request: unknown, options: CallOptions) => {
       const headers = callerHeaders(options.forwardedFor, options.user);
       const begin = (): ClientReadableStream<unknown> =>
-        channel.client.makeServerStreamRequest(method.path, encode, decode, request, headers);
+        channel.client.makeServerStreamRequest(method.path, encode, options.decode ?? decode, request, headers);
       return receive(begin, { channel, signal: options.signal });
     };
   }

@@ -21,6 +21,8 @@ export interface CallOptions {
   readonly signal: AbortSignal;
   /** Unary calls only. Default: 60 s. */
   readonly timeoutMs?: number;
+  /** Server streams only: a cheaper equivalent of the method's own decoder. */
+  readonly decode?: (bytes: Uint8Array) => unknown;
   /** Managers only: the caller on whose behalf this call is forwarded. */
   readonly forwardedFor?: Caller;
   /** On the local socket, the user who is acting as root. */

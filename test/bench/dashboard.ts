@@ -1,5 +1,5 @@
 // The dashboard with 100 nodes and 5,000 tasks: the time until Chromium shows the overview, the size of the first page,
-// and what 20 open pages cost a manager that also serves them. Each page has its own user, so they share nothing.
+// and what 20 open pages cost a manager that also serves them. Each page has its own user, and so its own watch.
 // A machine's speed varies more than that cost, so two identical clusters take writes at the same time, and take turns
 // at having the pages. The writes are updates of 100 services, 16 at a time.
 
@@ -13,6 +13,7 @@ import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { abortable } from "../../proto/base/abort.ts";
 import { defined } from "../../proto/base/assert.ts";
+import { memoryRows } from "./dashboard-memory.ts";
 import type { Bench } from "./main.ts";
 import { type DashboardCluster, NODES, USERS, withDashboardCluster } from "./support/dashboard-cluster.ts";
 import type { BenchRow } from "./support/row.ts";
@@ -30,6 +31,7 @@ export const bench: Bench = (signal) =>
   withDashboardCluster(
     "dash1",
     async (first) => [
+      ...(await memoryRows(first)),
       ...(await firstPage(first)),
       ...(await withDashboardCluster("dash2", (second) => writeRates(first, second), first.signal)),
     ],

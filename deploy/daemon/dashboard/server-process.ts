@@ -15,6 +15,8 @@ const MAIN = new URL(
   import.meta.url,
 );
 const HEAP_MIB_MAX = 1_024;
+/** By default, V8 lets short-lived garbage take more memory than a large cluster's state. */
+const SEMI_SPACE_MIB_MAX = 8;
 /** A process that is silent for this long counts as hung. */
 const REPLY_MS = 30_000;
 const TEXT_LENGTH_MAX = 2_000;
@@ -46,7 +48,11 @@ export class ServerProcess {
     this.#options = options;
     this.signal = this.#ended.signal;
     this.#child = fork(MAIN, [], {
-      execArgv: [`--max-old-space-size=${HEAP_MIB_MAX}`, "--disable-warning=ExperimentalWarning"],
+      execArgv: [
+        `--max-old-space-size=${HEAP_MIB_MAX}`,
+        `--max-semi-space-size=${SEMI_SPACE_MIB_MAX}`,
+        "--disable-warning=ExperimentalWarning",
+      ],
       // The daemon's environment may hold proxy credentials and systemd's socket.
       env: {},
       cwd: "/",

@@ -53,7 +53,7 @@ async function* responses(daemon: Daemon, call: Call, body: Buffer): AsyncGenera
     request.cancel(failure(daemon, STATUS.DEADLINE_EXCEEDED, `waited for ${(ms / 1000).toFixed(3)} s`));
   const stopTimer = timeoutMs === undefined ? undefined : systemClock.after(timeoutMs, () => expire(timeoutMs));
   try {
-    const codec = { decode: (bytes: Uint8Array) => decode(daemon, call.method, bytes as Buffer) };
+    const codec = { decode: (bytes: Uint8Array) => decode(daemon, call, bytes as Buffer) };
     for await (const response of decodeFrames(request.body(), codec)) {
       signal.throwIfAborted();
       yield response;
@@ -90,13 +90,13 @@ function headersOf(call: Call): Headers {
   };
 }
 
-function decode(daemon: Daemon, method: Method, bytes: Buffer): unknown {
+function decode(daemon: Daemon, { method, options }: Call, bytes: Buffer): unknown {
   if (bytes.length > MESSAGE_BYTES_MAX) {
     const details = `Received message larger than max (${bytes.length} vs ${MESSAGE_BYTES_MAX})`;
     throw failure(daemon, STATUS.RESOURCE_EXHAUSTED, details);
   }
   try {
-    return method.responseDeserialize(bytes);
+    return (options.decode ?? method.responseDeserialize)(bytes);
   } catch (error) {
     throw failure(daemon, STATUS.INTERNAL, `Response message parsing error: ${errorText(error)}`);
   }

@@ -4,13 +4,15 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { labNodePaths, nodeOf } from "../../../deploy/lab/lab.ts";
 import { abortable, childSignal } from "../../../proto/base/abort.ts";
 import { ServiceSpec } from "../../../proto/gen/specs.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
-import { createTestUser } from "../../support/manager/users.ts";
+import { type UserSetup, createTestUser } from "../../support/manager/users.ts";
 import { BenchLab } from "./bench-lab.ts";
 import { type ManagerEnd, ManagerGroup } from "./manager-group.ts";
 
 export const NODES = 100;
 export const USERS = 20;
+export const STACKS = 10;
 const SERVICES = 100;
 const REPLICAS = 50;
 const DAEMON_FLAGS = { m1: ["--dashboard-addr", "0.0.0.0", "--dashboard-url", "https://127.0.0.1:7443"] };
@@ -27,6 +29,8 @@ interface Setup {
 export interface DashboardCluster extends Setup {
   /** Each updates a service of its own, which has no tasks. */
   readonly updates: (() => Promise<void>)[];
+  /** Creates a user, and returns its context. */
+  readonly addUser: (user: UserSetup) => Promise<unknown>;
   /** The contexts of viewers. */
   readonly contexts: readonly unknown[];
 }
@@ -56,12 +60,14 @@ export function withDashboardCluster<T>(
         const setup = { lab, manager: await group.leading(signal), address, start, signal };
         await abortable(populate(setup), signal);
         const updates = await Promise.all(Array.from({ length: SERVICES }, () => group.updater(setup.manager, signal)));
+        const addUser = async (user: UserSetup): Promise<unknown> => {
+          const { file } = await createTestUser(setup.manager.control, user);
+          return { ...file, endpoints: [`tcp://${address}`] };
+        };
         const contexts: unknown[] = [];
-        for (let index = 0; index < USERS; index += 1) {
-          const { file } = await createTestUser(setup.manager.control, { name: `user-${index}`, role: "viewer" });
-          contexts.push({ ...file, endpoints: [`tcp://${address}`] });
-        }
-        return await body({ ...setup, updates, contexts });
+        for (let index = 0; index < USERS; index += 1)
+          contexts.push(await addUser({ name: `user-${index}`, role: "viewer" }));
+        return await body({ ...setup, updates, addUser, contexts });
       } finally {
         run.abort();
         group.close();
@@ -77,10 +83,18 @@ async function populate({ address, lab, manager: { control }, signal, start }: S
   await lab.until(
     (view) => view.nodes().filter((node) => node.description.hostname !== "").length === NODES || undefined,
   );
-  const names = Array.from({ length: SERVICES }, (_, index) => `web-${index}`);
-  const task = { container: { image: "tsswarm/demo:1" }, placement: { constraints: ["node.role==worker"] } };
-  for (const name of names) {
-    const spec = ServiceSpec.create({ name, mode: { $case: "replicated", value: { replicas: REPLICAS } }, task });
+  const names = Array.from({ length: SERVICES }, (_, index) => `team${index % STACKS}_web-${index}`);
+  // Only admins and the stack's deployers see the variable's value.
+  const container = { image: "tsswarm/demo:1", env: ["MODE=production"] };
+  const task = { container, placement: { constraints: ["node.role==worker"] } };
+  for (const [index, name] of names.entries()) {
+    const labels = { [STACK_LABEL]: `team${index % STACKS}` };
+    const spec = ServiceSpec.create({
+      name,
+      labels,
+      mode: { $case: "replicated", value: { replicas: REPLICAS } },
+      task,
+    });
     await control.createService({ spec }, { signal });
   }
   await lab.until((view) => {

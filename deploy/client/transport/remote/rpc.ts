@@ -44,7 +44,8 @@ export function createRemoteClient<S extends Service>(service: S, connect: Conne
   const entries = Object.entries(service).map(([name, method]) => [
     name,
     method.responseStream || method.requestStream
-      ? (request: unknown, { signal }: CallOptions) => stream(connect, method, request, signal)
+      ? (request: unknown, { decode, signal }: CallOptions) =>
+          stream(connect, { ...method, responseDeserialize: decode ?? method.responseDeserialize }, request, signal)
       : (request: unknown, options: CallOptions) => unary(connect, method, request, options),
   ]);
   return Object.fromEntries(entries) as Client<S>;

@@ -1,4 +1,4 @@
-// The cluster's objects as one user may see them, by ID.
+// The cluster's objects as one user may see them, by ID. The objects are frozen, and shared with other users.
 
 import type { BackupState, VolumeRestore } from "../../../../proto/gen/backups.ts";
 import { type StoreChange, StoreChange_Action } from "../../../../proto/gen/control.ts";
@@ -20,6 +20,7 @@ import {
 } from "../../../../proto/model/objects.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
 import type { NormalizedVolumeMove } from "../../../../proto/model/volume/objects.ts";
+import { pooled } from "./pool.ts";
 
 export const WATCHED_KINDS: readonly string[] = [
   "node",
@@ -115,7 +116,7 @@ export class Replica implements Snapshot {
   apply({ action, object }: StoreChange): void {
     const put = <T extends { readonly id: string }>(table: Map<string, T>, value: T): void => {
       if (action === StoreChange_Action.REMOVE) table.delete(value.id);
-      else table.set(value.id, value);
+      else if (object !== undefined) table.set(value.id, pooled(object, value));
     };
     if (object?.$case === "node") put(this.nodes, normalizeNode(object.value));
     else if (object?.$case === "service") put(this.services, normalizeService(object.value));
@@ -130,7 +131,7 @@ export class Replica implements Snapshot {
     else if (object?.$case === "volumeRestore") put(this.volumeRestores, object.value);
     else if (object?.$case === "backupState") put(this.backupStates, object.value);
     else if (object?.$case === "restoreTest") put(this.restoreTests, object.value);
-    else if (object?.$case === "task") this.#applyTask(action, normalizeTask(object.value));
+    else if (object?.$case === "task") this.#applyTask(action, pooled(object, normalizeTask(object.value)));
   }
 
   #applyTask(action: StoreChange_Action, task: NormalizedTask): void {

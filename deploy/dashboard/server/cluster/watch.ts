@@ -7,6 +7,7 @@ import type { DaemonClient } from "../../../client/client.ts";
 import type { ViewContext } from "../handlers.ts";
 import { scoped } from "./connection.ts";
 import { type Identity, identify } from "./identity.ts";
+import { decodeWatchMessage } from "./pool.ts";
 import { Replica, type Snapshot, WATCHED_KINDS } from "./snapshot.ts";
 
 /** Longer than the client's own search for a manager, whose error is more specific. */
@@ -74,7 +75,7 @@ async function follow({ control, kinds, onMessage, onSnapshot }: FollowOptions, 
   const replica = new Replica();
   let isComplete = false;
   const request = { kinds, serviceId: "", includePresent: true, coalesceMs: COALESCE_MS };
-  for await (const { changes } of control.watch(request, { signal })) {
+  for await (const { changes } of control.watch(request, { signal, decode: decodeWatchMessage })) {
     signal.throwIfAborted();
     onMessage();
     for (const change of changes) replica.apply(change);
