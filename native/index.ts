@@ -37,6 +37,7 @@ export {
   type ReadLogsOptions,
   readLogs,
 } from "./container/log-reader.ts";
+export { readLogBackward } from "./container/log-backward.ts";
 export { checkLogAttrs } from "./container/log-attrs.ts";
 export { connectDatagram } from "./datagram.ts";
 export { tryWatch } from "./container/log-watcher.ts";

@@ -7,6 +7,7 @@ import { invalid, preconditionError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { ExecOpen, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { FRAME_BYTES_MAX } from "../../proto/rpc/stream-frames.ts";
+import { serveLogSearch } from "./log-search.ts";
 import { type LogSource, serveLogs } from "./logs.ts";
 
 export interface StreamSource extends LogSource {
@@ -43,7 +44,7 @@ export async function* serveStream(
     }
     case "logs":
       if (!source.isLogged) throw preconditionError("configured logging driver does not support reading");
-      yield* serveLogs(kind.value, source, signal);
+      yield* (kind.value.search === undefined ? serveLogs : serveLogSearch)(kind.value, source, signal);
       yield { frame: { $case: "exit", value: { code: 0 } } };
       return;
     case "api":

@@ -31,3 +31,11 @@ function escaped(control: string): string {
   const code = control.charCodeAt(0).toString(16);
   return code.length <= 2 ? `\\x${code.padStart(2, "0")}` : `\\u${code.padStart(4, "0")}`;
 }
+
+/** Control sequences such as colors, and complete operating system commands such as titles and links. */
+// eslint-disable-next-line no-control-regex -- escape sequences start with a control character
+const ESCAPES = /\u001b(?:\[[0-?]*[ -/]*[@-~]|\][^\u0007\u001b]*(?:\u0007|\u001b\\)|\([A-Z])/g;
+
+export function withoutEscapes(text: string): string {
+  return text.replace(ESCAPES, "");
+}

@@ -4,7 +4,7 @@ import { parseTimestamp } from "../../../proto/base/timestamp.ts";
 import { printLogTimestamp } from "../../../proto/base/log-timestamp.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
-import type { TaskLogAttributes, TaskLogLine } from "../../../proto/gen/control.ts";
+import type { LogsMessage, TaskLogAttributes, TaskLogLine } from "../../../proto/gen/control.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -12,11 +12,14 @@ import { type Context, warn } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
 import { type JoinedLine, JoinedLines } from "../../docker/json/swarm/joined-lines.ts";
 import { SHORT_ID } from "../../client/describe/table.ts";
+import { type LogQuery, type LogsTarget, searchLogs } from "../../client/queries/log-search.ts";
 
 export interface LogsFlags {
   readonly follow?: boolean;
   readonly tail: string;
   readonly since?: string;
+  readonly until?: string;
+  readonly grep?: string;
   readonly timestamps?: boolean;
   readonly details?: boolean;
   readonly raw?: boolean;
@@ -32,17 +35,18 @@ export async function showLogs(context: Context, ref: string, flags: LogsFlags):
   const control = await context.control();
   const target = await targetOf(context, ref);
   const labels = await labeller(context, { flags, target });
-  const messages = control.logs(
-    {
-      ...target,
-      follow: flags.follow === true,
-      tail: flags.tail === "all" ? undefined : parseIntegerFlag(flags.tail, { flag: "--tail", min: 0, max: TAIL_MAX }),
-      sinceMs: flags.since === undefined ? 0 : parseTimestamp(flags.since, { name: "since", nowMs: context.now() }),
-      stdout: true,
-      stderr: true,
-    },
-    { signal },
-  );
+  const tail =
+    flags.tail === "all" ? undefined : parseIntegerFlag(flags.tail, { flag: "--tail", min: 0, max: TAIL_MAX });
+  const timeOf = (name: "since" | "until"): number =>
+    flags[name] === undefined ? 0 : parseTimestamp(flags[name], { name, nowMs: context.now() });
+  const sinceMs = timeOf("since");
+  const messages =
+    flags.grep === undefined && flags.until === undefined
+      ? control.logs(
+          { ...target, follow: flags.follow === true, tail, sinceMs, stdout: true, stderr: true },
+          { signal },
+        )
+      : search(context, { targets: [target], text: flags.grep ?? "", sinceMs, untilMs: timeOf("until") }, tail);
   const joined = new JoinedLines();
   const details = new Map<string, string>();
   const show = async (line: JoinedLine): Promise<void> =>
@@ -65,15 +69,22 @@ export async function showLogs(context: Context, ref: string, flags: LogsFlags):
   }
 }
 
+/** The tail applies to the matches of all tasks together. */
+async function* search(context: Context, query: LogQuery, tail = Infinity): AsyncGenerator<LogsMessage> {
+  const { lines, moreUntilMs, warnings } = await searchLogs(context, query);
+  yield { lines: lines.slice(Math.max(0, lines.length - tail)), warning: "" };
+  for (const warning of warnings) yield { lines: [], warning };
+  if (moreUntilMs === undefined || tail <= lines.length) return;
+  const until = new Date(moreUntilMs).toISOString();
+  yield {
+    lines: [],
+    warning: `only the newest ${lines.length} lines are shown: for earlier ones, pass --until ${until}`,
+  };
+}
+
 function detailsOf({ values }: TaskLogAttributes): string {
   const pairs = Object.entries(values).map(([key, value]) => `${key}=${value}`);
   return `${sanitizeLine(pairs.sort().join(","))} `;
-}
-
-/** Exactly one of the two fields is non-empty. */
-interface LogsTarget {
-  readonly serviceRef: string;
-  readonly taskRefs: readonly string[];
 }
 
 /**

@@ -167,6 +167,18 @@ export function addService(command: Command, context: Context, words?: readonly 
       "--since <string>",
       "Show logs since timestamp (e.g. 2026-01-02T13:23:37Z) or relative (e.g. 42m for 42 minutes)",
     )
+    .addOption(
+      new Option("--grep <text>", "Search for lines that contain this text, ignoring case").conflicts([
+        "follow",
+        "details",
+      ]),
+    )
+    .addOption(
+      new Option("--until <string>", "Search for lines up to a timestamp or relative time").conflicts([
+        "follow",
+        "details",
+      ]),
+    )
     .option("-t, --timestamps", "Show timestamps")
     .option("--details", "Show extra details provided to logs")
     .option("--raw", "Do not neatly format logs")

@@ -25,6 +25,16 @@ export interface LogBatch {
   readonly positions: readonly LogPosition[];
 }
 
+export interface LogMatches {
+  readonly entries: readonly LogEntry[];
+  /** What was not searched, and why. */
+  readonly warnings: readonly string[];
+  /** The start of the range, or 0. */
+  readonly sinceMs: number;
+  /** Set if there are more matches. A search that ends at this time returns the next ones. */
+  readonly moreUntilMs?: number | undefined;
+}
+
 export interface LogTask {
   readonly id: string;
   readonly label: string;
@@ -38,4 +48,6 @@ export interface LogViews {
 export interface LogStreams {
   /** A task takes precedence over services. The only input is the positions to resume from, and it is required. */
   readonly logs: Stream<{ readonly services: string; readonly task: string }, LogBatch, readonly LogPosition[]>;
+  /** Has one item. The times are as for `service logs --since`, or empty. */
+  readonly logSearch: Stream<Readonly<Record<"services" | "task" | "text" | "since" | "until", string>>, LogMatches>;
 }

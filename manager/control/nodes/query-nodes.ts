@@ -16,6 +16,7 @@ export interface NodeQueryDeps {
 
 interface NodeQuery {
   readonly node: NormalizedNode;
+  readonly taskId?: string;
   readonly kind: StreamOpen["kind"];
   /** Timeout for the node's complete response. */
   readonly ms: number;
@@ -44,11 +45,11 @@ export function queryEach<Node, Answer>(
 /** Returns the error message if the response is incomplete, otherwise undefined. */
 export async function queryNode(
   { clock, streams }: NodeQueryDeps,
-  { kind, ms, node, take }: NodeQuery,
+  { kind, ms, node, take, taskId = "" }: NodeQuery,
   parent: AbortSignal,
 ): Promise<string | undefined> {
   const target = { nodeId: node.id, nodeName: nodeName(node) };
-  const request = { open: { taskId: "", kind }, input: emptyInput() };
+  const request = { open: { taskId, kind }, input: emptyInput() };
   try {
     await withDeadline({ clock, ms, what: `the response from node ${target.nodeName}`, parent }, async (signal) => {
       for await (const { frame } of streams.connect(target, request, signal)) {

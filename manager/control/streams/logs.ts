@@ -21,6 +21,7 @@ import { JoinedLog, type Lines, type LogsFrom } from "../redis/task-log.ts";
 import { emptyInput } from "../nodes/query-nodes.ts";
 import { committedChanges } from "./changes.ts";
 import type { TaskStreams } from "./exec.ts";
+import { searchLogs } from "./log-search.ts";
 import { type LogAccess, type LogSelection, hasLogs, logsToRedis, selectLogTasks } from "./log-selection.ts";
 import { type DeferredStream, mergeByTime } from "./merge-by-time.ts";
 
@@ -52,6 +53,10 @@ export async function* logs(
   const reader = new TaskLogs({ ...deps, request, signal: stop.signal }, archived);
   try {
     const wanted = await selectLogTasks(deps, request, archived);
+    if (request.search !== undefined) {
+      yield* searchLogs(deps, { request, selection: wanted }, stop.signal);
+      return;
+    }
     // When following, only logs joined with Redis are sorted. All other lines are sent as they arrive.
     yield* reader.inOrder(
       wanted.now().filter((task) => !request.follow || logsToRedis(task)),

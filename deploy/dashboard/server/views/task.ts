@@ -2,6 +2,7 @@
 
 import type { TaskStreams, TaskViews } from "../../api/task.ts";
 import type { StreamHandlers, ViewHandlers } from "../handlers.ts";
+import { streamLogSearch } from "./logs/search.ts";
 import { logTasks } from "./logs/sources.ts";
 import { streamLogs } from "./logs/stream.ts";
 import { taskDetails, taskUsage } from "./task/details.ts";
@@ -19,6 +20,7 @@ export const TASK_VIEWS: ViewHandlers<TaskViews> = {
 
 export const TASK_STREAMS: StreamHandlers<TaskStreams> = {
   logs: streamLogs,
+  logSearch: streamLogSearch,
   taskHealth: streamHealth,
   taskCapsule: streamCapsule,
   terminal: streamTerminal,

@@ -1,4 +1,4 @@
-// The live logs of a task, or the merged logs of services. The search, the filter and the options are in the URL.
+// The logs of a task, or the merged logs of services. The search, the filter and the options are in the URL.
 
 import type { VNode } from "preact";
 import { useView } from "../connection/calls.ts";
@@ -7,6 +7,8 @@ import { Filter, Search } from "../ui/filters.tsx";
 import { Empty } from "../ui/states.tsx";
 import { Notice } from "../ui/status.tsx";
 import { LogPanel } from "./panel.tsx";
+import { CustomRange, RangeFilter, useRange } from "./range.tsx";
+import { SearchPanel } from "./search.tsx";
 
 export function Logs({
   services = [],
@@ -15,9 +17,11 @@ export function Logs({
   readonly services?: readonly string[];
   readonly task?: string;
 }): VNode {
-  const [selected] = useQuery("task");
+  const [[selected], [text]] = [useQuery("task"), useQuery("q")];
+  const range = useRange();
   const isPast = usePastTime() !== undefined;
   const params = { services: services.toSorted().join(","), task: task ?? selected };
+  const search = range && { ...params, ...range, text };
   if (task === undefined && services.length === 0) return <Empty icon="service" title="There are no services" />;
   return (
     <div class="rows">
@@ -28,11 +32,17 @@ export function Logs({
       )}
       <div class="toolbar">
         <Search label="Search logs" />
+        <RangeFilter />
         {task === undefined && <TaskFilter services={params.services} />}
         <Toggle name="times" label="Timestamps" />
         <Toggle name="wrap" label="Wrap lines" />
       </div>
-      <LogPanel key={JSON.stringify(params)} params={params} hasSources={task === undefined} />
+      <CustomRange />
+      {search === undefined ? (
+        <LogPanel key={JSON.stringify(params)} params={params} hasSources={task === undefined} />
+      ) : (
+        <SearchPanel key={JSON.stringify(search)} params={search} hasSources={task === undefined} />
+      )}
     </div>
   );
 }

@@ -30,6 +30,7 @@ export interface LogPanelProps {
 
 export function LogPanel({ hasSources, params }: LogPanelProps): VNode {
   const [[query], [times], [wrap]] = [useQuery("q"), useQuery("times"), useQuery("wrap")];
+  const [, setRange] = useQuery("range");
   const [live, state] = useLogs(params);
   const [paused, setPaused] = useState<LogBuffer>();
   const { entries, received } = paused ?? live;
@@ -68,9 +69,12 @@ export function LogPanel({ hasSources, params }: LogPanelProps): VNode {
           {"error" in state && ` · ${state.error.message}`}
         </span>
         <div class="actions">
-          <button type="button" class="small" disabled={entries.length === 0} onClick={() => download(live.entries)}>
-            Download
-          </button>
+          {query !== "" && (
+            <button type="button" class="small" onClick={() => setRange("all")}>
+              Search stored logs
+            </button>
+          )}
+          <Download entries={live.entries} />
         </div>
       </header>
       <div
@@ -99,7 +103,7 @@ function NoLines({ isSearch, state }: { readonly state: LogState; readonly isSea
   if (isSearch)
     return (
       <Empty icon="search" title="No line matches">
-        The search covers the loaded lines, and new ones as they arrive.
+        The search covers the loaded lines, and new ones as they arrive. For older lines, choose a time range.
       </Empty>
     );
   if (state.kind === "ended") return <Empty icon="terminal" title="There was no output" />;
@@ -113,6 +117,14 @@ function NoLines({ isSearch, state }: { readonly state: LogState; readonly isSea
 
 function countOf(entries: readonly LogEntry[]): number {
   return entries.filter(({ kind }) => kind !== "notice").length;
+}
+
+export function Download({ entries }: { readonly entries: readonly LogEntry[] }): VNode {
+  return (
+    <button type="button" class="small" disabled={entries.length === 0} onClick={() => download(entries)}>
+      Download
+    </button>
+  );
 }
 
 function download(entries: readonly LogEntry[]): void {

@@ -1,17 +1,14 @@
 // Turns the parts of log lines into text that is safe to display. Pure.
 
-import { sanitizeText } from "../../../../../proto/base/sanitize.ts";
+import { sanitizeText, withoutEscapes } from "../../../../../proto/base/sanitize.ts";
 import type { TaskLogLine } from "../../../../../proto/gen/control.ts";
 import { type JoinedLine, JoinedLines } from "../../../../docker/json/swarm/joined-lines.ts";
 import type { LogEntry } from "../../../api/logs.ts";
 
 export const LINE_BYTES_MAX = 32_768;
-/** Control sequences such as colors, and complete operating system commands such as titles and links. */
-// eslint-disable-next-line no-control-regex -- escape sequences start with a control character
-const ESCAPES = /\u001b(?:\[[0-?]*[ -/]*[@-~]|\][^\u0007\u001b]*(?:\u0007|\u001b\\)|\([A-Z])/g;
 
 export function plainText(text: string): string {
-  return sanitizeText(text.replace(ESCAPES, "").replace(/\r(?=\n|$)/g, ""));
+  return sanitizeText(withoutEscapes(text).replace(/\r(?=\n|$)/g, ""));
 }
 
 export function noticeAt(atUs: number, text: string): LogEntry {

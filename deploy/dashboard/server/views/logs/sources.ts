@@ -6,7 +6,8 @@ import type { TaskLogLine } from "../../../../../proto/gen/control.ts";
 import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { taskName } from "../../../../../proto/model/task/name.ts";
 import { isTerminal } from "../../../../../proto/model/task/state.ts";
-import type { LogViews } from "../../../api/logs.ts";
+import type { LogsTarget } from "../../../../client/queries/log-search.ts";
+import type { LogStreams, LogViews } from "../../../api/logs.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { ViewContext } from "../../handlers.ts";
 import { taskRow } from "../task-row.ts";
@@ -16,10 +17,17 @@ const OPTIONS_MAX = 200;
 /** Enough of an ID to distinguish the tasks of one slot. */
 const ID_LENGTH = 6;
 
-export function parseServices(list = ""): readonly string[] {
+function parseServices(list = ""): readonly string[] {
   const names = [...new Set(list.split(","))].filter((name) => name !== "");
   if (names.length <= SERVICES_MAX) return names;
   throw invalid(`cannot merge the logs of ${names.length} services: the maximum is ${SERVICES_MAX}; open one service`);
+}
+
+export function targetsOf({ services, task = "" }: Partial<LogStreams["logs"]["params"]>): readonly LogsTarget[] {
+  if (task !== "") return [{ serviceRef: "", taskRefs: [task] }];
+  const names = parseServices(services);
+  if (names.length === 0) throw invalid("logs need a task or a service");
+  return names.map((serviceRef) => ({ serviceRef, taskRefs: [] }));
 }
 
 export function scheduledTasksOf(snapshot: Snapshot, names: readonly string[]): readonly NormalizedTask[] {

@@ -2,14 +2,15 @@
 
 import { abortable } from "../../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
-import { invalid, isSwarmError } from "../../../../../proto/base/errors.ts";
+import { isSwarmError } from "../../../../../proto/base/errors.ts";
 import { MergedStream } from "../../../../../proto/base/merge.ts";
 import type { LogsMessage, TaskLogLine } from "../../../../../proto/gen/control.ts";
+import type { LogsTarget } from "../../../../client/queries/log-search.ts";
 import type { LogBatch, LogStreams } from "../../../api/logs.ts";
 import type { StreamContext } from "../../handlers.ts";
 import { parsePositions } from "./cursor.ts";
 import { followLogs } from "./follow.ts";
-import { parseServices, scheduledTasksOf, sourceOf } from "./sources.ts";
+import { scheduledTasksOf, sourceOf, targetsOf } from "./sources.ts";
 
 /** The tasks share this many initial lines, within the limits for each task. */
 const TAILS_LINES = 2_000;
@@ -18,20 +19,19 @@ const TAIL_MAX = 1_000;
 
 export async function* streamLogs(
   context: StreamContext,
-  { services, task = "" }: Partial<LogStreams["logs"]["params"]>,
+  params: Partial<LogStreams["logs"]["params"]>,
 ): AsyncGenerator<LogBatch> {
   const { client, input, signal } = context;
-  const names = task === "" ? parseServices(services) : [];
-  if (task === "" && names.length === 0) throw invalid("logs need a task or a service");
+  const targets = targetsOf(params);
+  const names = targets.map(({ serviceRef }) => serviceRef);
   const positions = parsePositions((await abortable(input[Symbol.asyncIterator]().next(), signal)).value);
   const control = await client.control();
   let snapshot = await context.snapshot();
   const count = Math.max(1, scheduledTasksOf(snapshot, names).length);
   const tail = Math.min(TAIL_MAX, Math.max(TAIL_MIN, Math.floor(TAILS_LINES / count)));
 
-  async function* read(serviceRef: string, attempt: AbortSignal): AsyncGenerator<LogsMessage, void, undefined> {
-    const taskRefs = serviceRef === "" ? [task] : [];
-    const request = { serviceRef, taskRefs, follow: true, tail, sinceMs: 0, stdout: true, stderr: true };
+  async function* read(target: LogsTarget, attempt: AbortSignal): AsyncGenerator<LogsMessage, void, undefined> {
+    const request = { ...target, follow: true, tail, sinceMs: 0, stdout: true, stderr: true };
     try {
       for await (const message of control.logs(request, { signal: attempt })) {
         // The snapshot is replaced when its watch reconnects.
@@ -46,7 +46,7 @@ export async function* streamLogs(
   }
   const open = (attempt: AbortSignal): AsyncIterable<LogsMessage> => {
     const merged = new MergedStream<LogsMessage>();
-    for (const name of task === "" ? names : [""]) merged.add(read(name, attempt));
+    for (const target of targets) merged.add(read(target, attempt));
     merged.seal();
     return merged;
   };

@@ -4,6 +4,7 @@ import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { humanDuration } from "../../../../../proto/base/units.ts";
 import type { Reach, TimelineEvent } from "../../../api/timeline.ts";
+import { localText } from "../../ui/local-time.ts";
 import { Badge } from "../../ui/status.tsx";
 import { Card } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
@@ -130,10 +131,4 @@ function ExactTime(): VNode {
       <button type="submit">Go</button>
     </form>
   );
-}
-
-function localText(atMs: number | undefined): string {
-  if (atMs === undefined) return "";
-  const local = new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000);
-  return Number.isNaN(local.getTime()) ? "" : local.toISOString().slice(0, 19);
 }
