@@ -164,7 +164,7 @@ test("a viewer sees a task, and the daemon's denial of its logs, health results 
   await viewer.getByText("Healthy", { exact: true }).waitFor();
   await viewer.getByText(/may not run `capsule inspect`/i).waitFor();
   await viewer.getByRole("link", { name: "Logs" }).click();
-  await viewer.getByText(/may not run `service logs`/i).waitFor();
+  await viewer.getByText("You cannot read these logs").waitFor();
   await viewer.getByRole("link", { name: "Terminal" }).click();
   await viewer.getByText("You cannot run commands here").waitFor();
   assert.equal(await viewer.getByRole("button", { name: "Connect", exact: true }).count(), 0);

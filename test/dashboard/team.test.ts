@@ -139,7 +139,13 @@ test("calls are made as the user: a viewer's data is masked, and an admin's is n
 });
 
 test("the audit log names the user of a denied call", async () => {
-  await (await signIn(vera, "m2")).goto("/services/web/logs");
+  const unaware = await signIn(vera, "m2");
+  // A page that does not know its permissions makes the call.
+  await unaware.addInitScript(`{
+    const { send } = WebSocket.prototype;
+    WebSocket.prototype.send = function (text) { if (!text.includes('"permissions"')) send.call(this, text); };
+  }`);
+  await unaware.goto("/services/web/logs");
   const words = ["audit", "--filter", "user=vera", "--format", "{{.Node}} {{.Action}} {{.Target}} {{.Address}}"];
   await eventually(async () => /^m2 denied Logs dashboard$/m.exec(await lab.run(...words)) ?? undefined);
 });

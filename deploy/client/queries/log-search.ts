@@ -4,7 +4,13 @@ import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { shortList, truncateLines } from "../../../proto/base/text.ts";
 import type { LogsRequest, TaskLogLine } from "../../../proto/gen/control.ts";
 import type { LogSearch } from "../../../proto/gen/streams.ts";
-import { NO_MATCHES, SEARCH_MS, narrowedSinceMs, withMatches } from "../../../proto/model/task/log-search.ts";
+import {
+  type Matches,
+  NO_MATCHES,
+  SEARCH_MS,
+  narrowedSinceMs,
+  withMatches,
+} from "../../../proto/model/task/log-search.ts";
 import type { OperationClient } from "../operation.ts";
 
 const CONCURRENCY_MAX = 4;
@@ -65,16 +71,20 @@ export async function searchLogs(
     }
   };
   await Promise.all(Array.from({ length: CONCURRENCY_MAX }, lane));
-  const left = shortList(
-    queue.map(({ serviceRef, taskRefs }) => serviceRef || taskRefs.join(", ")),
-    3,
-  );
-  if (left !== "") warnings.add(`logs of ${left} were not searched within the time limit: select one service`);
+  const left = queue.map(({ serviceRef, taskRefs }) => serviceRef || taskRefs.join(", "));
+  if (left.length > 0)
+    warnings.add(`logs of ${shortList(left, 3)} were not searched within the time limit: select one service`);
+  return resultOf(matches, truncateLines([...warnings], WARNINGS_MAX));
+}
+
+function resultOf(matches: Matches, warnings: readonly string[]): FoundLogs {
   const lines = matches.lines.toReversed();
-  const next = matches.hasMore ? lines.shift()?.line : undefined;
-  return {
-    lines,
-    moreUntilMs: next && Math.ceil(next.atUs / 1_000),
-    warnings: truncateLines([...warnings], WARNINGS_MAX),
-  };
+  if (!matches.hasMore) return { lines, warnings, moreUntilMs: undefined };
+  const [nextMs = 0, newestMs] = [lines.shift(), lines.at(-1)].map((each) =>
+    Math.ceil((each?.line?.atUs ?? 0) / 1_000),
+  );
+  if (nextMs !== newestMs) return { lines, warnings, moreUntilMs: nextMs };
+  // A search that ends at this time would return the same lines again.
+  const skipped = "more lines of the same millisecond match than can be shown: search for more specific text";
+  return { lines, warnings: [...warnings, skipped], moreUntilMs: nextMs - 1 };
 }

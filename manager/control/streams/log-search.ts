@@ -36,34 +36,28 @@ export async function* searchLogs(
   const hasRedis = selection.listed !== undefined || queue.some(logsToRedis);
   /** The names of tasks, by what went wrong. */
   const problems = new Map<string, string[]>();
+  /** By node ID. A node that timed out would otherwise do so for each of its tasks. */
+  const timeouts = new Map<string, string>();
   let matches = NO_MATCHES;
 
   const query = async ({ id: taskId, nodeId }: NormalizedTask, node: NormalizedNode): Promise<string | undefined> => {
     let fromUs = undefined as number | undefined;
     const take = (frame: StreamFrame["frame"]): boolean => {
       if (frame?.$case !== "logs") return true;
-      if (frame.value.lines.length > 0)
-        matches = withMatches(
-          matches,
-          frame.value.lines.map((line) => ({ taskId, nodeId, line })),
-        );
+      const lines = frame.value.lines.map((line) => ({ taskId, nodeId, line }));
+      if (lines.length > 0) matches = withMatches(matches, lines);
       fromUs = frame.value.searchedFromUs;
       return true;
     };
-    const value = {
-      search,
-      sinceMs: narrowedSinceMs(matches, request.sinceMs),
-      stdout,
-      stderr,
-      follow: false,
-      tail: 0,
-    };
-    const error = await queryNode(
-      deps,
-      { node, taskId, kind: { $case: "logs", value }, ms: RESPONSE_MS, take },
-      signal,
-    );
-    if (error !== undefined) return `not searched on node ${nodeName(node)}: ${error}`;
+    const sinceMs = narrowedSinceMs(matches, request.sinceMs);
+    const kind = { $case: "logs", value: { search, sinceMs, stdout, stderr, follow: false, tail: 0 } } as const;
+    const startMs = deps.clock.monotonicMs();
+    const error = await queryNode(deps, { node, taskId, kind, ms: RESPONSE_MS, take }, signal);
+    if (error !== undefined) {
+      const problem = `not searched on node ${nodeName(node)}: ${error}`;
+      if (deps.clock.monotonicMs() - startMs >= TASK_SEARCH_MS) timeouts.set(nodeId, problem);
+      return problem;
+    }
     if (fromUs === undefined) return `not searched: node ${nodeName(node)} runs an older version; upgrade it`;
     if (fromUs === 0) return undefined;
     const time = printUtc(Math.ceil(fromUs / 1e6) * 1_000);
@@ -75,7 +69,7 @@ export async function* searchLogs(
     if (isDown(node)) return `not searched: node ${nodeName(node)} is down`;
     if (deps.clock.monotonicMs() >= endMs)
       return "not searched within the time limit: select one task or a shorter range";
-    return query(task, node);
+    return timeouts.get(node.id) ?? query(task, node);
   };
   const rest = queue.values();
   const lane = async (): Promise<void> => {

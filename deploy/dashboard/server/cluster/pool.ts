@@ -9,8 +9,10 @@ import { StoreChange, type WatchMessage } from "../../../../proto/gen/control.ts
 
 type Received = NonNullable<StoreChange["object"]>;
 
-/** The protobuf tags of WatchMessage's fields, and of StoreChange.action. */
-const TAGS = { changes: 10, version: 16, action: 8 } as const;
+/** The field numbers of WatchMessage. */
+const FIELDS = { changes: 1, version: 2 } as const;
+/** Precedes the one byte of StoreChange.action, unless that has its default. */
+const ACTION_TAG = 8;
 
 const pool = new Map<string, { readonly $case: Received["$case"]; readonly ref: WeakRef<object> }>();
 const keys = new WeakMap<Received, string>();
@@ -33,17 +35,17 @@ export function decodeWatchMessage(bytes: Uint8Array): WatchMessage {
   const changes: StoreChange[] = [];
   let version = 0;
   for (const reader = new BinaryReader(bytes); reader.pos < reader.len;) {
-    const tag = reader.uint32();
-    if (tag === TAGS.changes) changes.push(decodeChange(reader.bytes()));
-    else if (tag === TAGS.version) version = Number(reader.int64());
-    else reader.skip(tag & 7);
+    const [field, type] = reader.tag();
+    if (field === FIELDS.changes) changes.push(decodeChange(reader.bytes()));
+    else if (field === FIELDS.version) version = Number(reader.int64());
+    else reader.skip(type);
   }
   return { changes, version };
 }
 
 function decodeChange(bytes: Uint8Array): StoreChange {
   // The action is not part of the key, because an update for one watch is a creation for a later one.
-  const start = bytes[0] === TAGS.action ? 2 : 0;
+  const start = bytes[0] === ACTION_TAG ? 2 : 0;
   const key = keyOf(bytes.subarray(start));
   const entry = pool.get(key);
   const value = entry?.ref.deref();

@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import { useView } from "../connection/calls.ts";
+import { useDenial } from "../permissions.ts";
 import { usePastTime, useQuery } from "../router.tsx";
 import { Filter, Search } from "../ui/filters.tsx";
 import { Empty } from "../ui/states.tsx";
@@ -12,9 +13,12 @@ import { SearchPanel } from "./search.tsx";
 
 export function Logs({
   services = [],
+  stack,
   task,
 }: {
   readonly services?: readonly string[];
+  /** Empty outside a stack. */
+  readonly stack: string;
   readonly task?: string;
 }): VNode {
   const [[selected], [text]] = [useQuery("task"), useQuery("q")];
@@ -22,6 +26,13 @@ export function Logs({
   const isPast = usePastTime() !== undefined;
   const params = { services: services.toSorted().join(","), task: task ?? selected };
   const search = range && { ...params, ...range, text };
+  const denial = useDenial("logs", stack);
+  if (denial !== undefined)
+    return (
+      <Empty icon="terminal" title="You cannot read these logs">
+        {denial}
+      </Empty>
+    );
   if (task === undefined && services.length === 0) return <Empty icon="service" title="There are no services" />;
   return (
     <div class="rows">

@@ -49,7 +49,7 @@ export function SearchPanel({ hasSources, params }: SearchPanelProps): VNode {
     <>
       {error !== undefined && <ErrorNotice error={error} />}
       {warnings.length > 0 && (
-        <Notice tone="warning" title="Some logs were not searched">
+        <Notice tone="warning" title="Some lines may be missing">
           {warnings.map((warning) => (
             <div key={warning}>{warning}</div>
           ))}

@@ -39,7 +39,11 @@ async function setUp(t: TestContext) {
     {
       clock,
       budget: new Budget(clock),
-      views: { tasks: { load }, polled: { load, everyMs: 1_000, perNodeMs: 500, dependsOn: () => [] } },
+      views: {
+        tasks: { load },
+        objects: { load: ({ snapshot }: ViewContext) => [...snapshot.tasks.values()] },
+        polled: { load, everyMs: 1_000, perNodeMs: 500, dependsOn: () => [] },
+      },
       streams: {},
     },
   );
@@ -110,6 +114,22 @@ test("a user whom the daemon rejects is signed out with its reason", async (t) =
   await pass(2_000);
   assert.equal(account.signal.reason, daemon.error);
   assert.match(page.ended, /the credential was revoked/);
+});
+
+test("a user who is signed out does not disturb another who shares the same objects", async (t) => {
+  const [ann, bob] = [await setUp(t), await setUp(t)];
+  const [first, second] = [ann.open<object[]>("objects"), bob.open<object[]>("objects")];
+  for (const { pass } of [ann, bob]) await pass(500);
+  ann.daemon.error = new SwarmError("Unauthenticated", "the credential was revoked");
+  await ann.pass(2_000);
+  await addTask(bob.store, "t2");
+  await bob.pass(2_000);
+  assert.match(first.ended, /revoked/);
+  assert.deepEqual(
+    second.states.map(({ value }) => value?.length),
+    [1, 2],
+  );
+  assert.equal(second.states[1]?.value?.[0], first.states[0]?.value?.[0]);
 });
 
 test("a prefetch starts the watch that a page then uses, and ends it if no page opens", async (t) => {

@@ -146,7 +146,7 @@ export function ServicePage({ name, tab }: { readonly name: string; readonly tab
 function Tab({ service, tab }: { readonly service: ServiceSummary; readonly tab: string }): VNode {
   switch (tab) {
     case "logs":
-      return <Logs services={[service.name]} />;
+      return <Logs stack={service.stack} services={[service.name]} />;
     case "charts":
       return (
         <UsageCharts

@@ -191,7 +191,7 @@ export function StackPage({ name, tab }: { readonly name: string; readonly tab: 
               {isFile ? (
                 <FileTab stack={name} />
               ) : tab === "logs" && stack.services.length > 0 ? (
-                <Logs services={stack.services.map((service) => service.name)} />
+                <Logs stack={stack.name} services={stack.services.map((service) => service.name)} />
               ) : (
                 <Members {...stack} />
               )}

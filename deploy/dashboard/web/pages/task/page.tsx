@@ -37,6 +37,6 @@ export function TaskPage({ id, tab }: { readonly id: string; readonly tab: strin
 }
 
 function Content({ tab, task }: { readonly tab: string; readonly task: TaskDetails }): VNode {
-  if (tab === "logs") return <Logs task={task.id} />;
+  if (tab === "logs") return <Logs stack={task.stack} task={task.id} />;
   return tab === "terminal" ? <TerminalTab task={task} /> : <Details task={task} />;
 }

@@ -130,6 +130,7 @@ test("logs come only from the user's stacks, also from Redis under a name that w
     return messages.flatMap(({ lines }) => lines.map(({ taskId }) => taskId));
   };
   await assertDenied(read({ serviceRef: "bank_db" }), /no access to stack bank/);
+  await assertDenied(read({ serviceRef: "bank_db", search: { text: "x", untilMs: 0 } }), /no access to stack bank/);
   await assertDenied(
     read({ taskRefs: [taskOf(bench, "shop_web"), taskOf(bench, "bank_db")] }),
     /no access to stack bank/,
