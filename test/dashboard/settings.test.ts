@@ -55,7 +55,6 @@ const deployer = await openUser(browser, lab, [
   "--allow",
   "host=shop.test",
 ]);
-for (const p of [admin, deployer]) p.setDefaultTimeout(15_000); // DEBUG
 
 async function store(kind: FileKind, name: string, data: Buffer): Promise<void> {
   const labels = name.startsWith("shop_") ? { [STACK_LABEL]: "shop" } : {};
@@ -197,7 +196,7 @@ test("an edited route keeps its password, and maintenance is turned on and off",
   await checkPage(deployer);
   const shown = await plan(deployer, "Review");
   assert.match(shown, /next deploy of stack shop undoes.*\+ route shop.test\/app:80/s);
-  assert.doesNotMatch(shown, /hunter2/);
+  assert.doesNotMatch(await deployer.content(), /hunter2/);
   await confirm(deployer, "Update");
   assert.deepEqual(routesOf(await web()).map(printRoute), [`shop.test/app:80,strip-prefix,${OPTIONS}`]);
   assert.equal(await status(), "401");

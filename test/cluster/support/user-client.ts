@@ -26,6 +26,8 @@ export const RPCS: readonly string[] = [...Object.keys(ControlService), ...Objec
 /** No object has this name. As an image, it is not looked up on Docker Hub. */
 const MISSING = "127.0.0.1:1/none";
 
+let relays = 0;
+
 const RELAY = `const net = require("node:net"), [path, host, port] = process.argv.slice(1);
 net.createServer((a) => { const b = net.connect(port, host); require("node:stream").pipeline(a, b, a, () => {}); })
   .listen(path, () => console.log("ready"));
@@ -37,7 +39,7 @@ export function relayClusterPort(lab: TestLab, node: string): Promise<string> {
 }
 
 export async function relayPort(lab: TestLab, node: string, port: number): Promise<string> {
-  const path = `${lab.scratch}/${node}-${port}.sock`;
+  const path = `${lab.scratch}/${node}-${port}-${(relays += 1)}.sock`;
   const netns = `--net=/run/netns/${labNodePaths(lab.lab.name, node).netns}`;
   const child = spawn("nsenter", [netns, process.execPath, "-e", RELAY, path, lab.address(node), String(port)]);
   after(() => child.kill());

@@ -1,9 +1,10 @@
 // The fields for the content of a secret or config: typed text, or a file that is sent byte for byte.
 
 import type { VNode } from "preact";
-import { useId, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import type { ConfigContent, FileNoun } from "../../api/files.ts";
 import { Editor } from "../editor/editor.tsx";
+import { useId } from "../ui/id.ts";
 import { Notice } from "../ui/status.tsx";
 import { Field } from "./field.tsx";
 

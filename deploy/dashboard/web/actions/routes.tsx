@@ -1,13 +1,14 @@
 // The buttons and the form for a service's routes. The form gets only the names of options, so it cannot alter them.
 
 import type { VNode } from "preact";
-import { useId, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import type { RouteForm } from "../../api/actions.ts";
 import { Menu } from "../ui/menu.tsx";
 import { ActionButton } from "./button.tsx";
 import { Field } from "./field.tsx";
 import { type Frame, Initial } from "./form.tsx";
 import { useFields } from "./forms.tsx";
+import { Select } from "./select.tsx";
 
 type Route = Readonly<Record<"route" | "service" | "stack", string>>;
 
@@ -63,7 +64,6 @@ function Form({ frame, initial, route, service }: FormProps): VNode {
   const { bind, edited, isEdited } = useFields(initial.fields);
   const [kept, setKept] = useState(initial.options);
   const [add, setAdd] = useState("");
-  const [id, tls] = [useId(), bind("tls")];
   const drop = initial.options.filter((key) => !kept.includes(key));
   const toggle = (key: string): void =>
     setKept(drop.includes(key) ? [...kept, key] : kept.filter((each) => each !== key));
@@ -79,18 +79,7 @@ function Form({ frame, initial, route, service }: FormProps): VNode {
         <Field label="Path" placeholder="/" {...bind("path")} />
         <Field label="Port of the tasks" min={1} {...bind("port")} />
       </div>
-      {!kept.includes("cert") && (
-        <div class="action-field">
-          <label for={id}>Certificate</label>
-          <select id={id} value={tls.value} onChange={(event) => tls.onInput(event.currentTarget.value)}>
-            {SOURCES.map(([value, label]) => (
-              <option key={value} value={value}>
-                {label}
-              </option>
-            ))}
-          </select>
-        </div>
-      )}
+      {!kept.includes("cert") && <Select label="Certificate" options={SOURCES} {...bind("tls")} />}
       {initial.options.length > 0 && (
         <div class="action-field" role="group" aria-label="Options">
           {initial.options.map((key) => (

@@ -97,7 +97,7 @@ function shownRoute(route: RouteConfig): string {
 }
 
 /** These options can hold tokens. The CLI rejects the result, so a pasted command cannot store the placeholder. */
-function concealed({ key, value }: CsvField): CsvField {
+export function concealed({ key, value }: CsvField): CsvField {
   if (key === "request-header") return { key, value: value?.replace(/:.+/s, ` ${HIDDEN}`) };
   return { key, value: key === "forward-auth" && value?.includes("?") === true ? HIDDEN : value };
 }

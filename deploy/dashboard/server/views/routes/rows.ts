@@ -15,6 +15,7 @@ import { type Routing, type Site, errorOf, hasTasks, isReady } from "../../../..
 import type { Status } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
 import type { CertificateInfo, RouteList, RouteRow, RouterRow } from "../../../api/routes.ts";
+import { concealed } from "../../actions/service/route.ts";
 
 const ROWS_MAX = 5_000;
 const SOURCES: Readonly<Partial<Record<Tls, string>>> = {
@@ -80,7 +81,9 @@ function limited(rows: RouteRow[]): RouteList {
 }
 
 function storedRow(route: RouteConfig, { host, service }: Readonly<Record<"host" | "service", string>>): RouteRow {
-  const options = routeOptions(route).map(({ key, value }) => (value === undefined ? key : `${key}=${value}`));
+  const options = routeOptions(route)
+    .map(concealed)
+    .map(({ key, value }) => (value === undefined ? key : `${key}=${value}`));
   return {
     name: siteName(host, route),
     url: "",

@@ -29,6 +29,7 @@ const ADDRESS: Column<RouteRow> = {
 };
 const SERVICE: Column<RouteRow> = {
   title: "Service",
+  class: "nowrap",
   cell: ({ isRedirect, service }) =>
     service === "" ? (
       isRedirect !== true && "The dashboard"
