@@ -90,12 +90,17 @@ test("an error is marked at its line and reached with the keyboard", async () =>
   await checkPage(page);
 });
 
-test("edits outlast navigation, and replace another user's deploy only with consent", async () => {
+test("edits outlast navigation and a lost connection, and replace another user's deploy only with consent", async () => {
   await deploy("blog", IDLE);
   await page.goto("/deploy?stack=blog");
   await append("# mine\n");
   assert.equal(await asksBeforeUnload(), true);
+  await page.evaluate(`{
+    const { send } = WebSocket.prototype;
+    WebSocket.prototype.send = function () { WebSocket.prototype.send = send; this.close(); };
+  }`);
   await follow("blog");
+  await shown(/^blog_web$/);
   await follow("Continue editing");
   await button("Review").click();
   await shown("unchanged.");
@@ -135,6 +140,18 @@ test("a cancelled deploy is rolled back, and its file can be corrected", async (
   await shown("stack blog was rolled back");
   assert.doesNotMatch(await lab.run("service", "inspect", "--pretty", "blog_web"), /node\.labels/);
   await button("Edit the file").click();
+  await shown("node.labels.none");
+  await button("Discard my edits").click();
+});
+
+test("a new stack's file outlasts a first deploy that is rolled back after its page is left", async () => {
+  await page.goto("/deploy");
+  await page.getByLabel("Stack name").fill("fresh");
+  await editor.fill(STUCK);
+  await submit("Accepted, in progress");
+  await follow("Open the stack");
+  await lab.run("stack", "cancel", "fresh");
+  await follow("Edit and deploy");
   await shown("node.labels.none");
 });
 

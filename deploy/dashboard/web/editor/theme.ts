@@ -10,9 +10,9 @@ export const THEME: Extension = [
     "&": { maxHeight: "60dvh", border: "1px solid var(--border-strong)", borderRadius: "8px", overflow: "hidden" },
     "&.cm-focused": { outline: "2px solid var(--accent)" },
     ".cm-scroller": { font: "13px/1.6 var(--mono)", overflow: "auto" },
-    ".cm-content": { caretColor: "var(--text)" },
+    ".cm-content": { paddingLeft: "4px", caretColor: "var(--text)" },
     ".cm-content:not([aria-readonly])": { minHeight: "240px" },
-    ".cm-gutters": { border: "none", background: "var(--surface-alt)", color: "var(--muted)" },
+    ".cm-gutters": { border: "none", background: "var(--surface)", color: "var(--muted)" },
     ".cm-specialChar": { color: "var(--error)" },
     ".cm-tooltip": { border: "1px solid var(--border)", background: "var(--surface)" },
     // The default underline is a data: image, which the content security policy blocks.

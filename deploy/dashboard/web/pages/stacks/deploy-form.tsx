@@ -117,13 +117,17 @@ function Replaced({
   const event = author === undefined ? "The stack was removed" : `${author} deployed version ${current}`;
   return (
     <Notice tone="warning" title={`${event} while you were editing`}>
-      <p>
-        Deploying your file undoes that. Your edits stay here while you{" "}
-        <Link to={pathOf("stacks", stack, "file")}>read the current file</Link>.
-      </p>
-      <button type="button" onClick={() => onEdit({ replaces: current, version: source?.number })}>
-        Continue with my file
-      </button>
+      <div class="rows">
+        <p>
+          Deploying your file undoes that. Your edits stay here while you{" "}
+          <Link to={pathOf("stacks", stack, "file")}>read the current file</Link>.
+        </p>
+        <p>
+          <button type="button" onClick={() => onEdit({ replaces: current, version: source?.number })}>
+            Continue with my file
+          </button>
+        </p>
+      </div>
     </Notice>
   );
 }

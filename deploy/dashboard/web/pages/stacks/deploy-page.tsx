@@ -14,7 +14,7 @@ import { Loaded } from "../../ui/states.tsx";
 import { Notice } from "../../ui/status.tsx";
 import { CancelDeployButton } from "./buttons.tsx";
 import { DeployForm } from "./deploy-form.tsx";
-import { type Draft, editorPath, setDraft, useDrafts } from "./drafts.ts";
+import { type Draft, editorPath, handOver, setDraft, useDrafts } from "./drafts.ts";
 
 const EXAMPLE = `# A web server. Once it is deployed, open port 8080 of any node.
 services:
@@ -82,10 +82,13 @@ function Deploy({ initial, path, stored }: DeployProps): VNode {
   useLayoutEffect(() => {
     if (!isSent) return;
     setVariables("");
-    setDraft(path, edited && { ...edited, isSent: result?.kind !== "unknown" });
-  }, [isSent]);
+    setDraft(path, edited && { ...edited, isSent: stage === "accepted" });
+  }, [stage]);
+  useLayoutEffect(() => (stored === undefined ? () => handOver(path) : undefined), []);
   // The deploy may also finish while another page is shown.
-  const isStored = edited?.isSent === true && JSON.stringify(edited.files) === JSON.stringify(initial.files);
+  const isCurrent = stored !== undefined && initial.version === stored.current;
+  const isStored =
+    isCurrent && edited?.isSent === true && JSON.stringify(edited.files) === JSON.stringify(initial.files);
   useLayoutEffect(() => {
     if (isDone || isStored) setDraft(path, undefined);
   }, [isDone, isStored]);

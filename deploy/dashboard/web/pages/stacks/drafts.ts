@@ -27,6 +27,16 @@ export function setDraft(path: string, draft: Draft | undefined): void {
   drafts.set(next);
 }
 
+/** Frees the page for the next new stack, by moving a draft that was sent to its own stack's editor. */
+export function handOver(path: string): void {
+  const draft = drafts.get().get(path);
+  if (draft?.isSent !== true) return;
+  const target = editorPath(draft.stack.trim());
+  if (drafts.get().has(target)) return;
+  setDraft(path, undefined);
+  setDraft(target, { ...draft, replaces: 0 });
+}
+
 export function editorPath(stack: string, version = 0): string {
   return `/deploy?stack=${encodeURIComponent(stack)}${version === 0 ? "" : `&version=${version}`}`;
 }

@@ -33,12 +33,14 @@ export function FileNotices({ current, differences, hasServices, source }: Stack
       )}
       {differences.length > 0 && (
         <Notice tone="warning" title={`The running stack differs from version ${current}`}>
-          <p>A deploy can undo these changes, unless you add them to the file.</p>
-          <div class="mono">{differences.join("\n")}</div>
+          <div class="rows">
+            <p>A deploy can undo these changes, unless you add them to the file.</p>
+            <pre>{differences.join("\n")}</pre>
+          </div>
         </Notice>
       )}
       {inputs(false, "The file needs local files that the browser does not have")}
-      {inputs(true, "Local files stay as they were deployed")}
+      {inputs(true, "Local files are not read again")}
     </>
   );
 }
