@@ -49,7 +49,7 @@ export function SignedOut({ reason }: { readonly reason: string }): VNode {
     <Frame title={isCli ? "Sign in to the CLI" : "Sign in to the dashboard"} reason={error === "" ? reason : ""}>
       {error !== "" && (
         <Notice tone="error" title="You are not signed in">
-          {/^\S*[@#]/.test(error) ? error : capitalize(error)}
+          {capitalize(error)}
         </Notice>
       )}
       {sso === undefined ? (
