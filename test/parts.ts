@@ -163,7 +163,7 @@ export const PARTS: readonly Part[] = [
     setup: "cluster",
     core: {
       "dashboard/actions.test.ts": "every action, in a browser",
-      "dashboard/journey.test.ts": "a deployer restores PostgreSQL in a browser",
+      "dashboard/journey.test.ts": "a deployer signs in, edits a stack and restores PostgreSQL",
     },
   }),
   suite("images", {

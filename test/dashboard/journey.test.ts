@@ -1,19 +1,50 @@
-// A deployer backs up PostgreSQL in a browser, breaks its data, and restores it.
+// Without the CLI, a deployer signs in, edits a stack, backs up its PostgreSQL, breaks the data, and restores it.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { labUp } from "../../deploy/lab/up-down.ts";
 import { checkPage, launchBrowser } from "../cluster/dashboard/support/browser.ts";
 import { row } from "../cluster/dashboard/support/tables.ts";
-import { openUser } from "../cluster/dashboard/support/viewer.ts";
+import { openForward } from "../cluster/dashboard/support/forward.ts";
+import { setUpSso, signInAs, visit } from "../cluster/dashboard/support/sso.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
-import { addDestination, button, deployShop, finish, review, sql } from "./support/database.ts";
+import { bound } from "../cluster/support/timeouts.ts";
+import { SHOP_FILE, addDestination, button, deployShop, finish, review, sql } from "./support/database.ts";
 
-const lab = await openTestLab({ name: "trip", workers: 0 });
+const forward = await openForward();
+const origin = `https://localhost:${forward.port}`;
+const daemonFlags = { m1: ["--dashboard-addr", "0.0.0.0", "--dashboard-url", origin] };
+const lab = await openTestLab({
+  name: "trip",
+  workers: 0,
+  up: (planned) => labUp({ ...planned, daemonFlags }, bound()),
+});
+await forward.to(lab, "m1", 7443);
 const [browser] = await Promise.all([launchBrowser(), deployShop(lab), addDestination(lab)]);
-const page = await openUser(browser, lab, ["dana", "--role", "deployer", "--stack", "shop"]);
+await lab.run("user", "create", "--role", "deployer", "--stack", "shop", "--sso", "group=shop-team", "shop-devs");
+const provider = await setUpSso(lab, { origin });
+provider.accounts.set("dana", { email: "dana@example.com", email_verified: true, groups: ["shop-team"] });
+const page = await visit(browser, provider, `${origin}/stacks/shop`);
 const dialog = page.getByRole("dialog");
 
-test("a deployer backs up their database", async () => {
+test("a deployer signs in through the provider, and edits and deploys their stack", async () => {
+  await signInAs(page, "dana");
+  await page.getByRole("link", { name: "Edit and deploy" }).click();
+  const editor = page.getByRole("textbox", { name: "Stack file" });
+  await editor.getByText("pg_isready").waitFor();
+  const edited = SHOP_FILE.replace("    healthcheck:", "    environment: [PGAPPNAME=edited]\n$&");
+  await editor.fill(edited);
+  await checkPage(page);
+  await button(page, "Review").click();
+  await page.getByRole("region", { name: "Plan" }).getByText("PGAPPNAME").waitFor();
+  await button(page, "Deploy").click();
+  await page.getByText("Finished", { exact: true }).waitFor();
+  assert.equal(await sql(lab, "SHOW application_name"), "edited");
+  assert.equal(await lab.run("stack", "config", "--deployed", "shop"), edited);
+  assert.match(await lab.run("service", "history", "shop_db"), /dana@example\.com/);
+});
+
+test("they back up their database", async () => {
   await sql(lab, "INSERT INTO ledger SELECT n, 'paid' FROM generate_series(1, 5000) n");
   await page.getByRole("link", { name: "Volumes" }).click();
   await page.getByRole("link", { name: "shop_data" }).click();

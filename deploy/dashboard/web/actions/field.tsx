@@ -1,7 +1,7 @@
 // A labeled field of a form.
 
 import type { VNode } from "preact";
-import { useId } from "preact/hooks";
+import { useId } from "../ui/id.ts";
 
 export interface FieldProps {
   readonly label: string;

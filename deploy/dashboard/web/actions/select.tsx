@@ -1,7 +1,7 @@
 // A labeled choice of a form.
 
 import type { VNode } from "preact";
-import { useId } from "preact/hooks";
+import { useId } from "../ui/id.ts";
 import type { FieldProps } from "./field.tsx";
 
 export interface SelectProps extends Pick<FieldProps, "label" | "onInput" | "value"> {

@@ -6,10 +6,10 @@ import { openStream } from "../connection/calls.ts";
 
 export interface ActionState {
   readonly stage: "editing" | "planning" | "planned" | "sending" | "accepted" | "ended";
-  /** Dropped once it is spent, because it may hold secret values. */
+  /** It and its plan are dropped once it is spent, because they may hold secret values. */
   readonly action?: Action | undefined;
   readonly command?: string;
-  readonly plan?: Plan;
+  readonly plan?: Plan | undefined;
   /** The plan replaces one that was out of date when the user confirmed it. */
   readonly isReplanned?: boolean;
   readonly output?: readonly string[];
@@ -31,7 +31,7 @@ export function useAction(): ActionControl {
   // Rendering is deferred, and a second click must already see the first.
   const live = useRef<{ state: ActionState; isGone: boolean; close?: () => void }>({ state, isGone: false }).current;
   const set = (next: ActionState): void => {
-    setState((live.state = isSpent(next) ? { ...next, action: undefined } : next));
+    setState((live.state = isSpent(next) ? { ...next, action: undefined, plan: undefined } : next));
     // Closing the stream before the change is accepted could cancel it.
     if (live.isGone && next.stage !== "sending") live.close?.();
   };

@@ -1,7 +1,7 @@
 // A button that the user's role cannot use. It stays focusable, so that keyboards and phones can also show the reason.
 
 import type { ComponentChildren, VNode } from "preact";
-import { useId } from "preact/hooks";
+import { useId } from "./id.ts";
 
 export interface DeniedButtonProps {
   readonly reason: string;
