@@ -19,14 +19,15 @@ const TICK_MS = 1_000;
 /** `restore` is complete. Throws FailedPrecondition if a task does not start. */
 export async function untilRestarted(
   client: OperationClient,
-  { nodeId, phaseAtMs, volume }: VolumeRestore,
+  { nodeId, phaseAtMs, services, volume }: VolumeRestore,
   onProgress: OnProgress<JobProgress>,
 ): Promise<void> {
   const tasks = new Map<string, NormalizedTask>();
   const isAffected = (task: NormalizedTask): boolean =>
     task.jobIteration === 0 &&
     task.desiredState < TaskState.REMOVE &&
-    ["", nodeId].includes(task.nodeId) &&
+    // Another service may be waiting for its own volume of this name.
+    (task.nodeId === "" ? services.length === 0 || services.includes(task.serviceName) : task.nodeId === nodeId) &&
     (wantsToRun(task.desiredState) || (isFailed(task.status.state) && task.endedAtMs >= phaseAtMs)) &&
     mountsAny(task, [volume]);
   const outageError = lostContact(`volume ${volume} is restored, and its tasks start when they are back`);

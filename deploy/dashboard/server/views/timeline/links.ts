@@ -18,6 +18,7 @@ const NOUNS = new Map([
   ["volume_copy", "copy of volume"],
   ["volume_move", "move of volume"],
   ["volume_job", "job for volume"],
+  ["volume_restore", "restore of volume"],
   ["backup", "backup of"],
   ["backup_destination", "backup destination"],
   ["step", "deploy step"],
@@ -66,6 +67,7 @@ export function pageOf(object: Omit<Named, "isGone">): string | undefined {
     case "volume":
     case "volume_copy":
     case "volume_job":
+    case "volume_restore":
       return `/volumes/${name}`;
     case "volume_move":
     case "backup":
