@@ -60,6 +60,8 @@ test("a new leader has the file and the differences", async () => {
   assert.match(await lab.run("node", "ls"), /m1 .* Leader/);
   await lab.kill("m1");
   lab.entryNode = "m2";
+  // This outlasts the election.
+  await lab.run("stack", "wait", "shop");
   const { stderr, stdout } = await lab.tsswarm("m2", SHOW);
   assert.equal(stdout, FILE, stderr);
   assert.match(stderr, /service shop_web was changed\n +~ replicated.replicas: 1 -> 0\n$/);

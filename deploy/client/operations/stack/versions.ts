@@ -3,7 +3,6 @@
 import { hasReason } from "../../../../proto/base/errors.ts";
 import { type StackDifference, StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import { OMISSION_TEXTS, Outcome } from "../../../../proto/model/service/stack-versions.ts";
-import { retry } from "../../follow.ts";
 import type { OperationClient } from "../../operation.ts";
 
 export interface DeployedVersion {
@@ -42,10 +41,9 @@ export async function stackVersions(
 ): Promise<StackVersions> {
   const control = await client.control();
   try {
-    const { current, differences, source, versions } = await retry(
-      client,
-      () => control.getStackVersions({ stack: name, number: version }, { signal: client.signal }),
-      { isFirstCall: true },
+    const { current, differences, source, versions } = await control.getStackVersions(
+      { stack: name, number: version },
+      { signal: client.signal },
     );
     return {
       versions: versions.map(({ author, meta, number, omission, outcome }) => ({
