@@ -12,7 +12,6 @@ export interface AlertRow {
   /** The object's page. */
   readonly to: string;
   readonly stacks: readonly string[];
-  /** Empty if the user may not see it. */
   readonly reason: string;
 }
 

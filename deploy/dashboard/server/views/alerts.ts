@@ -3,7 +3,6 @@
 import type { ActiveAlert } from "../../../../proto/gen/alerts.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
-import { HIDDEN } from "../../../../proto/model/users/hidden.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { AlertRow, AlertViews } from "../../api/alerts.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
@@ -39,7 +38,7 @@ function alertRow(snapshot: Snapshot, alert: ActiveAlert): AlertRow {
     // Destinations and the backups of the cluster's state have no page of their own.
     to: (object.name === "" ? undefined : pageOf(object)) ?? "/volumes",
     stacks: [...new Set(stacksOf(snapshot, object))].filter((stack) => stack !== undefined),
-    reason: reason === HIDDEN ? "" : reason,
+    reason,
   };
 }
 

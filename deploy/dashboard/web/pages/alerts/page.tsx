@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<AlertRow>[] = [
   },
   { title: "Alert", class: "nowrap", cell: ({ event }) => event },
   { title: "Status", cell: ({ status }) => <Badge {...status} /> },
-  { title: "Reason", cell: ({ reason }) => reason || <span class="muted">Only for admins and its deployers</span> },
+  { title: "Reason", cell: ({ reason }) => reason },
 ];
 
 export function AlertsPage(): VNode {
@@ -58,8 +58,8 @@ export function AlertsPage(): VNode {
         )}
       </Loaded>
       <p class="muted">
-        Checked every minute. Outdated images are included once an admin has run{" "}
-        <code>tsswarm swarm update --image-check</code>.
+        Checked every minute. Only admins and a stack's deployers see its errors. Outdated images are included once an
+        admin has run <code>tsswarm swarm update --image-check</code>.
       </p>
     </Page>
   );
