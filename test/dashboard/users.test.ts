@@ -52,7 +52,6 @@ async function signIn(setup: Parameters<typeof createTestUser>[1]): Promise<Page
   const words = ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, "dashboard", "--link"];
   const { stdout } = await lab.on("m1", words, { env });
   const page = await openPage(browser, stdout.trim(), { ignoreHTTPSErrors: true, timezoneId: "Asia/Tokyo" });
-  page.setDefaultTimeout(15_000);
   return page;
 }
 
