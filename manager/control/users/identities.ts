@@ -4,10 +4,14 @@
 import { unauthenticated } from "../../../proto/base/errors.ts";
 import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { SsoIdentity } from "../../../proto/gen/sso.ts";
-import { normalizeEmail } from "../../../proto/model/users/sso.ts";
+import { type NormalizedSignIn, normalizeEmail } from "../../../proto/model/users/sso.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import type { Store } from "../../store/store.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
-import type { ReadTx } from "../../store/tx.ts";
+
+/** In one transaction. */
+const PRUNED_MAX = 50;
 
 /** An address decides alone. Among groups, active users come first, then the highest role, then the first name. */
 export function matchUser({ users }: ReadTx, { email, groups }: SsoIdentity): NormalizedUser | undefined {
@@ -31,11 +35,33 @@ export function signedInUser(view: ReadTx, id: string, nowMs: number): Normalize
     unauthenticated(`${reason}; sign in again, or for the CLI run \`tsswarm context login\` again`);
   const signIn = view.signIns.get(id);
   if (signIn === undefined) throw ended("your sign-in has ended");
-  const { expiresAtMs, identity, providerId, userCaId, userId } = signIn;
-  if (expiresAtMs <= nowMs) throw ended("your sign-in has expired");
-  const user = matchUser(view, identity);
-  if (user?.id !== userId || user.suspended) throw ended("an admin changed or suspended your access");
-  if (view.ssoProviders.get(providerId) === undefined || view.userCas.get(userCaId) === undefined)
-    throw ended("the cluster's sign-in settings changed");
+  const user = userOrReason(view, signIn, nowMs);
+  if (typeof user === "string") throw ended(user);
+  const { expiresAtMs, identity } = signIn;
   return { ...user, person: personOf(identity), credentials: [{ keyHash: id, expiresAtMs, lifetimeMs: 0 }] };
+}
+
+/** Removes some of the sign-ins that have ended, and returns whether there are more. */
+export function pruneSignIns(tx: WriteTx): boolean {
+  const ended = tx.signIns.all().filter((each) => typeof userOrReason(tx, each, tx.atMs) === "string");
+  for (const { id } of ended.slice(0, PRUNED_MAX)) tx.signIns.remove(id);
+  return ended.length > PRUNED_MAX;
+}
+
+/** For a write that could make ended sign-ins match again, such as resuming their user. */
+export async function updateAfterPruning<T>(store: Store, write: (tx: WriteTx) => T): Promise<T> {
+  for (;;) {
+    const done = await store.update((tx) => (pruneSignIns(tx) ? undefined : { result: write(tx) }));
+    if (done !== undefined) return done.result;
+  }
+}
+
+function userOrReason(view: ReadTx, signIn: NormalizedSignIn, nowMs: number): NormalizedUser | string {
+  const { expiresAtMs, identity, providerId, userCaId, userId } = signIn;
+  if (expiresAtMs <= nowMs) return "your sign-in has expired";
+  const user = matchUser(view, identity);
+  if (user?.id !== userId || user.suspended) return "an admin changed or suspended your access";
+  if (view.ssoProviders.get(providerId) === undefined || view.userCas.get(userCaId) === undefined)
+    return "the cluster's sign-in settings changed";
+  return user;
 }

@@ -17,13 +17,11 @@ import { normalizeEmail, normalizeSignIn } from "../../../proto/model/users/sso.
 import { callerName } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { matchUser, personOf, signedInUser } from "./identities.ts";
+import { matchUser, personOf, pruneSignIns, signedInUser } from "./identities.ts";
 import { type CredentialDeps, endpointsOf, signerOf } from "./credentials.ts";
 
 export const SIGN_INS_MAX = 2_000;
 export const SIGN_INS_PER_PERSON_MAX = 16;
-/** In one transaction. */
-const PRUNED_MAX = 50;
 /** The limit of OpenID Connect. */
 const SUBJECT_LENGTH_MAX = 255;
 
@@ -91,18 +89,6 @@ export async function signOut(
     if (tx.signIns.get(id) !== undefined) tx.signIns.remove(id);
   });
   return { id };
-}
-
-/** Removes some of the sign-ins that can never be valid again, and returns whether there are more. */
-export function pruneSignIns(tx: WriteTx): boolean {
-  const ended = tx.signIns
-    .all()
-    .filter(
-      ({ expiresAtMs, providerId, userId }) =>
-        expiresAtMs <= tx.atMs || tx.ssoProviders.get(providerId) === undefined || tx.users.get(userId) === undefined,
-    );
-  for (const { id } of ended.slice(0, PRUNED_MAX)) tx.signIns.remove(id);
-  return ended.length > PRUNED_MAX;
 }
 
 function add(tx: WriteTx, added: Omit<SignIn, "meta">): void {

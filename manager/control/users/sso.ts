@@ -9,7 +9,7 @@ import { rootDigests } from "../../../proto/rpc/roots.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkList, fieldError } from "../validate/fields.ts";
 import type { CredentialDeps } from "./credentials.ts";
-import { pruneSignIns } from "./sign-ins.ts";
+import { pruneSignIns } from "./identities.ts";
 
 const SCOPES_MAX = 32;
 const CA_LENGTH_MAX = 65_536;

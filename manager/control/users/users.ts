@@ -11,6 +11,7 @@ import { resolve } from "../resolve.ts";
 import { compareText } from "../text.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";
+import { updateAfterPruning } from "./identities.ts";
 import { checkEndpointTotal, checkMatchersUnique, validUserSpec } from "./validate.ts";
 
 /** A user with the most grants, stacks and matchers takes about 300 kB. */
@@ -41,7 +42,7 @@ export function currentUser({ user }: CallContext): NormalizedUser {
 
 export async function updateUser(store: Store, request: UpdateUserRequest): Promise<NormalizedUser> {
   const sent = validUserSpec(request.spec);
-  const id = await store.update((tx) => {
+  const id = await updateAfterPruning(store, (tx) => {
     const user = resolveUser(tx, request.ref);
     checkVersion({ found: user.meta.version, requested: request.version });
     const { limits } = request.replacesQuotas || sent.role !== UserRole.DEPLOYER ? sent : withQuotasOf(user, sent);
@@ -67,7 +68,7 @@ function withQuotasOf(
 
 /** The user CA is removed with the last user, so the next user gets a new one. */
 export function removeUser(store: Store, ref: string): Promise<RemoveResponse> {
-  return store.update((tx) => {
+  return updateAfterPruning(store, (tx) => {
     const { id } = resolveUser(tx, ref);
     tx.users.remove(id);
     if (tx.users.count() === 0) for (const ca of tx.userCas.all()) tx.userCas.remove(ca.id);

@@ -1,8 +1,9 @@
 // Renews a sign-in for as long as the provider confirms the account. Without that, the sign-in expires by itself.
 
 import { withDeadline } from "../../../../proto/base/abort.ts";
+import { AssertionError } from "../../../../proto/base/assert.ts";
 import type { Clock } from "../../../../proto/base/clock.ts";
-import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { errorText, isSwarmError } from "../../../../proto/base/errors.ts";
 import type { Logger } from "../../../../proto/base/log.ts";
 
 export const RECHECK_MS: number = 5 * 60_000;
@@ -27,9 +28,9 @@ export async function keepRenewing(renewal: Renewal, parent: AbortSignal): Promi
       await withDeadline({ clock, ms: RENEW_MS, what: "renewing the sign-in", parent }, renew);
     } catch (error) {
       if (parent.aborted) return "";
-      if (!isSwarmError(error)) throw error;
-      if (error.code === "Unauthenticated" || error.code === "PermissionDenied") return error.message;
-      logger.warn("failed to renew a sign-in", { user, error: error.message });
+      if (error instanceof AssertionError) throw error;
+      if (isSwarmError(error, "Unauthenticated", "PermissionDenied")) return error.message;
+      logger.warn("failed to renew a sign-in", { user, error: errorText(error) });
     }
   }
 }

@@ -32,12 +32,12 @@ function isIdPrefix(id: string | undefined, value: string): boolean {
   return value.length >= ID_LENGTH_MIN && id?.startsWith(value) === true;
 }
 
-/** The name of a user matches only that user. Any other value matches the leading words of an author. */
+/** The name of a user matches only that user. Any other value also matches the leading words of an author. */
 export function byAuthor(isUser: (name: string) => boolean): FilterTest<EngineEvent> {
   return (value) => {
-    const author = isUser(value) ? userAuthor(value) : value;
-    if (author.endsWith(userAuthor(""))) return ({ attributes }) => isCallerNamed(author)(attributes["by"] ?? "");
-    return ({ attributes }) => `${attributes["by"] ?? ""} `.startsWith(`${value} `);
+    const isNamed = isCallerNamed(value.endsWith(userAuthor("")) ? value : userAuthor(value));
+    const isExact = isUser(value) || value.endsWith(userAuthor(""));
+    return ({ attributes: { by = "" } }) => isNamed(by) || (!isExact && `${by} `.startsWith(`${value} `));
   };
 }
 

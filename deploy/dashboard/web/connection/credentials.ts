@@ -17,7 +17,7 @@ export class Credentials {
     this.session = readStored(SESSION_KEY);
     if (location.hash.startsWith(SIGN_IN_FRAGMENT)) {
       this.link = location.hash.slice(SIGN_IN_FRAGMENT.length).slice(0, MAX_TOKEN_LENGTH);
-      history.replaceState(null, "", location.pathname + location.search);
+      history.replaceState(null, "", location.origin + location.pathname + location.search);
       // Otherwise the router would restore the link with its next change.
       dispatchEvent(new PopStateEvent("popstate"));
     }

@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { LimitedEvents } from "../../../../deploy/daemon/access/view/events.ts";
-import { SIGN_INS_PER_PERSON_MAX } from "../../../../manager/control/users/sign-ins.ts";
+import { SIGN_INS_MAX, SIGN_INS_PER_PERSON_MAX } from "../../../../manager/control/users/sign-ins.ts";
 import { Manager } from "../../../../manager/manager.ts";
 import { sha256Hex } from "../../../../proto/base/sha256.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
@@ -118,6 +118,34 @@ for (const [what, end] of Object.entries(ENDINGS))
     for (const each of ids) await assert.rejects(cluster.use(each), ENDED);
   });
 
+test("undoing a change revives none of the sign-ins that it ended", async (t) => {
+  const { control, create, group, signIn, update, use } = await open(t);
+  const spec = UserSpec.create({ name: "staff", role: UserRole.VIEWER, sso: ["group=staff"] });
+  for (const [end, undo] of [
+    [() => update("staff", { suspended: true }), () => update("staff", { suspended: false })],
+    [() => update("staff", { replacesSso: true }), () => update("staff", { spec })],
+    [() => create("kim", "email=kim@example.com"), () => group.settle(control.removeUser({ ref: "kim" }, LOCAL))],
+  ] as const) {
+    const ids: string[] = [];
+    for (let n = 0; n < 60; n += 1) ids.push((await signIn({ subject: `${n}` })).id);
+    await end();
+    await undo();
+    for (const id of ids) await assert.rejects(use(id), ENDED);
+  }
+});
+
+test("a full cluster still renews sign-ins, and suspending their user makes room", async (t) => {
+  const { create, signIn, update } = await open(t);
+  await create("ops", "group=ops");
+  const { id } = await signIn();
+  for (let n = 1; n < SIGN_INS_MAX; n += 1) await signIn({ subject: `other${n}` });
+  const late = { subject: "late", groups: ["ops"] };
+  await assert.rejects(signIn(late), { code: "ResourceExhausted" });
+  await signIn({}, id);
+  await update("staff", { suspended: true });
+  await signIn(late);
+});
+
 test("a sign-in survives an older client's update, the same settings and a new leader", async (t) => {
   const { control, group, signIn, update } = await open(t, 3);
   const session = await signIn();
@@ -180,24 +208,29 @@ test("the members of a group do not share the limit on event streams", async (t)
   for (let n = 0; n < 25; n += 1) await follow(`other${n}`);
 });
 
-test("history and an unencrypted backup lack the client secret, and a restore signs nobody in", async (t) => {
-  const lost = await open(t);
-  const { id } = await lost.signIn();
-  await lost.group.clock.advance(5_000);
-  const past = await lost.group.settle(lost.manager.history.stateAt(lost.group.clock.now(), never));
-  assert.deepEqual(
-    [past.ssoProviders.all()[0]?.clientSecret, lost.manager.users.ssoProvider()?.clientSecret],
-    ["", SECRET],
-  );
-  const backup = Readable.from(await lost.group.settle(Array.fromAsync(lost.manager.backup(never))));
+for (const passphrase of ["", "a long passphrase"])
+  test(`only an encrypted backup has the client secret, and a restore signs nobody in ("${passphrase}")`, async (t) => {
+    const lost = await open(t);
+    const { id } = await lost.signIn();
+    await lost.group.clock.advance(5_000);
+    const past = await lost.group.settle(lost.manager.history.stateAt(lost.group.clock.now(), never));
+    assert.deepEqual(
+      [past.ssoProviders.all()[0]?.clientSecret, lost.manager.users.ssoProvider()?.clientSecret],
+      ["", SECRET],
+    );
+    const backup = Readable.from(await Array.fromAsync(lost.manager.backup(never, passphrase)));
 
-  const group = new ManagerGroup({ seed: 2 });
-  t.after(() => group.close());
-  const machine = Object.assign(group.addMachine(), { nodeId: "fresh".padEnd(25, "0") });
-  const { csrPem } = await newKeyAndRequest();
-  const request = { backup, apply: true, csrPem, nodeId: machine.nodeId, availability: NodeSpec_Availability.ACTIVE };
-  const { manager } = await Manager.restore(group.options(machine), request, never);
-  group.run(machine, manager);
-  await assert.rejects(group.settle(manager.users.authenticate(id, never)), ENDED);
-  assert.deepEqual([manager.users.has("staff"), manager.users.ssoProvider()], [true, undefined]);
-});
+    const group = new ManagerGroup({ seed: 2 });
+    t.after(() => group.close());
+    const machine = Object.assign(group.addMachine(), { nodeId: "fresh".padEnd(25, "0") });
+    const { csrPem } = await newKeyAndRequest();
+    const request = { backup, apply: true, csrPem, nodeId: machine.nodeId, availability: NodeSpec_Availability.ACTIVE };
+    const { manager } = await Manager.restore(group.options(machine), { ...request, passphrase }, never);
+    group.run(machine, manager);
+    await assert.rejects(group.settle(manager.users.authenticate(id, never)), ENDED);
+    assert.equal(manager.users.ssoProvider()?.clientSecret, passphrase === "" ? undefined : SECRET);
+    const { meta, spec } = normalizeUser(await group.settle(manager.control.getUser({ ref: "staff" }, LOCAL)));
+    const resume = { ...UpdateUserRequest.create(), ref: "staff", version: meta.version, spec, suspended: false };
+    await group.settle(manager.control.updateUser(resume, LOCAL));
+    await assert.rejects(group.settle(manager.users.authenticate(id, never)), ENDED);
+  });

@@ -5,15 +5,18 @@ import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
+import type { EngineEvent } from "../../../../../agent/index.ts";
 import { contextNames, contextPath, readContext } from "../../../../../deploy/client/contexts/store.ts";
 import { loginContext } from "../../../../../deploy/client/operations/user/login.ts";
 import { AuditLog } from "../../../../../deploy/daemon/access/audit/log.ts";
 import { SignIns } from "../../../../../deploy/daemon/access/sign-ins.ts";
+import { byAuthor } from "../../../../../deploy/daemon/http/events/filters.ts";
 import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { ReadAuditRequest } from "../../../../../proto/gen/audit.ts";
+import { InfoResponse } from "../../../../../proto/gen/local.ts";
 import { SignInRequest } from "../../../../../proto/gen/sso.ts";
 import { type CliLogin, cliCallbackUrl, parseCliLogin } from "../../../../../proto/model/users/cli-login.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
@@ -43,8 +46,18 @@ async function open(t: TestContext) {
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: () => assert.fail("users need no streams") },
   });
+  const local = {
+    backup: () => Readable.from([{ chunk: Buffer.from("state") }]),
+    info: () => Promise.resolve(InfoResponse.create()),
+  };
   const run = (line: string, input = "hunter2\r\n") =>
-    runCommand(line.split(" "), { control: clientOf(control), clock, env, stdin: Readable.from([Buffer.from(input)]) });
+    runCommand(line.split(" "), {
+      control: clientOf(control),
+      local,
+      clock,
+      env,
+      stdin: Readable.from([Buffer.from(input)]),
+    });
   assert.equal((await run(SET)).code, 0);
   assert.partialDeepStrictEqual(await run("user create --role viewer --sso group=staff staff"), { code: 0, out: "" });
   const audit = new AuditLog({ stateDir, clock, logger: silentLogger });
@@ -75,6 +88,23 @@ async function open(t: TestContext) {
     },
   };
 }
+
+test("an unencrypted backup warns that it lacks the provider", async (t) => {
+  const { env, run } = await open(t);
+  const backUp = (name: string) => run(`system backup -o ${env.TSSWARM_CONFIG_DIR}/${name}`);
+  assert.match((await backUp("on")).err, /single sign-on provider is NOT in this backup/);
+  await run("sso rm");
+  assert.doesNotMatch((await backUp("off")).err, /single sign-on/);
+});
+
+test("events are found by person and by user, also once the user is removed", () => {
+  const event = { attributes: { by: "kim@example.com as staff (user)" } } as unknown as EngineEvent;
+  for (const users of [["staff"], []]) {
+    const by = byAuthor((name) => users.includes(name));
+    const found = ["kim@example.com", "staff", "kim", "as"].filter((value) => by(value)(event));
+    assert.deepEqual(found, ["kim@example.com", "staff"]);
+  }
+});
 
 test("the provider is shown without its secret, and invalid settings change nothing", async (t) => {
   const { provider, run } = await open(t);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FLOW_LIFETIME_MS } from "../../../../../deploy/daemon/dashboard/sso/flows.ts";
-import { RECHECK_MS } from "../../../../../deploy/daemon/dashboard/sso/renewal.ts";
+import { RECHECK_MS, keepRenewing } from "../../../../../deploy/daemon/dashboard/sso/renewal.ts";
 import { PENDING_MAX, SingleSignOn } from "../../../../../deploy/daemon/dashboard/sso/single-sign-on.ts";
 import { Tickets } from "../../../../../deploy/daemon/dashboard/tickets.ts";
 import { httpsRequester } from "../../../../../deploy/daemon/outbound/https-request.ts";
@@ -120,6 +120,17 @@ test("an outage ends a sign-in only if it lasts for the lifetime", async (t) => 
     assert.equal(await recheck(), "");
   }
   assert.match(await recheck(), /your sign-in has expired/);
+});
+
+test("a renewal is retried after a system error, which would otherwise end the daemon", async (t) => {
+  const clock = new ManualClock();
+  const stop = new AbortController();
+  const renew = t.mock.fn(() => Promise.reject(new Error("ENOSPC")));
+  const renewal = { user: "ann", lifetimeMs: CHECKS * RECHECK_MS, renew, clock, logger: silentLogger };
+  const ended = keepRenewing(renewal, stop.signal);
+  await clock.advance(2 * RECHECK_MS);
+  stop.abort();
+  assert.deepEqual([await ended, renew.mock.callCount()], ["", 2]);
 });
 
 test("signing out ends the ticket, the sign-in and its checks", async (t) => {
