@@ -42,8 +42,9 @@ test("a context has its user's permissions, and events and the audit log name th
 test("blocking one member leaves the others' contexts, which also outlast a rotation of the root CA", async () => {
   const [ann, bob] = [await login("ann"), await login("bob")];
   await run("user create --role viewer --sso email=bob@example.com bob");
-  await run("user update --suspend bob");
   assert.match((await bob("node ls")).stderr, /changed or suspended your access/);
+  await run("user update --suspend bob");
+  assert.match((await bob("node ls")).stderr, /your sign-in has ended/);
   await run("swarm update --autolock");
   await run("swarm ca --rotate");
   assert.equal((await ann("user inspect self -f {{.SignedInAs}}")).stdout.trim(), "ann@example.com");
