@@ -208,7 +208,7 @@ test("a pasted stack is rejected with a local file, and deployed without it", as
   await page.getByText('stdin:5: env file: a pasted stack cannot read the local file "vars"').waitFor();
   await button(page, "Back").click();
   // Near the size limit, in characters that JSON escapes. Filling the field would take minutes, unlike pasting.
-  const large = file + `# ${'"'.repeat(97)}\n`.repeat(5_200);
+  const large = `# ${'"'.repeat(97)}\n`.repeat(5_200) + file;
   await page.evaluate(`navigator.clipboard.writeText(${JSON.stringify(large)})`);
   await page.getByLabel("Stack file").press("Control+a");
   await page.keyboard.press("Control+v");
@@ -218,7 +218,7 @@ test("a pasted stack is rejected with a local file, and deployed without it", as
   await button(page, "Deploy").click();
   await page.getByText("Finished", { exact: true }).waitFor();
   await page.getByText("Stack shop is deployed").waitFor();
-  assert.ok((await lab.run("stack", "config", "--deployed", "shop")) === large);
+  await assert.rejects(lab.run("stack", "config", "--deployed", "shop"), /larger than 256 KiB/);
   assert.equal((await service("shop_api")).spec.task.container.image, "tsswarm/demo:2");
 });
 
