@@ -40,7 +40,7 @@ export async function fingerprintsOf(draft: Draft, stack: StackSpec): Promise<Ui
   const objects = await draft.map(
     named,
     ({ name }) => name,
-    (each) => ({ ...each, value: valueOf(draft.view, each) ?? "" }),
+    (each) => ({ ...each, value: valueOf(draft.view, stack.name, each) ?? "" }),
   );
   return StackFingerprints.encode({ objects }).finish();
 }
@@ -53,7 +53,7 @@ export function driftOf(view: ReadTx, { fingerprints, stack }: StackVersion): St
     .map(({ spec }) => ({ kind: "service", name: spec.name, change: "added", lines: [] }));
   const changed = objects.values().flatMap((deployed) => {
     const { kind, name } = deployed;
-    const value = valueOf(view, deployed);
+    const value = valueOf(view, stack, deployed);
     if (value === deployed.value) return [];
     if (value === undefined) return [{ kind, name, change: "removed", lines: [] }];
     const lines =
@@ -63,12 +63,12 @@ export function driftOf(view: ReadTx, { fingerprints, stack }: StackVersion): St
   return [...changed.take(MAX.objects), ...added.slice(0, MAX.objects)];
 }
 
-/** Undefined if the object does not exist. */
-function valueOf(view: ReadTx, { kind, name }: Named): string | undefined {
+/** Undefined if the object does not exist, or is another stack's service, whose settings the caller may not read. */
+function valueOf(view: ReadTx, stack: string, { kind, name }: Named): string | undefined {
   if (kind === "secret" || kind === "config") return view[`${kind}s`].byName(name)[0]?.current.toString();
   if (kind === "network") return view.networks.byName(name).length > 0 ? "" : undefined;
   const service = liveServiceNamed(view, name);
-  return service && hashOf(comparable(view, service.spec));
+  return service !== undefined && belongsTo(service.spec, stack) ? hashOf(comparable(view, service.spec)) : undefined;
 }
 
 function serviceLines(view: ReadTx, { name, value }: StackFingerprint): readonly string[] {

@@ -111,7 +111,12 @@ export async function* deployStack(
         deps.admitStack?.(tx, draft);
         checkConfirmed(dataChanges(tx, stack.name, specs), options.dataChanges);
         for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
-        addStackVersion(tx, draft, { deployment, fingerprints, source: options.source });
+        addStackVersion(tx, draft, {
+          deployment,
+          fingerprints,
+          source: options.source,
+          isByDeployer: deps.admitStack !== undefined,
+        });
         return { deployment: { ...deployment, timeoutMs }, steps: draft.steps };
       },
       accept,

@@ -1,5 +1,6 @@
 // Creates and reads the stored versions of a stack's files. manager/stacks/versions.ts deletes them.
 
+import { sum } from "../../../proto/base/arrays.ts";
 import { notFound } from "../../../proto/base/errors.ts";
 import {
   StackVersion,
@@ -27,21 +28,24 @@ interface NewVersion {
   /** As in DeployOptions. */
   readonly source: Uint8Array | undefined;
   readonly fingerprints: Uint8Array;
+  readonly isByDeployer: boolean;
 }
 
 /** Files that cannot be stored never fail a deploy. */
 export function addStackVersion(tx: WriteTx, { stack, warnings }: Draft, request: NewVersion): void {
-  const { deployment, fingerprints, source } = request;
+  const { deployment, fingerprints } = request;
+  const source = tx.allows(STACK_VERSIONS) ? request.source : undefined;
   const earlier = tx.stackVersions.byStack(stack);
-  if (!tx.allows(STACK_VERSIONS) || (source === undefined && earlier.length === 0)) return;
-  const omission = omissionOf(tx, request);
+  if (source === undefined && earlier.length === 0) return;
+  const omission = omissionOf(tx, { ...request, source });
   if (source !== undefined && omission !== Omission.NONE)
     warnings.push(`the stack's files are not stored, because ${OMISSION_TEXTS[omission]}`);
   const version = StackVersion.create({
     id: `${deployment.id}-version`,
     stack,
     number: Math.max(0, ...earlier.map(({ number }) => number)) + 1,
-    sequence: Math.max(0, ...earlier.map(({ sequence }) => sequence)) + 1,
+    // After a downgrade, other managers may have versions that this one lacks.
+    sequence: Math.max(tx.atMs, ...earlier.map(({ sequence }) => sequence)) + 1,
     deploymentId: deployment.id,
     author: deployment.author,
     omission,
@@ -51,10 +55,13 @@ export function addStackVersion(tx: WriteTx, { stack, warnings }: Draft, request
   tx.stackVersions.create(withMeta(version));
 }
 
-function omissionOf(view: ReadTx, { deployment, fingerprints, source }: NewVersion): Omission {
+function omissionOf(view: ReadTx, { deployment, fingerprints, isByDeployer, source }: NewVersion): Omission {
   if (source === undefined) return Omission.NOT_SENT;
   if (source.length === 0 || source.length > STORED_BYTES_MAX.source) return Omission.TOO_LARGE;
-  return bytesOf({ source, fingerprints }) > roomFor(view, deployment.stack) ? Omission.CLUSTER_FULL : Omission.NONE;
+  const { author, stack } = deployment;
+  const own = view.stackVersions.all().filter((each) => isByDeployer && each.author === author && each.stack !== stack);
+  const room = Math.min(roomFor(view, stack), STORED_BYTES_MAX.deployer - sum(own.map(bytesOf)));
+  return bytesOf({ source, fingerprints }) > room ? Omission.CLUSTER_FULL : Omission.NONE;
 }
 
 export function bytesOf({ fingerprints, source }: Pick<StackVersion, "fingerprints" | "source">): number {
@@ -63,7 +70,7 @@ export function bytesOf({ fingerprints, source }: Pick<StackVersion, "fingerprin
 
 /** The bytes that the stack's versions may take. No stack displaces the files of another. */
 export function roomFor(view: ReadTx, stack: string): number {
-  const others = view.stackVersions.all().reduce((sum, each) => sum + (each.stack === stack ? 0 : bytesOf(each)), 0);
+  const others = sum(view.stackVersions.all().map((each) => (each.stack === stack ? 0 : bytesOf(each))));
   return Math.min(STORED_BYTES_MAX.stack, STORED_BYTES_MAX.cluster - others);
 }
 

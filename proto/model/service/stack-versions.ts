@@ -12,23 +12,25 @@ export { Omission, Outcome };
 
 export type NormalizedStackVersion = StackVersion & { readonly meta: Meta };
 
+/** An older manager drops them. Files are stored only while there is none, because its history would not redact them. */
 export const STACK_VERSIONS: Feature = {
   level: 4,
   what: "storing a stack's files",
   fields: ["StackVersion"],
-  otherwise: "refuse",
+  otherwise: "store",
 };
 
 export const VERSIONS_MAX = 10;
-export const STORED_BYTES_MAX: Readonly<Record<"source" | "stack" | "cluster", number>> = {
+export const STORED_BYTES_MAX: Readonly<Record<"source" | "stack" | "deployer" | "cluster", number>> = {
   source: 256 * 1_024,
   stack: 1_048_576,
+  deployer: 8 * 1_048_576,
   cluster: 32 * 1_048_576,
 };
 
 export const OMISSION_TEXTS: Readonly<Partial<Record<Omission, string>>> = {
-  [Omission.NOT_SENT]: "the deploy came from an older client, which sends no files",
+  [Omission.NOT_SENT]: "an older client or manager took part in the deploy",
   [Omission.TOO_LARGE]: "the files are larger than 256 KiB",
-  [Omission.CLUSTER_FULL]: "the cluster's 32 MiB for stack files are in use",
+  [Omission.CLUSTER_FULL]: "the cluster's 32 MiB for stack files, or the deployer's 8 MiB, are in use",
   [Omission.NOT_IN_BACKUP]: "the cluster was restored from a backup without secrets",
 };

@@ -80,6 +80,8 @@ test("with a 0.3.0 daemon or leader, deployers keep working and new requests cha
 
 test("a deployer's usual work does not prevent a downgrade", async () => {
   await mixed.upgrade("m1");
+  await deployerWorks("new", "2.1");
+  await run("ci new stack config --deployed shop", /services/);
   await deployerWorks("old", "3");
   await run("new alert ls; new service ls --outdated; ci new volume ls");
   await mixed.takeBack("m2");

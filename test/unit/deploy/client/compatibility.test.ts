@@ -173,7 +173,6 @@ const OWN_CALLS: Record<string, string> = {
 const NOT_REQUESTED = [
   "removing a volume from another node",
   "storing registry credentials per service",
-  "storing a stack's files",
   "a certificate for a route",
   "a standalone container on a cluster network",
 ];

@@ -2,15 +2,21 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { deployStack } from "../../../../manager/control/stack/stacks.ts";
 import { getStackVersions } from "../../../../manager/control/stack/versions.ts";
+import { systemClock } from "../../../../proto/base/clock.ts";
+import { seededRandom } from "../../../../proto/base/random.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
+import { Cluster } from "../../../../proto/gen/objects.ts";
 import { ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { StackVersion, type StackVersionsResponse } from "../../../../proto/gen/stack-versions.ts";
 import { StackFile, StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
+import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import { withReplicaCount } from "../../../../proto/model/service/autoscale.ts";
 import { Omission, Outcome, STORED_BYTES_MAX } from "../../../../proto/model/service/stack-versions.ts";
-import { DeploymentState, withMeta } from "../../../../proto/model/service/stack.ts";
+import { DeploymentState, STACK_LABEL, withMeta } from "../../../../proto/model/service/stack.ts";
+import { stackMessages } from "../../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { shop } from "../../../support/fixtures/shop.ts";
@@ -107,6 +113,49 @@ test("an older manager keeps files from being stored, and an older client's depl
   await cluster.deploy(web("web:2"));
   const { current, source, versions } = read(cluster);
   assert.deepEqual([current, source.length, versions[0]?.omission], [2, 0, Omission.NOT_SENT]);
+});
+
+test("stored files allow a downgrade, after which the earlier file is not taken for a later deploy's", async () => {
+  const cluster = new StackCluster();
+  const { proposer, store, view } = cluster.fake;
+  cluster.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c" }))));
+  await cluster.deploy(web(), file("first"));
+  assert.deepEqual([numbers(cluster), view.clusters.all()[0]?.needsLevel], [[1], 2]);
+  store.attach(proposer, { rejection: ({ level }) => (level > 3 ? "upgrade m2" : undefined) });
+  await cluster.deploy(web("web:2"), file("second"));
+  assert.deepEqual([read(cluster).current, read(cluster).source.length], [2, 0]);
+});
+
+test("the last deploy is current, even if its leader had lost earlier versions in a downgrade", async () => {
+  const cluster = new StackCluster();
+  for (const text of ["first", "second"]) await cluster.deploy(web(), file(text));
+  read(cluster);
+  const lost = cluster.fake.view.stackVersions.all();
+  cluster.fake.commit((tx) => lost.forEach(({ id }) => tx.stackVersions.remove(id)));
+  cluster.fake.nowMs += 1_000;
+  await cluster.deploy(web(), file("third"));
+  cluster.fake.commit((tx) => lost.forEach((version) => tx.stackVersions.create(version)));
+  assert.equal(Buffer.from(read(cluster).source).toString(), "third");
+});
+
+test("a deployer with many stacks leaves room for the files of others", async () => {
+  const cluster = new StackCluster();
+  const deps = { store: cluster.fake.store, clock: systemClock, random: seededRandom(2), admitStack: () => undefined };
+  const source = Buffer.alloc(STORED_BYTES_MAX.source);
+  for (let at = 0; at < 130; at += 1)
+    await Array.fromAsync(deployStack(deps, stackMessages(StackSpec.create({ name: `pr-${at}` }), { source }), LOCAL));
+  assert.equal(cluster.fake.view.stackVersions.all().filter((each) => each.source.length > 0).length, 32);
+  await cluster.deploy(web(), { source });
+  assert.equal(read(cluster).source.length, source.length);
+});
+
+test("the differences show nothing of a service that was moved to another stack", async () => {
+  const cluster = new StackCluster();
+  await cluster.deploy(shop(1, { migrate: "once" }), file("file"));
+  const { spec } = cluster.service("shop_web");
+  const task = { ...spec.task, container: { ...spec.task.container, env: ["PASSWORD=theirs"] } };
+  await update(cluster, { spec: { ...spec, task, labels: { [STACK_LABEL]: "bank" } } });
+  assert.deepEqual(differences(cluster), ["shop_web removed"]);
 });
 
 test("the files are deleted by stack rm, by an expiry and with the stack's last object", async () => {

@@ -1,6 +1,6 @@
 // Turns a page's deploy into the request of the client's operations, and into the equivalent command.
 
-import { invalid } from "../../../../../proto/base/errors.ts";
+import { invalid, notFound } from "../../../../../proto/base/errors.ts";
 import type { StoredSource } from "../../../../../proto/gen/stack-versions.ts";
 import { ALLOWANCES, type Allowance } from "../../../../../proto/model/service/privileges.ts";
 import { splitVariable } from "../../../../../proto/model/service/spec-diff.ts";
@@ -45,7 +45,9 @@ export function versionNumber(value: unknown): number | undefined {
 export async function withBase(client: OperationClient, action: DeployAction): Promise<Deploy> {
   if (action.version === undefined) return action;
   const { source } = await stackVersions(client, { name: action.stack, version: action.version });
-  return { ...action, base: source && { ...source, files: [] } };
+  if (source === undefined)
+    throw notFound(`version ${action.version} of stack ${action.stack} is no longer stored: deploy with the CLI`);
+  return { ...action, base: { ...source, files: [] } };
 }
 
 /** The other values of `--allow` concern the host that deploys, and never apply to a page. */

@@ -93,7 +93,7 @@ export function DeployForm({ action, onDiscard, onEdit, onSubmit, onVariables, s
           onInput={onVariables}
         />
         {option("prune", "Remove the stack's services that are not in this file")}
-        {allow.length > 0 && option("allow", `Allow these privileges again: ${allow.join(", ")}`)}
+        {allow.length > 0 && option("allow", `Allow these privileges: ${allow.join(", ")}`)}
         {obstacle !== undefined && <Notice tone="error">{obstacle}</Notice>}
         {isReplaced && <Replaced stack={stack} stored={stored} onEdit={onEdit} />}
       </div>
@@ -123,7 +123,7 @@ function Replaced({
           <Link to={pathOf("stacks", stack, "file")}>read the current file</Link>.
         </p>
         <p>
-          <button type="button" onClick={() => onEdit({ replaces: current, version: source?.number })}>
+          <button type="button" onClick={() => onEdit({ replaces: current, version: source?.number, allow: false })}>
             Continue with my file
           </button>
         </p>

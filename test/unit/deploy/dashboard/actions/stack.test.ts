@@ -95,6 +95,11 @@ test("a removal, a cancellation and the deploy of a stored version write what th
   }
 });
 
+test("an edit is not planned without the variables and options of its version", async () => {
+  const items = await daemonWith().serve({ ...deployOf(WEB), version: 1 });
+  assert.match(JSON.stringify(items.at(-1)), /version 1 of stack shop is no longer stored/);
+});
+
 test("the dry runs of `up` do not make a rejected deploy count as accepted", async () => {
   const daemon = daemonWith({ up: true, resolveImage: "never" });
   Object.assign(daemon.control, {
