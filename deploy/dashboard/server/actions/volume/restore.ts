@@ -80,11 +80,14 @@ async function planReplacement(client: OperationClient, action: VolumeAction, ba
   const own = volumes.filter(({ name, nodeId }) => name === volume && ["", nodeId].includes(node));
   const home = own.find(({ nodeId }) => nodeId === copy?.nodeId);
   const isLost = home === undefined || ["node down", "node removed"].includes(home.status);
+  if (isLost && node !== "")
+    throw preconditionError(`node ${copy?.hostname} is unavailable: wait for it, or restore to a new volume elsewhere`);
+  const hasData = !isLost && home.status !== "missing";
   // Without its home, the leader may choose a node that has an old copy.
   const others = own.filter((each) => each !== home && (isLost || each.status === "replica"));
   const where = copy === undefined ? "" : ` on ${copy.hostname}`;
   const fresher = others.find(
-    ({ replicaAgeMs = Infinity }) => isLost && client.now() - replicaAgeMs > backup.createdAtMs,
+    ({ replicaAgeMs = Infinity }) => !hasData && client.now() - replicaAgeMs > backup.createdAtMs,
   );
   return {
     note: "Tasks that use the volume stop during the restore. If it fails, they start again on the current data.",
@@ -103,8 +106,11 @@ async function planReplacement(client: OperationClient, action: VolumeAction, ba
       ...(node === "" || backup.node === copy?.hostname
         ? []
         : [`This backup holds the data of another node, ${backup.node}.`]),
+      ...(backup.series === "" || backup.series === (copy?.origin ?? backup.series)
+        ? []
+        : ["This backup is of another series than the current data, so older writes may be lost too."]),
     ],
-    dependsOn: [isLost, copy?.origin],
+    dependsOn: [isLost, hasData, copy?.origin],
     loss: {
       name: volume,
       text: `The current data of ${volume}${where}, with everything written since ${sinceText(backup.createdAtMs, client)}.`,

@@ -7,6 +7,7 @@ import type { DaemonClient } from "../../../../../deploy/client/client.ts";
 import type { ActionItem, Plan } from "../../../../../deploy/dashboard/api/actions.ts";
 import type { VolumeAction } from "../../../../../deploy/dashboard/api/volumes.ts";
 import { serveAction } from "../../../../../deploy/dashboard/server/actions/serve.ts";
+import { withNewOrigin } from "../../../../../manager/volumes/origin.ts";
 import { preconditionError } from "../../../../../proto/base/errors.ts";
 import { VolumeRestore_Phase as Phase } from "../../../../../proto/gen/backups.ts";
 import { VolumeJobStatus_State } from "../../../../../proto/gen/volume-jobs.ts";
@@ -118,6 +119,30 @@ test("a restore is planned again if the home is lost after the plan", async (t) 
   cluster.lose("a");
   assert.equal(await outcome(cluster, RESTORE, token), "plan");
   assert.match((await plan(cluster, RESTORE)).warnings.join(), /host-a is unavailable.*a failover loses less/);
+});
+
+test("a restore points to a newer replica if the home's data is missing, and is planned again", async (t) => {
+  const cluster = await open(t);
+  const { token } = await plan(cluster, RESTORE);
+  for (const copy of cluster.view.volumes.byNode("a"))
+    cluster.commit((tx) => tx.volumes.update({ ...copy, missing: true }));
+  cluster.silent.add("a");
+  assert.match((await plan(cluster, RESTORE)).warnings.join(), /^The replica on .* a failover loses less/);
+  assert.equal(await outcome(cluster, RESTORE, token), "plan");
+});
+
+test("a restore to a chosen node that is down promises no other node", async (t) => {
+  const cluster = await open(t);
+  cluster.lose("a");
+  assert.match(`${await outcome(cluster, { ...RESTORE, node: "a" }, "")}`, /^rejected: node host-a is unavailable/);
+});
+
+test("a restore warns of a backup of other data, which loses more than the later writes", async (t) => {
+  const cluster = await open(t);
+  assert.deepEqual((await plan(cluster, RESTORE)).warnings, []);
+  for (const copy of cluster.view.volumes.byNode("a"))
+    cluster.commit((tx) => tx.volumes.update(withNewOrigin(copy, cluster.nowMs)));
+  assert.match((await plan(cluster, RESTORE)).warnings.join(), /another series/);
 });
 
 test("a restore has not finished while its task starts, and fails if that keeps crashing", async (t) => {
