@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { DEFAULT_LIFETIME_DAYS, SELF, normalizeUser } from "../../../proto/model/users/user.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print, warn, warnAll } from "../context.ts";
 import { type ListOptions, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
@@ -13,6 +13,7 @@ import type { Warning } from "../../client/operation.ts";
 import { createUser, rotateUser } from "../../client/operations/user/credential.ts";
 import type { UserChange } from "../../client/operations/user/spec.ts";
 import { removeUser, updateUser } from "../../client/operations/user/update.ts";
+import { patternWarnings } from "../../client/queries/stack-patterns.ts";
 import { parsePeriod, printCredential } from "./credential.ts";
 import { addSpecFlags } from "./flags.ts";
 import { COLUMNS, userJson, userRow } from "./format.ts";
@@ -39,11 +40,13 @@ function addCredentialCommands(command: Command, context: Context): void {
       parsePeriod,
     )
     .action(async (name: string, options: UserChange & { readonly expires?: number }) => {
-      const request = { name, change: options, lifetimeMs: options.expires };
-      const credential = await createUser(context, request, onProgress);
+      const warnings = await patternWarnings(context, name, options.stack);
+      const lifetimeMs = options.expires ?? (options.sso === undefined ? 0 : undefined);
+      const credential = await createUser(context, { name, change: options, lifetimeMs }, onProgress);
       if (credential === undefined)
         warn(context, `Created user ${name}, who uses single sign-on and needs no context file.`);
       else await printCredential(context, name, credential);
+      warnAll(context, warnings);
     });
 
   command

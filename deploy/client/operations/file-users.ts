@@ -17,7 +17,7 @@ export interface FileUsers {
 }
 
 export type FileUserResult =
-  | { readonly kind: "updated"; readonly name: string; readonly outcome: string }
+  | { readonly kind: "updated"; readonly name: string; readonly outcome: string; readonly hasCanary: boolean }
   | { readonly kind: "failed"; readonly name: string; readonly error: SwarmError };
 
 /** If a service fails to converge, it still waits for the others. */
@@ -37,10 +37,10 @@ export async function waitForFileUsers(
       const { spec, updateStatus } = await retry(waiter, () => currentService(waiter, serviceId));
       name = spec.name;
       if (!isJob(spec)) await converge(serviceId, signal);
-      const reach =
-        (updateStatus?.canary ?? 0) > 0 ? "canary updated, the other tasks wait for `service promote`" : "updated";
+      const hasCanary = (updateStatus?.canary ?? 0) > 0;
+      const reach = hasCanary ? "canary updated, the other tasks wait for `service promote`" : "updated";
       if (!signal.aborted)
-        onProgress({ kind: "updated", name, outcome: isJob(spec) ? "applies from the next run" : reach });
+        onProgress({ kind: "updated", name, hasCanary, outcome: isJob(spec) ? "applies from the next run" : reach });
     } catch (error) {
       if (!isSwarmError(error, "FailedPrecondition", "NotFound")) throw error;
       onProgress({ kind: "failed", name, error });

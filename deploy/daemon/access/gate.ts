@@ -28,12 +28,6 @@ const TASK_COMMANDS: Partial<Record<keyof ControlService, string>> = {
   copyFiles: "cp",
 };
 
-/** The reads that are audited for users, with their targets. */
-const LISTINGS: Partial<Record<keyof ControlService, string>> = {
-  listAlerts: "alerts",
-  checkImages: "outdated images",
-};
-
 export class Gate {
   readonly control: Handlers<ControlService>;
   readonly local: Handlers<LocalService>;
@@ -52,8 +46,8 @@ export class Gate {
       // Forwarding reads the request, which records an exec. A viewer could then push real ones out of the log.
       const command = TASK_COMMANDS[call.name];
       if (command !== undefined) await this.authorize(call.context, ["deploy", command, "exec"]);
-      const listed = LISTINGS[call.name];
-      if (listed !== undefined) await this.audit.listing(call.context.caller, listed);
+      if (call.name === "listAlerts") await this.audit.alertListing(call.context.caller);
+      if (call.name === "checkImages") await this.audit.listing(call.context.caller, "outdated images");
       return invoke(deps.control, call);
     });
     this.control = {

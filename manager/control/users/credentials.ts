@@ -51,8 +51,7 @@ const CREDENTIALS_MAX = 4;
 
 export async function createUser(deps: CredentialDeps, request: CreateUserRequest): Promise<IssuedCredential> {
   const spec = validUserSpec(request.spec);
-  const needsKey = request.credential !== undefined || spec.sso.length === 0;
-  const key = needsKey ? requestedKey(deps, request.credential) : undefined;
+  const key = request.credential && requestedKey(deps, request.credential);
   // The transaction cannot wait, so a CA is prepared in case it finds none.
   const root = await signerOf(deps).createRoot();
   const id = newId(deps.random);

@@ -3,11 +3,11 @@
 import { SwarmError, exhausted } from "../../../proto/base/errors.ts";
 import { UINT32_MAX } from "../../../proto/base/integer.ts";
 import { UserLimits, UserRole, UserSpec } from "../../../proto/gen/users.ts";
-import { isId } from "../../../proto/model/ids.ts";
 import { endpointHosts, normalizeEndpoint } from "../../../proto/model/users/endpoints.ts";
+import { userNameProblem } from "../../../proto/model/users/name.ts";
 import { normalizeGrant } from "../../../proto/model/users/normalize-grant.ts";
 import { normalizeMatcher } from "../../../proto/model/users/sso.ts";
-import { type NormalizedUser, ROLE_NAMES, SELF, USER_SERVER_NAME } from "../../../proto/model/users/user.ts";
+import { type NormalizedUser, ROLE_NAMES } from "../../../proto/model/users/user.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type Field, checkEnum, checkList, checkNumber, fieldError, invalidField } from "../validate/fields.ts";
 import { NAME_MAX, checkName } from "../validate/names.ts";
@@ -19,17 +19,14 @@ const ENDPOINTS_MAX = 16;
 /** Over all users, because every manager's certificate names them all. */
 const ENDPOINT_HOSTS_MAX = 64;
 
-/** Lower case and without spaces, so that no name resembles another or an author such as "alice on m1". */
-const NAME = /^[a-z0-9](?:[a-z0-9_.@-]*[a-z0-9])?$/;
 /** A lone "*" would include every stack that an admin ever deploys. */
 const STACK_PATTERN = /^[a-zA-Z0-9][\w.-]*\*$/;
-/** Besides these two, the first words of authors who are not users (author.ts). */
-const RESERVED: readonly string[] = [SELF, USER_SERVER_NAME, "root", "node", "somebody"];
 
 /** Throws InvalidArgument. */
 export function validUserSpec(given: UserSpec | undefined): NormalizedUser["spec"] {
   const { allow, endpoints, limits = UserLimits.create(), name, role, sso, stacks } = given ?? UserSpec.create();
-  checkUserName(name);
+  const problem = userNameProblem(name);
+  if (problem !== undefined) throw invalidField({ path: "name", value: name }, problem);
   checkEnum({ path: "role", value: role }, UserRole);
   checkList({ path: "stacks", value: stacks }, STACKS_MAX, checkStack);
   checkList({ path: "allow", value: allow }, GRANTS_MAX, ({ value }) => normalizeGrant(value));
@@ -83,15 +80,4 @@ function checkStack(field: Field<string>): void {
   if (!field.value.includes("*")) checkName(field);
   else if (field.value.length > NAME_MAX || !STACK_PATTERN.test(field.value))
     throw invalidField(field, "a pattern is the beginning of a stack name followed by one *, such as 'pr-*'");
-}
-
-function checkUserName(name: string): void {
-  const field = { path: "name", value: name };
-  if (name.length > NAME_MAX || !NAME.test(name))
-    throw invalidField(
-      field,
-      `a user name has up to ${NAME_MAX} lower-case letters, digits, '-', '_', '.' and '@', and begins and ends with a letter or digit`,
-    );
-  if (RESERVED.includes(name)) throw invalidField(field, "this name is reserved; choose another");
-  if (isId(name)) throw invalidField(field, "it has the form of an ID; choose another");
 }

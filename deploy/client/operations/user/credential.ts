@@ -2,10 +2,9 @@
 
 import { generateKeyPairSync } from "node:crypto";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
-import type { IssuedCredential, User } from "../../../../proto/gen/users.ts";
+import type { CredentialRequest, IssuedCredential, User } from "../../../../proto/gen/users.ts";
 import type { ContextFile } from "../../contexts/file.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
-import { patternWarnings } from "../../queries/stack-patterns.ts";
 import { type UserChange, newSpec } from "./spec.ts";
 
 export interface Credential {
@@ -14,25 +13,24 @@ export interface Credential {
   readonly user: User | undefined;
 }
 
-/** A user with single sign-on matchers gets no credential, unless its lifetime is specified. */
+interface NewUser {
+  readonly name: string;
+  readonly change: UserChange;
+  /** Of the credential, or 0 for the default. Without it, the user gets no credential. */
+  readonly lifetimeMs?: number | undefined;
+}
+
 export async function createUser(
   client: OperationClient,
-  {
-    name,
-    change,
-    lifetimeMs = 0,
-  }: { readonly name: string; readonly change: UserChange; readonly lifetimeMs?: number | undefined },
+  { name, change, lifetimeMs }: NewUser,
   onProgress: OnProgress,
 ): Promise<Credential | undefined> {
   const spec = newSpec(name, change);
   const control = await client.control();
-  const warnings = await patternWarnings(client, name, spec.stacks);
-  const create = (publicKey?: Uint8Array): Promise<IssuedCredential> =>
-    control.createUser({ spec, credential: publicKey && { publicKey, lifetimeMs } }, { signal: client.signal });
-  const needsKey = spec.sso.length === 0 || lifetimeMs > 0;
-  const credential = await (needsKey ? issue(name, onProgress, create) : create().then(() => undefined));
-  reportWarnings(onProgress, warnings);
-  return credential;
+  const create = (credential?: CredentialRequest): Promise<IssuedCredential> =>
+    control.createUser({ spec, credential }, { signal: client.signal });
+  if (lifetimeMs === undefined) return create().then(() => undefined);
+  return issue(name, onProgress, (publicKey) => create({ publicKey, lifetimeMs }));
 }
 
 export async function rotateUser(

@@ -1,7 +1,7 @@
 // Updates, suspends, resumes and removes users.
 
 import { normalizeUser } from "../../../../proto/model/users/user.ts";
-import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
 import { patternWarnings } from "../../queries/stack-patterns.ts";
 import { retryOnConflict } from "../../retry-conflict.ts";
 import { type UserChange, changedSpec } from "./spec.ts";
@@ -32,7 +32,7 @@ export async function updateUser(
     };
     const warnings = await patternWarnings(client, spec.name, change.stackAdd);
     await control.updateUser(request, { signal });
-    reportWarnings(onProgress, warnings);
+    reportLabeled(onProgress, warnings);
   });
 }
 

@@ -17,6 +17,7 @@ export const FILE_BYTES_MAX: number = 4 * 1024 * 1024;
 export const DENIALS_PER_MINUTE_MAX = 30;
 const TEXT_LENGTH_MAX = 512;
 const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
 
 const FILTERS: FilterTable<AuditEntry> = {
   user: (value) => (entry) => isCallerNamed(value)(entry.user),
@@ -40,6 +41,9 @@ export class AuditLog {
   /** By user, in the current minute. */
   readonly #denialCounts = new Map<string, number>();
   #minute = 0;
+  /** The users who have listed the alerts on the current day. */
+  readonly #alertReaders = new Set<string>();
+  #day = 0;
 
   constructor(options: AuditLogOptions) {
     this.#options = options;
@@ -63,6 +67,16 @@ export class AuditLog {
   /** Never rejects. */
   listing(caller: Caller, target: string): Promise<void> {
     return this.#write(this.#reads, caller, { action: "list", target, detail: "" });
+  }
+
+  /** Records only a user's first listing of a day, because dashboards poll the alerts. Never rejects. */
+  async alertListing(caller: Caller): Promise<void> {
+    const day = Math.floor(this.#options.clock.monotonicMs() / DAY_MS);
+    if (day !== this.#day) this.#alertReaders.clear();
+    this.#day = day;
+    if (this.#alertReaders.has(nameOf(caller))) return;
+    this.#alertReaders.add(nameOf(caller));
+    await this.listing(caller, "alerts");
   }
 
   /** Never rejects. */

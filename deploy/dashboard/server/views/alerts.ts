@@ -13,7 +13,7 @@ const ROWS_MAX = 1_000;
 
 export const ALERT_VIEWS: ViewHandlers<AlertViews> = {
   alerts: {
-    // Each load runs all checks on the leader, and is recorded in the audit log.
+    // Each load runs all checks on the leader.
     throttleMs: 30_000,
     everyMs: 60_000,
     load: async ({ control, signal, snapshot }) => {

@@ -23,7 +23,7 @@ export const AUDIT_STREAMS: StreamHandlers<AuditStreams> = {
       filters: Object.entries({ user, action }).flatMap(([key, value]) =>
         value === "" ? [] : { key, values: [value] },
       ),
-      // Every open overview lists the alerts, which would crowd out the other entries.
+      // Each user of the dashboard adds a listing per day, which would crowd out rarer entries.
       selects: (entry) =>
         (action !== "" || entry.action !== "list") &&
         matches(q, [entry.user, entry.action, entry.target, entry.detail, entry.address, entry.node]),

@@ -76,10 +76,11 @@ async function findUser({ control, signal }: ViewContext, ref: string): Promise<
 
 function userRow({ isSelf, user }: Found, nowMs: number): UserRow {
   const status = userStatus(user, nowMs);
+  const label = status === "expired" && user.credentials.length === 0 ? "No context file" : capitalize(status);
   return {
     name: user.spec.name,
     isSelf,
-    status: { tone: status === "active" ? "ok" : "warning", label: capitalize(status) },
+    status: { tone: status === "active" ? "ok" : "warning", label },
     expiresAtMs: user.credentials[0]?.expiresAtMs ?? 0,
     settings: settingsOf({ ...user.spec, allow: [] }),
   };

@@ -7,10 +7,12 @@ import { optionFile, routeName, routesOf } from "../../../../../proto/model/rout
 import { FILE_KINDS } from "../../../../../proto/model/secrets/files.ts";
 import { isJob } from "../../../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
+import { isPaused } from "../../../../../proto/model/service/update-plan.ts";
 import type { OperationClient } from "../../../../client/operation.ts";
 import { type FileUsers, waitForFileUsers } from "../../../../client/operations/file-users.ts";
 import { convergeService } from "../../../../client/operations/service/converge.ts";
 import { setFile, storedText } from "../../../../client/operations/set-file.ts";
+import type { Result } from "../../../api/actions.ts";
 import type { SetFileAction } from "../../../api/files.ts";
 import { malformed } from "../fields.ts";
 import type { ActionHandler } from "../handler.ts";
@@ -56,12 +58,15 @@ export const SET_FILE: ActionHandler<SetFileAction> = {
       convergeService({ ...client, signal }, { serviceId }, (event) => {
         if (event.kind === "warning") print(event.message);
       });
+    let result: Result = { kind: "done" };
     await waitForFileUsers(client, { serviceIds, converge }, (event) => {
       if (event.kind === "failed") fail();
+      if (event.kind === "updated" && event.hasCanary)
+        result = { kind: "pending", reason: `Tasks outside a canary keep the old ${noun} until you promote it.` };
       if (event.kind !== "warning")
         print(`${event.name}: ${event.kind === "failed" ? event.error.message : event.outcome}`);
     });
-    return { kind: "done" };
+    return result;
   },
 };
 
@@ -77,6 +82,7 @@ function effectsOn({ spec, updateStatus }: NormalizedService, { name, noun }: Se
     )
     .map((route) => `~ route ${routeName(route)}: gets it without a restart`);
   if (!spec.task.container[`${noun}s`].some((reference) => isFile(reference.name))) return routes;
-  const restart = (updateStatus?.canary ?? 0) > 0 ? "only its canary restarts" : "restarts";
+  const all = isPaused(updateStatus) ? "restarts, and its paused update continues" : "restarts";
+  const restart = (updateStatus?.canary ?? 0) > 0 ? "only its canary restarts" : all;
   return [`~ service ${spec.name}: ${isJob(spec) ? "gets it on its next run" : restart}`, ...routes];
 }

@@ -62,9 +62,13 @@ export async function describeChange(
   };
 }
 
-/** Variables often hold passwords. */
+/** Variables and some options of routes often hold passwords. */
 function concealed(differences: readonly string[]): readonly string[] {
-  return differences.map((line) => line.replace(/^(. task\.container\.env(?:\[.*?\])?): .*/s, "$1: ••••••"));
+  return differences.map((line) =>
+    line
+      .replace(/^(. task\.container\.env(?:\[.*?\])?): .*/s, "$1: ••••••")
+      .replace(/^(. routes: .*?(?:request-header=|forward-auth=[^,?]*\?)).*/s, "$1••••••"),
+  );
 }
 
 function noteOf(action: ServiceAction): string {

@@ -13,7 +13,7 @@ import { settingsOf } from "../../views/users/settings.ts";
 import { VALUE_BYTES_MAX, fieldsOf, text } from "../fields.ts";
 import type { ActionHandler } from "../handler.ts";
 import { LABELS, changeLines, requestOf } from "./change.ts";
-import { getUser, lockoutWarnings, matcherWarnings, readUser } from "./target.ts";
+import { checkNewName, getUser, lockoutWarnings, matcherWarnings, readUser } from "./target.ts";
 
 export const USER_EDIT: ActionHandler<UserEdit> = {
   writes: ["createUser", "updateUser"],
@@ -31,6 +31,7 @@ export const USER_EDIT: ActionHandler<UserEdit> = {
   plan: async ({ client }, edit) => {
     const [{ kind, user: name }, { change, flags }] = [edit, requestOf(edit)];
     if (flags.length === 0) throw invalid("nothing to update: change a setting first");
+    if (kind === "user-create") await checkNewName(client, name);
     const before = kind === "user-create" ? undefined : await getUser(client, name);
     const spec = before === undefined ? newSpec(name, change) : changedSpec(before.spec, change);
     const warnings = [
@@ -54,7 +55,7 @@ export const USER_EDIT: ActionHandler<UserEdit> = {
     const show: OnProgress = ({ message }) => print(message);
     if (edit.kind === "user-update") await updateUser(client, { ref: edit.user, change }, show);
     else {
-      // The credential is discarded, so that no private key reaches a browser.
+      // The user gets no credential, so that no private key reaches a browser.
       await createUser(client, { name: edit.user, change }, show);
       print(nextStep(edit));
     }

@@ -1,6 +1,8 @@
 // Reads the user that an action changes, and finds out who would be locked out.
 
+import { invalid, unlessCode } from "../../../../../proto/base/errors.ts";
 import { UserRole } from "../../../../../proto/gen/users.ts";
+import { userNameProblem } from "../../../../../proto/model/users/name.ts";
 import { normalizeMatcher } from "../../../../../proto/model/users/sso.ts";
 import { type NormalizedUser, normalizeUser, userStatus } from "../../../../../proto/model/users/user.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
@@ -19,6 +21,13 @@ export async function readUser<A extends { readonly user: string }>(
 ): Promise<Target<A>> {
   const { id, spec, suspended } = await getUser(client, action.user);
   return { action: { ...action, user: spec.name }, state: digestOf([id, spec, suspended]) };
+}
+
+export async function checkNewName(client: OperationClient, name: string): Promise<void> {
+  const problem = userNameProblem(name);
+  if (problem !== undefined) throw invalid(`invalid name "${name}": ${problem}`);
+  if ((await getUser(client, name).catch(unlessCode("NotFound"))) !== undefined)
+    throw invalid(`user ${name} already exists: choose another name`);
 }
 
 /** `after` is absent if the user loses all access. */

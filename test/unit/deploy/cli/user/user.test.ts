@@ -204,3 +204,10 @@ test("restore --status and --apply list unconfirmed users, also after the hold",
   for (const flag of ["--status", "--apply"])
     assert.match((await runCommand(["system", "restore", flag], { control })).err, /suspended.*: ci\.\n.*--resume/);
 });
+
+test("create and update end with a warning about a pattern that includes another deployer's stack", async () => {
+  const user = await userCommand();
+  await user("create ann --role deployer --stack pr-1 --stack qa-1");
+  for (const line of ["create ci --role deployer --stack pr-*", "update ci --stack-add qa-*"])
+    assert.match((await user(line)).err, /WARNING: the pattern .*\(user ann\)\n$/);
+});

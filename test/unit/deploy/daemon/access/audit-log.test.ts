@@ -98,3 +98,16 @@ test("an entry that cannot be written goes to the daemon's log", async (t) => {
   await log.exec({ kind: "local", user: "alice (as root)" }, "container db", "psql");
   assert.match(lines.join(""), /failed to write to the audit log.*alice \(as root\).*container db.*psql/);
 });
+
+test("polling the alerts is recorded once per user and day", async (t) => {
+  const { clock, lines, log, read } = open(folderOf(t));
+  for (let hour = 0; hour <= 24; hour++) {
+    for (const name of ["ci", "bob"]) await log.alertListing(user(name));
+    await clock.advance(3_600_000);
+  }
+  assert.deepEqual(
+    (await read()).map((entry) => entry.user),
+    ["ci", "bob", "ci", "bob"],
+  );
+  assert.equal(lines.length, 4);
+});

@@ -4,7 +4,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Action } from "../../../../../deploy/dashboard/api/actions.ts";
 import { contentChanges } from "../../../../../deploy/dashboard/server/actions/file/content.ts";
-import type { UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
+import {
+  ListServicesResponse,
+  PlanServiceResponse,
+  type UpdateServiceRequest,
+} from "../../../../../proto/gen/control.ts";
+import { UpdateStatus_State } from "../../../../../proto/gen/objects.ts";
+import { specDifferences } from "../../../../../proto/model/service/spec-diff.ts";
+import { ServiceSpec } from "../../../../../proto/gen/specs.ts";
 import { parseRoute, printRoute } from "../../../../../proto/model/routes/text.ts";
 import { RecordingDaemon } from "./recording-daemon.ts";
 
@@ -77,4 +84,24 @@ test("a config's plan lists its changed lines, up to a limit", () => {
   ]);
   assert.deepEqual(changes("a", "\0\0"), ["~ content: 1 bytes -> 2 bytes"]);
   assert.deepEqual(changes("a\n".repeat(500_000), "b\n".repeat(500_000)).slice(400), ["~ further lines"]);
+});
+
+test("the plan of a rollback shows no tokens of routes", async () => {
+  const daemon = new RecordingDaemon();
+  const routes = ["a.test:80,request-header=x-token:hunter2", "b.test:80,forward-auth=auth:80/?key=hunter2"];
+  const differences = specDifferences(undefined, ServiceSpec.create({ routes: { routes: routes.map(parseRoute) } }));
+  Object.assign(daemon.control, { planService: () => Promise.resolve(PlanServiceResponse.create({ differences })) });
+  const shown = JSON.stringify(await daemon.serve({ kind: "rollback", service, revision: 0 }));
+  assert.match(shown, /routes: a.test.*routes: b.test/);
+  assert.doesNotMatch(shown, /hunter2/);
+});
+
+test("a secret's plan says that it continues a paused update", async () => {
+  const daemon = new RecordingDaemon();
+  const spec = { name: service, task: { container: { secrets: [{ name: "key" }] } } };
+  const services = [{ service: { spec, updateStatus: { state: UpdateStatus_State.PAUSED } } }];
+  Object.assign(daemon.control, {
+    listServices: () => ReadableStream.from([ListServicesResponse.create({ services })]),
+  });
+  assert.match(JSON.stringify(await daemon.serve(SECRET)), /web: restarts, and its paused update continues/);
 });

@@ -91,7 +91,7 @@ test("each action has the effect of its command, and sends no key to the page", 
     assert.notDeepEqual(page.stored(), before);
     assert.deepEqual(page.stored(), cli.stored());
   };
-  await compare(create("ci", DEPLOYER));
+  await compare(create("ci", { ...DEPLOYER, sso: "group=ci" }));
   await compare(create("team", { ...DEPLOYER, role: "viewer", sso: "group=Ann's $team, too\nemail=A@example.com" }));
   await compare(page.edit("team", { sso: "group=other", role: "deployer", stack: "blog" }));
   await compare(page.edit("ci", { stack: "shop\nblog", allow: "", "limit-cpu": "", "limit-backups": "9" }));
@@ -136,13 +136,29 @@ test("admins are warned before they lock themselves out", async () => {
     assert.match(await warnings(action), /your own user.*No other admin/);
   assert.match(await warnings(edit("ops", { sso: "group=new" })), /through group=ops, you lock yourself out/);
   assert.match(await warnings(create("ada", { role: "viewer", sso: "email=Ada@example.com" })), /lose admin access/);
-  await run(create("bob", { role: "admin" }));
+  await run(create("bob", { role: "admin", sso: "group=bob" }));
   assert.doesNotMatch(await warnings(removal), /No other admin/);
   assert.equal(await warnings({ kind: "user-suspend", user: "bob" }), "");
 });
 
-test("a lost response has an unknown outcome, and names the way to a context file", async () => {
+test("a lost response has an unknown outcome", async () => {
   const { control, run } = await open();
   control.createUser = () => Promise.reject(unavailable("the connection was lost"));
-  assert.match(await run(create("ci", DEPLOYER)), /user rotate ci.*"kind":"unknown"/);
+  assert.match(await run(create("ci", DEPLOYER)), /"kind":"unknown"/);
+});
+
+test("a user without matchers has no credential until the suggested command runs", async () => {
+  const [page, cli] = [await open(), await open()];
+  await cli.shell((await page.plan(create("ci", DEPLOYER))).command);
+  assert.match(await page.run(create("ci", DEPLOYER)), /tsswarm user rotate ci.*"done"/);
+  assert.deepEqual(page.user("ci").credentials, []);
+  await page.shell("tsswarm user rotate ci");
+  assert.deepEqual(page.stored(), cli.stored());
+});
+
+test("a plan rejects a name that is invalid or taken", async () => {
+  const { run, serve } = await open();
+  await run(create("ci", DEPLOYER));
+  for (const [name, message] of Object.entries({ "Ann B": /lower-case/, self: /reserved/, ci: /already exists/ }))
+    assert.match(JSON.stringify(await serve(create(name, DEPLOYER))), message);
 });
