@@ -39,6 +39,11 @@ export function optionFile({ options }: RouteConfig, noun: "secret" | "config"):
   return (noun === "secret" ? options?.basicAuthSecret : options?.errorPageConfig) ?? "";
 }
 
+/** The names of all secrets or configs that the route uses. */
+export function filesOfRoute(route: RouteConfig, noun: "secret" | "config"): readonly string[] {
+  return [optionFile(route, noun), ...(noun === "secret" ? [route.certSecret, route.keySecret] : [])].filter(Boolean);
+}
+
 /** The name of the first site, which identifies a route in messages and across updates. */
 export function routeName(route: Pick<RouteConfig, "hosts" | "path" | "options">): string {
   return siteName(route.hosts[0] ?? "", route);

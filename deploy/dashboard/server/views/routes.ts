@@ -1,14 +1,14 @@
 // Serves the views of routes. History has the routes of services, but not the state of routers and certificates.
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
-import { routesOf } from "../../../../proto/model/routes/routes.ts";
+import { routesOf, siteNames } from "../../../../proto/model/routes/routes.ts";
 import { type Routing, routingOf } from "../../../client/queries/routes.ts";
 import type { AttentionItem } from "../../api/common.ts";
 import { byText } from "../../api/order.ts";
 import type { RouteViews } from "../../api/routes.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { ViewContext, ViewHandlers } from "../handlers.ts";
-import { certificateInfo, currentRoutes, siteNames, storedRoutes } from "./routes/rows.ts";
+import { certificateInfo, currentRoutes, storedRoutes } from "./routes/rows.ts";
 import { requireService } from "./find.ts";
 
 const ITEMS_MAX = 100;
@@ -32,7 +32,7 @@ export const ROUTE_VIEWS: ViewHandlers<RouteViews> = {
     dependsOn: ({ services }) => [
       services
         .values()
-        .flatMap(({ spec }) => siteNames(spec))
+        .flatMap(({ spec }) => routesOf(spec).flatMap(siteNames))
         .toArray()
         .join(),
     ],

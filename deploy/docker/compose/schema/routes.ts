@@ -3,7 +3,7 @@
 import type { CsvField } from "../../../../proto/base/csv.ts";
 import { unlessInvalid } from "../../../../proto/base/errors.ts";
 import type { RouteConfig } from "../../../../proto/gen/route-specs.ts";
-import { optionFile, routeName } from "../../../../proto/model/routes/routes.ts";
+import { filesOfRoute, routeName } from "../../../../proto/model/routes/routes.ts";
 import { parseRoute, routeFromFields } from "../../../../proto/model/routes/text.ts";
 import { sortedBy, withErrorContext } from "../location.ts";
 import type { Route, Service } from "../types.ts";
@@ -82,6 +82,5 @@ export function routeKey(written: Route): string {
 export function routeFiles(service: Service, kind: "secret" | "config"): readonly string[] {
   return writtenRoutes(service)
     .flatMap((written) => unlessInvalid(() => routeOf(written)) ?? [])
-    .flatMap((route) => [optionFile(route, kind), ...(kind === "secret" ? [route.certSecret, route.keySecret] : [])])
-    .filter((key) => key !== "");
+    .flatMap((route) => filesOfRoute(route, kind));
 }

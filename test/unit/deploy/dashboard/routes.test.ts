@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { type Routing, routingOf } from "../../../../deploy/client/queries/routes.ts";
 import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
 import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.ts";
+import { fileRows } from "../../../../deploy/dashboard/server/views/resources/files.ts";
 import { ROUTE_VIEWS, routeProblems } from "../../../../deploy/dashboard/server/views/routes.ts";
 import { currentRoutes } from "../../../../deploy/dashboard/server/views/routes/rows.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
@@ -40,6 +41,20 @@ function context(
   snapshot.apply({ ...StoreChange.create(), object: { $case: "service", value } });
   return { snapshot, isPast, control: { listRoutes } } as unknown as ViewContext;
 }
+
+test("a secret that only a route names is in use", () => {
+  const snapshot = new Replica();
+  const routes = { routes: [{ hosts: ["a.test"], certSecret: "TLS", keySecret: "TLS" }] };
+  snapshot.apply(
+    StoreChange.create({ object: { $case: "service", value: { id: "s", spec: { name: "web", routes } } } }),
+  );
+  for (const $case of ["secret", "config"] as const)
+    snapshot.apply(StoreChange.create({ object: { $case, value: { id: $case, current: 2, spec: { name: "tls" } } } }));
+  assert.deepEqual(Object.fromEntries(fileRows(snapshot).map(({ kind, uses }) => [kind, uses])), {
+    secret: [{ service: "web", target: "a.test", version: 2, isOutdated: false }],
+    config: [],
+  });
+});
 
 test("a link has the scheme and port that the host is served on, and only a plain host name gets one", () => {
   const urls = (httpsPort: number, ...routes: RouteStatus[]): string[] =>

@@ -3,7 +3,7 @@
 import { preconditionError } from "../../../../../proto/base/errors.ts";
 import type { FileDetails } from "../../../../../proto/gen/files.ts";
 import { type NormalizedService, normalizeFile } from "../../../../../proto/model/objects.ts";
-import { optionFile, routeName, routesOf } from "../../../../../proto/model/routes/routes.ts";
+import { filesOfRoute, routeName, routesOf } from "../../../../../proto/model/routes/routes.ts";
 import { FILE_KINDS } from "../../../../../proto/model/secrets/files.ts";
 import { isJob } from "../../../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
@@ -77,9 +77,7 @@ async function detailsOf(client: OperationClient, { name, noun }: SetFileAction)
 function effectsOn({ spec, updateStatus }: NormalizedService, { name, noun }: SetFileAction): readonly string[] {
   const isFile = (other: string): boolean => other.toLowerCase() === name.toLowerCase();
   const routes = routesOf(spec)
-    .filter((route) =>
-      [optionFile(route, noun), ...(noun === "secret" ? [route.certSecret, route.keySecret] : [])].some(isFile),
-    )
+    .filter((route) => filesOfRoute(route, noun).some(isFile))
     .map((route) => `~ route ${routeName(route)}: gets it without a restart`);
   if (!spec.task.container[`${noun}s`].some((reference) => isFile(reference.name))) return routes;
   const all = isPaused(updateStatus) ? "restarts, and its paused update continues" : "restarts";

@@ -2,6 +2,7 @@
 
 import { notFound } from "../../../../../proto/base/errors.ts";
 import { type NormalizedService, normalizeFile } from "../../../../../proto/model/objects.ts";
+import { filesOfRoute, routeName, routesOf } from "../../../../../proto/model/routes/routes.ts";
 import { FILE_KINDS, FILE_KIND_NAMES, targetPath } from "../../../../../proto/model/secrets/files.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { specStillNeeded } from "../../../../../proto/model/service/working-spec.ts";
@@ -19,8 +20,12 @@ export function fileRows(snapshot: Snapshot): readonly FileRow[] {
   const services = activeServices(snapshot);
   const all = services.sort((a, b) => byName(a.spec, b.spec)).flatMap((service) => usesBy(snapshot, service));
   const uses = Map.groupBy(all, ({ fileId }) => fileId);
-  return FILE_KIND_NAMES.flatMap((kind) =>
-    [...snapshot[`${kind}s`].values()].map(({ current, id, meta, spec }) => ({
+  return FILE_KIND_NAMES.flatMap((kind) => {
+    const routed = Map.groupBy(
+      services.flatMap((service) => routeUses(service, kind)),
+      ({ name }) => name,
+    );
+    return [...snapshot[`${kind}s`].values()].map(({ current, id, meta, spec }) => ({
       id,
       kind,
       stack: spec.labels[STACK_LABEL] ?? "",
@@ -28,9 +33,23 @@ export function fileRows(snapshot: Snapshot): readonly FileRow[] {
       version: current,
       updatedAtMs: meta.updatedAtMs,
       labels: labelTexts(spec.labels).toSorted(),
-      uses: uses.get(id)?.map(({ use }) => use) ?? [],
-    })),
-  ).sort(byName);
+      uses: [...(uses.get(id) ?? []), ...(routed.get(spec.name.toLowerCase()) ?? [])].map(({ use }) => ({
+        version: current,
+        ...use,
+      })),
+    }));
+  }).sort(byName);
+}
+
+/** Routers always use the current version. */
+function routeUses(
+  { spec }: NormalizedService,
+  kind: FileRow["kind"],
+): readonly { readonly name: string; readonly use: Omit<FileUse, "version"> }[] {
+  return routesOf(spec).flatMap((route) => {
+    const use = { service: spec.name, target: routeName(route), isOutdated: false };
+    return [...new Set(filesOfRoute(route, kind))].map((name) => ({ name: name.toLowerCase(), use }));
+  });
 }
 
 /** Includes what an unfinished update still needs, because such a file is not unused. */

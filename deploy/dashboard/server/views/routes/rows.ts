@@ -56,10 +56,6 @@ export function storedRoutes(services: readonly NormalizedService[]): RouteList 
   );
 }
 
-export function siteNames(spec: NormalizedService["spec"]): readonly string[] {
-  return routesOf(spec).flatMap((route) => route.hosts.map((host) => siteName(host, route)));
-}
-
 export function certificateInfo({ expiresAtMs, message, source, state }: CertificateStatus): CertificateInfo {
   const status: Status | undefined =
     state === State.VALID && message !== "" ? { tone: "warning", label: "Not renewed" } : STATES[state];

@@ -4,7 +4,7 @@ import { shortImageName } from "../../../../../proto/model/image/service-image.t
 import { crashLoop } from "../../../../../proto/model/monitoring/conditions.ts";
 import { effectivePorts } from "../../../../../proto/model/network/port.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
-import { routesOf } from "../../../../../proto/model/routes/routes.ts";
+import { routesOf, siteNames } from "../../../../../proto/model/routes/routes.ts";
 import { type TaskCounts, taskCounts } from "../../../../../proto/model/service/counts.ts";
 import { isJob, modeOf, scheduleOf } from "../../../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
@@ -16,7 +16,6 @@ import { scheduleText } from "../../../../client/describe/service/mode.ts";
 import type { Status } from "../../../api/common.ts";
 import type { JobSummary, ServiceRow, ServiceSummary } from "../../../api/services.ts";
 import type { ViewContext } from "../../handlers.ts";
-import { siteNames } from "../routes/rows.ts";
 import { runStatus } from "./runs.ts";
 import { updateStatusOf } from "./update.ts";
 
@@ -42,7 +41,7 @@ export function serviceSummary({ nowMs, snapshot }: Cluster, service: Normalized
     replicas: replicasText(spec, counts),
     image: shortImageName(spec.task.container),
     ports: effectivePorts(service).map(portText),
-    sites: siteNames(spec),
+    sites: routesOf(spec).flatMap(siteNames),
     labels: labelTexts(spec.labels).toSorted(),
     updatedAtMs: meta.updatedAtMs,
     job: isJob(spec) ? jobSummary(service) : undefined,
