@@ -162,7 +162,11 @@ export const PARTS: readonly Part[] = [
   suite("dashboard", {
     setup: "cluster",
     core: {
-      "dashboard/actions.test.ts": "every action, in a browser",
+      "dashboard/actions.test.ts": "updates, rollbacks and drains, in a browser",
+      "dashboard/settings.test.ts": "secrets, configs, routes, labels and shells, with each role",
+      "dashboard/users.test.ts": "users, alerts and the audit log",
+      "dashboard/log-search.test.ts": "logs are searched on the nodes",
+      "dashboard/new-cluster.test.ts": "next steps and URLs",
       "dashboard/journey.test.ts": "a deployer signs in, edits a stack and restores PostgreSQL",
     },
   }),
