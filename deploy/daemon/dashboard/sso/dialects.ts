@@ -7,6 +7,8 @@ import type { SsoIdentity, SsoSpec } from "../../../../proto/gen/sso.ts";
 const GOOGLE = "https://accounts.google.com";
 const ENTRA = /^https:\/\/login\.microsoftonline\.(com|us)\//;
 const KEYCLOAK_ENDPOINT = "/protocol/openid-connect/auth";
+/** Entra documents a boolean, but is reported to also send "1". */
+const TRUE_VALUES: readonly unknown[] = [true, "true", "1"];
 
 type Claims = Readonly<Record<string, unknown>>;
 
@@ -28,10 +30,16 @@ export function authorizationParams(server: ServerMetadata, scopes: readonly str
   if (server.issuer === GOOGLE) return { scope: scope(), access_type: "offline", prompt: "select_account consent" };
   // A request for consent fails in tenants where only admins may give it.
   if (ENTRA.test(server.issuer)) return { scope: scope("offline_access"), prompt: "select_account" };
-  // Keycloak always sends a refresh token. An offline one needs a role, and would survive signing out there.
+  // Keycloak sends a refresh token by default. An offline one needs a role, and would survive signing out there.
   const isKeycloak = server.authorization_endpoint?.endsWith(KEYCLOAK_ENDPOINT) === true;
   if (isKeycloak || server.scopes_supported?.includes("offline_access") !== true) return { scope: scope() };
   return { scope: scope("offline_access"), prompt: "consent" };
+}
+
+/** Entra returns an ID token only if `openid` is requested. Others may reject a scope that they did not grant. */
+export function refreshParams(server: ServerMetadata, scopes: readonly string[]): Record<string, string> {
+  const { scope = "" } = authorizationParams(server, scopes);
+  return ENTRA.test(server.issuer) ? { scope } : {};
 }
 
 /** Entra's endpoint is part of Microsoft Graph, and has neither groups nor proof of the address. */
@@ -57,7 +65,7 @@ function isVerified({ issuer, trustEmail }: SsoSpec, claims: Claims, sources: re
   const { email, hd } = claims;
   const name = ENTRA.test(issuer) ? "xms_edov" : "email_verified";
   const flag = sources.some((each) => name in each) ? claims[name] : trustEmail;
-  if (typeof email !== "string" || (flag !== true && flag !== "true")) return false;
+  if (typeof email !== "string" || !TRUE_VALUES.includes(flag)) return false;
   // A personal Google account keeps a company's address after its owner has left. Only Workspace accounts have `hd`.
   return issuer !== GOOGLE || typeof hd === "string" || /@(gmail|googlemail)\.com$/i.test(email);
 }

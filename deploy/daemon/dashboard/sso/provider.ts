@@ -8,11 +8,12 @@ import { type SwarmError, errorText, invalid, unauthenticated, unavailable } fro
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import type { NormalizedSsoProvider } from "../../../../proto/model/users/sso.ts";
 import type { HttpsRequester } from "../../outbound/https-request.ts";
-import { type Person, authorizationParams, hasUserInfo, personOf } from "./dialects.ts";
+import { type Person, authorizationParams, hasUserInfo, personOf, refreshParams } from "./dialects.ts";
 import type { Flow } from "./flows.ts";
 
 const REQUEST_MS = 10_000;
 const TEXT_LENGTH_MAX = 400;
+const REJECTIONS = new Set(["invalid_grant", "access_denied", "interaction_required", "consent_required"]);
 
 export interface ProviderOptions {
   readonly stored: Pick<NormalizedSsoProvider, "spec" | "clientSecret">;
@@ -59,6 +60,7 @@ export class Provider {
     return explained(async () => {
       const config = this.#config ?? (await this.#discover());
       const server = config.serverMetadata();
+      const { spec } = this.#options.stored;
       let tokens: Tokens = await oidc.authorizationCodeGrant(
         config,
         new URL(`?${query.toString()}`, flow.redirectUri),
@@ -75,11 +77,11 @@ export class Provider {
         const info = hasUserInfo(server) ? await oidc.fetchUserInfo(config, tokens.access_token, subject) : undefined;
         const sources = [info, idToken].filter((each) => each !== undefined);
         if (sources.length === 0) throw invalid("it offers no means to check the account again");
-        return personOf({ ...this.#options.stored.spec, issuer: server.issuer }, subject, sources);
+        return personOf({ ...spec, issuer: server.issuer }, subject, sources);
       };
       const recheck = async (): Promise<Person> => {
         if (refreshToken === undefined) return read(undefined);
-        tokens = await oidc.refreshTokenGrant(config, refreshToken);
+        tokens = await oidc.refreshTokenGrant(config, refreshToken, refreshParams(server, spec.scopes));
         refreshToken = tokens.refresh_token ?? refreshToken;
         return read(tokens.claims());
       };
@@ -137,7 +139,7 @@ function explain(error: unknown): SwarmError {
   let isRejected = false;
   if (error instanceof oidc.ResponseBodyError || error instanceof oidc.AuthorizationResponseError) {
     text = error.error_description === undefined ? error.error : `${error.error} (${error.error_description})`;
-    isRejected = error.error === "invalid_grant" || error.error === "access_denied";
+    isRejected = REJECTIONS.has(error.error);
   } else if (cause instanceof Response) text = `unexpected response with status ${cause.status}`;
   text = sanitizeLine(text.slice(0, TEXT_LENGTH_MAX));
   return isRejected

@@ -21,6 +21,7 @@ interface Replay {
   idToken?: object;
   userInfo?: object;
   tokens?: object;
+  error?: string;
   alg?: string;
   spec?: Partial<SsoSpec>;
   clientSecret?: string;
@@ -44,6 +45,8 @@ function open(metadata: { readonly issuer: string } & Record<string, unknown>, r
   const https: HttpsRequester = (request) => {
     requests.push(request);
     const headers = { "content-type": "application/json" };
+    const { error } = replay;
+    if (error !== undefined) return Promise.resolve({ status: 400, headers, body: JSON.stringify({ error }) });
     return Promise.resolve({ status: 200, headers, body: JSON.stringify(answer(request.url)) });
   };
   const spec = {
@@ -106,6 +109,36 @@ test("Entra: only xms_edov verifies an address, groups are IDs, and Graph is not
   assert.ok(!requests.some(({ url }) => url.endsWith("/userinfo")));
   for (const idToken of [{ email }, { email, xms_edov: false }, { preferred_username: email, xms_edov: true }])
     assert.equal((await personAt(ENTRA, { idToken })).email, "");
+});
+
+test("Entra: xms_edov may be a string", async () => {
+  for (const [flag, expected] of Object.entries({ 1: email, true: email, 0: "", false: "" }))
+    assert.equal((await personAt(ENTRA, { idToken: { email, xms_edov: flag } })).email, expected);
+});
+
+test("Entra: a refresh repeats the scopes, unlike with other providers", async () => {
+  for (const [metadata, expected] of [
+    [ENTRA, "openid offline_access"],
+    [AUTHENTIK, null],
+  ] as const) {
+    const { login, requests } = open(metadata);
+    await (await login()).recheck();
+    const { body } = requests.findLast(({ url }) => url.endsWith("/token")) ?? {};
+    assert.equal(new URLSearchParams(body).get("scope"), expected);
+  }
+});
+
+test("Entra: a refresh that needs the user is a rejection, and not an outage", async () => {
+  const replay: Replay = {};
+  const { recheck } = await open(ENTRA, replay).login();
+  for (const [error, code] of [
+    ["interaction_required", "Unauthenticated"],
+    ["consent_required", "Unauthenticated"],
+    ["temporarily_unavailable", "Unavailable"],
+  ] as const) {
+    replay.error = error;
+    await assert.rejects(recheck(), { code });
+  }
 });
 
 test("Entra: too many groups count as none, with an explanation", async () => {
