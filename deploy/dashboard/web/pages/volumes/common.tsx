@@ -47,10 +47,9 @@ export function Size({ sizes, volume }: { readonly volume: VolumeRow; readonly s
 export function LastBackup({ backup }: VolumeRow): VNode {
   if (backup === undefined) return <span class="muted">Not managed here</span>;
   return (
-    <span class="resource-list">
-      <Time atMs={backup.atMs} />
-      {["warning", "error"].includes(backup.status.tone) && <Badge {...backup.status} />}
-    </span>
+    <>
+      <Time atMs={backup.atMs} /> {["warning", "error"].includes(backup.status.tone) && <Badge {...backup.status} />}
+    </>
   );
 }
 
