@@ -177,9 +177,8 @@ test("a deployer deploys and opens a terminal as themselves, until they lose the
   await lab.run("user", "update", "--role", "viewer", "--stack-rm", "shop", "dora");
   await page.getByText("viewer", { exact: true }).waitFor();
   // The page discards what it showed with the old role, including the terminal.
-  await page.getByText("Run a command in shop_api.1").waitFor();
-  await click("Connect");
-  await page.getByText(/may not run `exec`/i).waitFor();
+  await page.getByText("This requires the deployer or admin role, and you are a viewer.").waitFor();
+  assert.equal(await page.locator(".xterm-rows").count(), 0);
   await lab.run("stack", "rm", "shop");
 });
 

@@ -74,9 +74,16 @@ export function openView(host: HTMLElement, { isYaml, label, onInput }: ViewOpti
 }
 
 /** Chromium would keep the replaced text's color with a style attribute, which violates the content security policy. */
-function typeOverSelection({ data, inputType }: InputEvent, view: EditorView): boolean {
-  const { state } = view;
-  if (inputType !== "insertText" || data === null || state.selection.main.empty || state.readOnly) return false;
-  view.dispatch(state.replaceSelection(data), { userEvent: "input.type", scrollIntoView: true });
+function typeOverSelection(event: InputEvent, view: EditorView): boolean {
+  const { data, inputType } = event;
+  if (inputType !== "insertText" || data === null || view.state.readOnly) return false;
+  if (view.state.selection.main.empty) {
+    // The input can arrive before the event that tells CodeMirror of a new selection.
+    const [range] = event.getTargetRanges();
+    if (range === undefined || range.collapsed) return false;
+    const anchor = view.posAtDOM(range.startContainer, range.startOffset);
+    view.dispatch({ selection: { anchor, head: view.posAtDOM(range.endContainer, range.endOffset) } });
+  }
+  view.dispatch(view.state.replaceSelection(data), { userEvent: "input.type", scrollIntoView: true });
   return true;
 }
