@@ -74,13 +74,13 @@ export function openView(host: HTMLElement, { isYaml, label, onInput }: ViewOpti
 }
 
 /** Chromium would keep the replaced text's color with a style attribute, which violates the content security policy. */
-function typeOverSelection(event: InputEvent, view: EditorView): boolean {
-  const { data, inputType } = event;
+function typeOverSelection({ data, inputType }: InputEvent, view: EditorView): boolean {
   if (inputType !== "insertText" || data === null || view.state.readOnly) return false;
   if (view.state.selection.main.empty) {
     // The input can arrive before the event that tells CodeMirror of a new selection.
-    const [range] = event.getTargetRanges();
-    if (range === undefined || range.collapsed) return false;
+    const selection = (view.root as Partial<Document>).getSelection?.();
+    if (selection?.type !== "Range") return false;
+    const range = selection.getRangeAt(0);
     const anchor = view.posAtDOM(range.startContainer, range.startOffset);
     view.dispatch({ selection: { anchor, head: view.posAtDOM(range.endContainer, range.endOffset) } });
   }

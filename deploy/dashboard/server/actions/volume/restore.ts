@@ -65,6 +65,7 @@ export const VOLUME_RESTORE: VolumeHandler<"volume-restore"> = {
       else if (event.kind === "restored") context.print(`Restored volume ${event.restore.volume}.`);
       else if (event.kind === "job" || event.kind === "warning") showJob(event);
     });
+    context.print(`Volume ${as || request.volume} is ready.`);
     return { kind: "done" };
   },
 };

@@ -4,7 +4,7 @@ import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { AuditResult, AuditRow } from "../../../api/audit.ts";
 import { useIsConnected, useView } from "../../connection/calls.ts";
-import { useQuery } from "../../router.tsx";
+import { Link, useQuery } from "../../router.tsx";
 import { Filter, Search } from "../../ui/filters.tsx";
 import { Card, Page } from "../../ui/layout.tsx";
 import { PresentOnly } from "../../ui/present-only.tsx";
@@ -92,7 +92,7 @@ function Query(): VNode {
         <Filter
           name="action"
           label="Action"
-          options={[["", "All actions except list"], ...ACTIONS.map((name) => [name, name] as const)]}
+          options={[["", "All except listings"], ...ACTIONS.map((name) => [name, name] as const)]}
         />
         <button type="button" disabled={!isConnected} onClick={run}>
           Refresh
@@ -143,8 +143,8 @@ function Entries({ hasOlder, missing, rows }: AuditResult): VNode {
           keyOf={({ id }) => id}
           empty={
             <Empty icon="search" title="No entries">
-              The audit log records access to containers and denied requests. Deploys and other changes are in the
-              timeline.
+              The audit log records access to containers and denied requests. Deploys and other changes are in the{" "}
+              <Link to="/timeline">timeline</Link>.
             </Empty>
           }
         />

@@ -3,7 +3,6 @@
 import "./resources.css";
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { capitalize } from "../../../../../proto/base/text.ts";
 import { Link, pathOf } from "../../router.tsx";
 import { Notice } from "../../ui/status.tsx";
 
@@ -52,7 +51,7 @@ export function Warnings({ texts }: { readonly texts: readonly string[] }): VNod
   );
   return (
     <Notice tone="warning" action={more}>
-      {texts.slice(0, count).map(capitalize).join("\n")}
+      {texts.slice(0, count).join("\n")}
     </Notice>
   );
 }

@@ -66,7 +66,7 @@ export function DeployForm({ action, onDiscard, onEdit, onSubmit, onVariables, s
         {stored === undefined ? (
           <Field
             label="Stack name"
-            hint="An existing stack is updated."
+            hint="If a stack has this name, it is updated."
             isRequired
             value={stack}
             onInput={(text) => onEdit({ stack: text })}

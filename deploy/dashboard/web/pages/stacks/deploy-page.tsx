@@ -23,6 +23,9 @@ services:
     ports: ["8080:80"]
     deploy:
       replicas: 2
+    # To also serve it under your own host name:
+    # x-tsswarm:
+    #   routes: ["www.example.com:80"]
 `;
 
 function newDraft(stack: string, { text = "" }: { readonly text?: string } = {}): Draft {

@@ -4,6 +4,12 @@ import type { VNode } from "preact";
 import type { StackFiles, StackText } from "../../../api/stack-files.ts";
 import { Notice } from "../../ui/status.tsx";
 
+const EXTENSION_EXAMPLE = `services:
+  web:
+    x-tsswarm:
+      routes: ["shop.example.com:80"]
+      autoscale: { min: 2, max: 20, requests: 100 }`;
+
 export function fileLabel({ name }: StackText, all: readonly StackText[]): string {
   return all.length === 1 ? "Stack file" : `Stack file ${name}`;
 }
@@ -36,6 +42,10 @@ export function FileNotices({ current, differences, hasServices, source }: Stack
           <div class="rows">
             <p>A deploy can undo these changes, unless you add them to the file.</p>
             <pre>{differences.join("\n")}</pre>
+            <details>
+              <summary>How to write routes and autoscaling</summary>
+              <pre>{EXTENSION_EXAMPLE}</pre>
+            </details>
           </div>
         </Notice>
       )}
