@@ -31,9 +31,10 @@ test("a deployer signs in through the provider, and edits and deploys their stac
   await signInAs(page, "dana");
   await page.getByRole("link", { name: "Edit and deploy" }).click();
   const editor = page.getByRole("textbox", { name: "Stack file" });
-  await editor.getByText("pg_isready").waitFor();
-  const edited = SHOP_FILE.replace("    healthcheck:", "    environment: [PGAPPNAME=edited]\n$&");
-  await editor.fill(edited);
+  await editor.getByText("image").click();
+  await page.keyboard.press("End");
+  await page.keyboard.type("\nenvironment: [PGAPPNAME=edited]");
+  const edited = SHOP_FILE.replace("    volumes:", "    environment: [PGAPPNAME=edited]\n$&");
   await checkPage(page);
   await button(page, "Review").click();
   await page.getByRole("region", { name: "Plan" }).getByText("PGAPPNAME").waitFor();
