@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { DEMO } from "../../cluster/support/network-probes.ts";
 import { PASSPHRASE, copyRepository } from "../../releases/fixture.ts";
 import { type Command, MixedLab } from "../support/mixed-lab.ts";
@@ -47,6 +48,8 @@ test("a newer leader backs up and restores on an older worker, and can still be 
   await backUp(current, "second");
   assert.equal(await restored(current, "data", "two"), "second");
   await mixed.takeBack("m2");
+  // The worker has to register with the new leader.
+  await lab.until((view) => view.node("w1")?.status.state === NodeStatus_State.READY || undefined);
   assert.equal(await restored(earlier, "data", "three"), "second");
 });
 
