@@ -36,7 +36,7 @@ const CHANGES: Readonly<Record<string, string>> = { added: "is not in the file",
 
 /** For admins and the stack's deployers. Older managers have no versions. Throws NotFound for an unknown `version`. */
 export async function stackVersions(
-  client: Pick<OperationClient, "clock" | "control" | "signal">,
+  client: Pick<OperationClient, "control" | "signal">,
   { name, version = 0 }: { readonly name: string; readonly version?: number | undefined },
 ): Promise<StackVersions> {
   const control = await client.control();

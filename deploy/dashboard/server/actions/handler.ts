@@ -24,8 +24,6 @@ export interface ActionContext {
   readonly client: OperationClient;
   /** Locates the user's own registry credentials. */
   readonly env: Caller["env"];
-  /** The state that was planned. */
-  readonly state: string;
   /** Adds a warning to a plan, or output to a run. */
   readonly print: (text: string) => void;
   /** Receives the current status of a run, which may repeat lines of the previous one. */

@@ -17,7 +17,7 @@ export async function planAction(caller: Caller, { action, state }: Target<Actio
   const printed: string[] = [];
   const print = (text: string): void => void printed.push(text);
   const ignore = (): void => undefined;
-  const context = { client: operationClient(caller), env: caller.env, state, print, status: ignore, fail: ignore };
+  const context = { client: operationClient(caller), env: caller.env, print, status: ignore, fail: ignore };
   const draft = await HANDLERS[action.kind].plan(context, action);
   const { changes = [], dependsOn, loss, note = "", summary = "", tasks = [] } = draft;
   const warnings = [...(draft.warnings ?? []), ...printed].map((text) => sanitizeText(text).trimEnd());

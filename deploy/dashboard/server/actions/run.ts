@@ -37,7 +37,7 @@ export async function* runAction(caller: Caller, target: Target<Action>): AsyncG
     const lines = sanitizeText(text).trimEnd().split("\n").map(shortened);
     update({ output: [...run.output, ...lines].slice(-LINES_MAX) });
   };
-  void perform({ ...caller, client, signal: call.signal }, target, print).then(
+  void perform({ ...caller, client, signal: call.signal }, target.action, print).then(
     (result) => update({ result }),
     (error: unknown) => update({ result: failedResult(run.stage, error) }),
   );
@@ -67,18 +67,14 @@ export function failedResult(stage: Stage, cause: unknown): Result {
   return { kind: stage === "accepted" ? "failed" : "rejected", error };
 }
 
-async function perform(
-  caller: Caller,
-  { action, state }: Target<Action>,
-  print: ActionContext["print"],
-): Promise<Result> {
+async function perform(caller: Caller, action: Action, print: ActionContext["print"]): Promise<Result> {
   const seen: { status: readonly string[]; hasFailed: boolean } = { status: [], hasFailed: false };
   const status = (lines: readonly string[]): void => {
     for (const line of lines) if (!seen.status.includes(line)) print(sanitizeLine(line));
     seen.status = lines;
   };
   const fail = (): void => void (seen.hasFailed = true);
-  const context = { client: operationClient(caller), env: caller.env, state, print, status, fail };
+  const context = { client: operationClient(caller), env: caller.env, print, status, fail };
   const result = await HANDLERS[action.kind].run(context, action);
   if (seen.hasFailed) throw preconditionError("the output below has the details");
   return result;

@@ -10,6 +10,11 @@ import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { OperationClient } from "../../../client/operation.ts";
 import type { Target } from "./handler.ts";
 
+/** For an action without a specification to compare. Its plan names what it depends on. */
+export function withoutState<A>(_client: OperationClient, action: A): Promise<Target<A>> {
+  return Promise.resolve({ action, state: "" });
+}
+
 export async function readService<A extends { readonly service: string }>(
   client: OperationClient,
   action: A,

@@ -1,7 +1,6 @@
 // Serves a stack's stored files, and checks the files in the editor.
 
 import { resolve } from "node:path";
-import { systemClock } from "../../../../proto/base/clock.ts";
 import { errorText, isSwarmError, unlessCode } from "../../../../proto/base/errors.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { loadStack } from "../../../client/operations/stack/load.ts";
@@ -63,7 +62,7 @@ async function stackFiles(
   name: string,
   requested: number | undefined,
 ): Promise<StackFiles> {
-  const client = { control: () => Promise.resolve(control), clock: systemClock, signal };
+  const client = { control: () => Promise.resolve(control), signal };
   const stored = await stackVersions(client, { name });
   const current = stored.versions.find(({ isCurrent }) => isCurrent)?.number ?? 0;
   const version = requested ?? (current || (stored.versions[0]?.number ?? 0));

@@ -4,13 +4,14 @@ import { FILE_KINDS } from "../../../../../proto/model/secrets/files.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import type { CreateFileAction } from "../../../api/files.ts";
 import { text } from "../fields.ts";
+import { withoutState } from "../target.ts";
 import type { ActionHandler } from "../handler.ts";
 import { contentOf } from "./content.ts";
 
 export const CREATE_FILE: ActionHandler<CreateFileAction> = {
   writes: ["createFile"],
   parse: (fields) => ({ kind: "create-file", ...contentOf(fields), stack: text(fields["stack"], "stack name") }),
-  read: (_client, action) => Promise.resolve({ action, state: "" }),
+  read: withoutState,
   command: ({ name, noun, stack }) => ({
     words: [noun, "create", ...(stack === "" ? [] : [`--label=${STACK_LABEL}=${stack}`])],
     target: name,

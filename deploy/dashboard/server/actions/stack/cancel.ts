@@ -6,6 +6,7 @@ import { cancelDeploy } from "../../../../client/operations/stack/stop.ts";
 import type { StopAction } from "../../../api/stack-files.ts";
 import { readDeployment } from "../../views/stack-deployments.ts";
 import { text } from "../fields.ts";
+import { withoutState } from "../target.ts";
 import type { ActionHandler } from "../handler.ts";
 import { reporter } from "./progress.ts";
 
@@ -13,7 +14,7 @@ export const CANCEL_DEPLOY: ActionHandler<StopAction> = {
   writes: ["cancelDeployment"],
   parse: (fields) => ({ kind: "cancel-deploy", stack: text(fields["stack"], "stack name") }),
   // The services keep changing during a deploy, so the plan depends only on which deploy it is.
-  read: (_client, action) => Promise.resolve({ action, state: "" }),
+  read: withoutState,
   command: ({ stack }) => ({ words: ["stack", "cancel"], target: stack }),
   plan: async ({ client }, { stack }) => {
     const { deployment } = await readDeployment({ control: await client.control(), signal: client.signal }, stack);

@@ -6,12 +6,13 @@ import { shortBackupId } from "../../../../../proto/model/volume/backup-health.t
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { backupVolume } from "../../../../client/operations/volume/backup.ts";
 import { text } from "../fields.ts";
-import { type VolumeHandler, chosenCopy, flags, jobReporter, parseVolume, readCopies, readVolume } from "./common.ts";
+import { withoutState } from "../target.ts";
+import { type VolumeHandler, chosenCopy, flags, jobReporter, parseVolume, readCopies } from "./common.ts";
 
 export const VOLUME_BACKUP: VolumeHandler<"volume-backup"> = {
   writes: ["startBackup"],
   parse: (fields) => ({ kind: "volume-backup", ...parseVolume(fields), to: text(fields["to"], "destination") }),
-  read: readVolume,
+  read: withoutState,
   command: ({ node, to, volume }) => ({ words: ["volume", "backup", ...flags({ to, node })], target: volume }),
   plan: async ({ client }, action) => {
     const { to: destination, volume } = action;

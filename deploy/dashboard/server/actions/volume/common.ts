@@ -11,7 +11,7 @@ import type { OnProgress, OperationClient } from "../../../../client/operation.t
 import { type JobProgress, jobLine } from "../../../../client/operations/volume/backup.ts";
 import type { VolumeAction } from "../../../api/volumes.ts";
 import { type Fields, text } from "../fields.ts";
-import type { ActionContext, ActionHandler, Target } from "../handler.ts";
+import type { ActionContext, ActionHandler } from "../handler.ts";
 
 export type VolumeHandler<Kind> = ActionHandler<Extract<VolumeAction, { readonly kind: Kind }>>;
 
@@ -20,11 +20,6 @@ export function parseVolume(fields: Fields): Pick<VolumeAction, "node" | "volume
   // An empty name would mean the cluster's state.
   checkVolumeName(volume);
   return { volume, node: text(fields["node"], "node") };
-}
-
-/** A volume has no specification, so its plans name what they depend on. */
-export function readVolume<A>(_client: OperationClient, action: A): Promise<Target<A>> {
-  return Promise.resolve({ action, state: "" });
 }
 
 export function flags(values: Readonly<Record<string, string>>): readonly string[] {

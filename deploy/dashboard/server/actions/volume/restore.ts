@@ -11,17 +11,9 @@ import type { OperationClient } from "../../../../client/operation.ts";
 import { restoreVolume } from "../../../../client/operations/volume/restore.ts";
 import type { VolumeAction } from "../../../api/volumes.ts";
 import { text } from "../fields.ts";
+import { withoutState } from "../target.ts";
 import type { Draft } from "../handler.ts";
-import {
-  type VolumeHandler,
-  chosenCopy,
-  flags,
-  jobReporter,
-  parseVolume,
-  readCopies,
-  readVolume,
-  sinceText,
-} from "./common.ts";
+import { type VolumeHandler, chosenCopy, flags, jobReporter, parseVolume, readCopies, sinceText } from "./common.ts";
 
 export const VOLUME_RESTORE: VolumeHandler<"volume-restore"> = {
   writes: ["restoreVolume"],
@@ -32,7 +24,7 @@ export const VOLUME_RESTORE: VolumeHandler<"volume-restore"> = {
     from: text(fields["from"], "destination"),
     as: text(fields["as"], "name"),
   }),
-  read: readVolume,
+  read: withoutState,
   command: ({ as, backup, from, node, volume }) => ({
     words: ["volume", "restore", ...flags({ backup, from, node, as }), ...(as === "" ? ["--overwrite", "--stop"] : [])],
     target: volume,

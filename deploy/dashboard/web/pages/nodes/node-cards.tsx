@@ -104,7 +104,7 @@ export function TasksCard({ node }: { readonly node: NodeDetails }): VNode {
 }
 
 const VOLUME_COLUMNS: readonly Column<NodeVolumes["volumes"][number]>[] = [
-  { title: "Volume", cell: ({ name }) => <Link to={`/volumes/${encodeURIComponent(name)}`}>{name}</Link> },
+  { title: "Volume", cell: ({ name }) => <Link to={pathOf("volumes", name)}>{name}</Link> },
   { title: "Status", cell: ({ status }) => status },
   {
     title: "Used by",
