@@ -234,6 +234,11 @@ export class LocalVolumes {
     );
     const volumes = named.map(({ name }) => name);
     if (this.#users.isStandalone(containerId)) this.copies.checkUnreserved(volumes);
+    // A user interrupts backups and blocks removal, so a denied task must not become one. #prepare checks again.
+    for (const { name, stack } of named) {
+      const record = this.#catalog.get(name)?.record;
+      if (record !== undefined && stack !== undefined) checkStack(record, stack);
+    }
     await this.#users.put({ containerId, task, volumes, hasEnded: false });
     for (const name of required) await this.#withLock(name, () => this.#require(name), signal);
     for (const name of volumes) await this.#passGate(name, signal);
