@@ -70,7 +70,7 @@ async function targets(lab: TestLab, registry: string): Promise<(owner: Owner) =
   };
 }
 
-/** Accepted requests have their effects later, through tasks and volume jobs. */
+/** Accepted requests have their effects later, through tasks, volume jobs and the cleanup after a backup. */
 async function untilIdle(lab: TestLab): Promise<void> {
   let busy: unknown;
   await eventually(
@@ -86,7 +86,7 @@ function isBusy(
   kind: string,
   value: BackupState & NormalizedDeployment & RestoreTest & VolumeRestore & NormalizedTask,
 ): boolean {
-  if (kind === "backupState") return value.manual !== undefined;
+  if (kind === "backupState") return value.manual !== undefined || value.needsCleanup;
   if (kind === "restoreTest") return value.running !== undefined;
   if (kind === "volumeRestore") return value.phase < Phase.COMPLETE;
   if (kind === "expiration") return value.state !== 0;
