@@ -1,10 +1,9 @@
 // Chooses between the live logs and a time range of the stored ones.
 
 import type { VNode } from "preact";
-import { useEffect, useRef } from "preact/hooks";
 import { useQuery } from "../router.tsx";
 import { Filter } from "../ui/filters.tsx";
-import { localText } from "../ui/local-time.ts";
+import { TimeFilter } from "../ui/time-filter.tsx";
 
 const RANGES = [
   ["", "Live"],
@@ -31,26 +30,8 @@ export function CustomRange(): VNode | null {
   if (useQuery("range")[0] !== "custom") return null;
   return (
     <div class="toolbar">
-      <TimeField name="since" label="From" />
-      <TimeField name="until" label="To" />
+      <TimeFilter name="since" label="From" />
+      <TimeFilter name="until" label="To" />
     </div>
-  );
-}
-
-/** Shows local time. The URL has UTC, so that a link means the same to everyone. */
-function TimeField({ label, name }: { readonly name: string; readonly label: string }): VNode {
-  const [value, set] = useQuery(name);
-  const field = useRef<HTMLInputElement>(null);
-  useEffect(() => {
-    // Setting the value would clear a time that is partly typed.
-    if (field.current !== null && field.current !== document.activeElement)
-      field.current.value = localText(Date.parse(value));
-  }, [value]);
-  const onInput = (text: string): void => set(Number.isNaN(Date.parse(text)) ? "" : new Date(text).toISOString());
-  return (
-    <label class="log-toggle">
-      {label}
-      <input ref={field} type="datetime-local" step={1} onInput={(event) => onInput(event.currentTarget.value)} />
-    </label>
   );
 }

@@ -11,6 +11,7 @@ import { PresentOnly } from "../../ui/present-only.tsx";
 import { Empty, Loaded } from "../../ui/states.tsx";
 import { Badge, Notice } from "../../ui/status.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
+import { TimeFilter } from "../../ui/time-filter.tsx";
 import { timeText } from "../../ui/time.tsx";
 import { useRequest } from "../resources/request.ts";
 
@@ -108,22 +109,6 @@ function Query(): VNode {
 }
 
 /** The field has the browser's time zone, and the URL has UTC. */
-function TimeFilter({ label, name }: { readonly label: string; readonly name: string }): VNode {
-  const [value, set] = useQuery(name);
-  const iso = (atMs: number): string => (Number.isNaN(atMs) ? "" : new Date(atMs).toISOString());
-  const local = iso(Date.parse(value) - new Date(value).getTimezoneOffset() * 60_000).slice(0, 16);
-  return (
-    <label class="actions muted">
-      {label}
-      <input
-        type="datetime-local"
-        defaultValue={local}
-        onInput={(event) => set(iso(Date.parse(event.currentTarget.value)))}
-      />
-    </label>
-  );
-}
-
 function Entries({ hasOlder, missing, rows }: AuditResult): VNode {
   return (
     <>
