@@ -108,7 +108,6 @@ function Query(): VNode {
   );
 }
 
-/** The field has the browser's time zone, and the URL has UTC. */
 function Entries({ hasOlder, missing, rows }: AuditResult): VNode {
   return (
     <>
