@@ -27,6 +27,7 @@ net.createServer((client) => {
   for (const end of [client, server]) end.on("error", () => (client.destroy(), server.destroy()));
   client.pipe(server).pipe(client);
 }).listen(Number(port), host, () => console.log("listening"));
+process.stdin.on("end", process.exit).resume();
 `;
 
 export interface LabRegistry {
@@ -60,7 +61,7 @@ export async function startLabRegistry(
   let relay: ReturnType<typeof spawn> | undefined;
   const up = async (): Promise<void> => {
     const inLab = [`--net=/run/netns/${switchNamespace(lab.lab.name)}`, "--", process.execPath, "-e", RELAY];
-    const child = spawn("nsenter", [...inLab, String(PORT), ADDRESS, path], { stdio: ["ignore", "pipe", "inherit"] });
+    const child = spawn("nsenter", [...inLab, String(PORT), ADDRESS, path], { stdio: ["pipe", "pipe", "inherit"] });
     relay = child;
     await once(child.stdout, "data");
   };
