@@ -133,6 +133,10 @@ export const PARTS: readonly Part[] = [
       "volumes/failover.test.ts": "a failover to a replica, and the old node's return",
     },
   }),
+  suite("maintenance", {
+    setup: "volumes",
+    core: {},
+  }),
   suite("security", {
     core: {
       "security/ca-rotation.test.ts": "CA rotations under traffic",

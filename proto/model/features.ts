@@ -1,6 +1,7 @@
 // Lists the features added to stored objects since the first release. The store checks every write
 // (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is missed.
 
+import { MAINTENANCE_FEATURES } from "./maintenance/features.ts";
 import { AUTOLOCK_FEATURES } from "./autolock/features.ts";
 import { CA_FEATURES } from "./ca-rotation.ts";
 import { type Feature, FeatureFinder } from "./feature-finder.ts";
@@ -469,6 +470,7 @@ export const FEATURES: readonly Feature[] = [
   USER_NAMESPACE_SUPPORT,
   ...ROUTE_FEATURES,
   ...AUTOLOCK_FEATURES,
+  ...MAINTENANCE_FEATURES,
   REASONS,
 ];
 

@@ -26,6 +26,7 @@ export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "
     joinTokenManager: () => HIDDEN,
   }),
   recovery: () => undefined,
+  maintenance: () => undefined,
   restore: maskOf<Objects.RestoreHold>()(
     ["restoredAtMs", "applying", "unreportedNodeIds", "nodeId", "replacedNodeIds", "unknownNodes"],
     {},
