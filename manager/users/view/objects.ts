@@ -75,6 +75,8 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
     meta,
     spec: nodeSpec,
     imageTags: () => [],
+    hostOrder: () => undefined,
+    host: () => undefined,
     description: nodeDescription,
     certificate: maskOf<NodeCertificate>()(["keyHashes", "issuerDigest", "rootDigests"], {}),
     status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers", "locked"], {
