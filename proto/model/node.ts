@@ -1,4 +1,4 @@
-// The name by which messages and listings refer to a node, and whether it is down.
+// The name by which messages and listings refer to a node, its zone, and whether it is down.
 
 import { NodeStatus_State } from "../gen/objects.ts";
 import type { NormalizedNode } from "./objects.ts";
@@ -16,4 +16,9 @@ export function nodeNameOf(nodes: Pick<ReadonlyMap<string, NormalizedNode>, "get
 /** False for a removed node and for one that has yet to report to a new leader. */
 export function isDown(node: NormalizedNode | undefined): boolean {
   return node?.status.state === NodeStatus_State.DOWN;
+}
+
+/** Nodes with the same `zone` label are expected to fail together. Undefined without the label. */
+export function zoneOf(node: NormalizedNode): string | undefined {
+  return node.spec.labels["zone"] || undefined;
 }
