@@ -89,6 +89,7 @@ export interface ControlDeps
   readonly checks?: Pick<ClusterControl, "listAlerts" | "checkImages">;
   readonly getQuotaUse?: (deps: BackupDeps, ...call: Parameters<ClusterControl["getQuotaUse"]>) => Promise<QuotaUse>;
   readonly beforeDemotion?: BeforeDemotion;
+  readonly readiness?: Pick<ClusterControl, "checkCluster" | "acceptRisk">;
   /** Absent if no node reports its images. */
   readonly replicateFiles?: (request: ReplicateFilesRequest, signal: AbortSignal) => Promise<boolean>;
   /** This node's connection to the cluster's Redis. */
@@ -137,6 +138,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
     signOut: (request, context) => signOut(deps, request, context),
 
     listAlerts: (request, context) => defined(deps.checks, "the checks").listAlerts(request, context),
+    checkCluster: (request, context) => defined(deps.readiness, "readiness").checkCluster(request, context),
+    acceptRisk: (request, context) => defined(deps.readiness, "readiness").acceptRisk(request, context),
     setWebhook: (request, context) => setWebhook(deps, request, context),
     listWebhooks: asHandler((_request, context) => listWebhooks(store.view(), context)),
     testWebhook: ({ ref }, { signal }) => testWebhook(deps, ref, signal),

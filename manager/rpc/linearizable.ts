@@ -63,6 +63,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "listRegistryLogins",
   "listWebhooks",
   "listAlerts",
+  "checkCluster",
   "checkImages",
   "listUsers",
   "getUser",

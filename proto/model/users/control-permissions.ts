@@ -26,6 +26,8 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   certifySignIn: ["admin", "context login", "users"],
   signOut: ["admin", "context login", "users"],
   setWebhook: ["admin", "swarm update", "cluster"],
+  checkCluster: ["admin", "doctor --cluster", "cluster"],
+  acceptRisk: ["admin", "doctor --cluster", "cluster"],
   listWebhooks: ["admin", "swarm webhook ls", "events"],
   testWebhook: ["admin", "swarm webhook test", "events"],
   retryCertificate: ["admin", "route retry", "routes"],
