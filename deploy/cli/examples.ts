@@ -184,6 +184,11 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   "system backup": [
     ["Write an encrypted backup", "tsswarm system backup -o swarm.backup --passphrase-file passphrase.txt"],
   ],
+  "system upgrade": [
+    ["Upgrade every node", "tsswarm system upgrade tsswarm_NEW_amd64.deb"],
+    ["The first time, add the installed package", "tsswarm system upgrade new.deb --previous installed.deb"],
+    ["Go back", "tsswarm system upgrade --rollback"],
+  ],
   "system shutdown": [["Reboot a host that does not use systemd", "tsswarm system shutdown && reboot"]],
   "system recover": [
     ["Rebuild a lost cluster on a new host", "tsswarm system recover --from s3://backups/prod --passphrase-file key"],

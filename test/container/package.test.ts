@@ -7,7 +7,7 @@ import { machine, tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { readPackage } from "../../deploy/cli/node/add/package-file.ts";
+import { readPackage } from "../../deploy/client/package-file.ts";
 import { readSbom } from "../../deploy/packaging/sbom.ts";
 import { VERSION } from "../../deploy/version.ts";
 import { type Ran, runProgram } from "../cluster/support/program.ts";

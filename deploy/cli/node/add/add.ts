@@ -14,7 +14,7 @@ import { install, runDoctor, startDaemon, upload } from "./install.ts";
 import { join, withJoinToken } from "./join.ts";
 import { checkMember, labelMember } from "./member.ts";
 import type { AddOptions } from "./options.ts";
-import { type PackageFile, readPackage } from "./package-file.ts";
+import { type PackageFile, readPackage } from "../../../client/package-file.ts";
 import { checkMembership, packageToInstall } from "./preconditions.ts";
 import { type RemoteHost, remoteHost } from "./remote-host.ts";
 import { clusterStep, detail, step } from "./steps.ts";

@@ -1,6 +1,6 @@
 // Reads what is installed on a host and which cluster it belongs to, without changing either.
 
-import { ARCHITECTURES, type PackageFormat } from "./package-file.ts";
+import { ARCHITECTURES, type PackageFormat } from "../../../client/package-file.ts";
 import type { RemoteHost } from "./remote-host.ts";
 
 export interface Installation {

@@ -2,7 +2,7 @@
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { type HostState, readHostState } from "./host-state.ts";
-import type { PackageFile, PackageFormat } from "./package-file.ts";
+import type { PackageFile, PackageFormat } from "../../../client/package-file.ts";
 import type { RemoteHost } from "./remote-host.ts";
 
 /** Only root can create it, unlike a path in /tmp, which may also forbid execution. The next run removes leftovers. */

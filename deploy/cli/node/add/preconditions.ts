@@ -3,7 +3,7 @@
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../../../../proto/model/levels.ts";
 import type { HostState } from "./host-state.ts";
-import type { PackageFile } from "./package-file.ts";
+import type { PackageFile } from "../../../client/package-file.ts";
 
 /** The format level whose CLI first reads a join token from standard input. */
 const TOKEN_FILE_LEVEL = 3;

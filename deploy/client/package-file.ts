@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";
 import * as zlib from "node:zlib";
-import { SwarmError, errorText, isSwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 
 export type PackageFormat = "deb" | "rpm" | "archive";
 
@@ -25,6 +25,7 @@ const PACKAGE_BYTES_MAX = 512 * 2 ** 20;
 const METADATA_BYTES_MAX = 2 ** 20;
 /** Enough of a gzip stream to contain the first tar header. */
 const ARCHIVE_HEAD_BYTES = 1024;
+const TAR_BLOCK = 512;
 /** A .deb is an ar archive whose first member has a fixed size. These are the offsets of its second member. */
 const CONTROL = { header: 72, size: 120, sizeEnd: 130, data: 132 };
 const RPM = { magic: "edabeedb", leadBytes: 96, entryBytes: 16 };
@@ -49,6 +50,26 @@ export async function readPackage(path: string): Promise<PackageFile> {
   } catch (error) {
     throw isSwarmError(error) ? error : invalid(`${errorText(error)}; ${expected}`, error);
   }
+}
+
+/** Like `readPackage`, but unpacks an archive to find its build revision too. */
+export async function readExactPackage(path: string): Promise<PackageFile> {
+  const file = await readPackage(path);
+  if (file.format !== "archive") return file;
+  try {
+    const version = archivedVersion(zlib.gunzipSync(file.content, { maxOutputLength: 2 * PACKAGE_BYTES_MAX }));
+    return { ...file, version: version ?? file.version };
+  } catch (cause) {
+    const message = `invalid package "${path}": ${errorText(cause)}; download it again`;
+    throw new SwarmError("InvalidArgument", message, { cause });
+  }
+}
+
+/** The name is in a header block, and the content starts the next block. */
+function archivedVersion(tar: Buffer): string | undefined {
+  const name = tar.indexOf("/files/usr/local/lib/tsswarm/package-version\0");
+  const data = name - (name % TAR_BLOCK) + TAR_BLOCK;
+  return name < 0 ? undefined : /^\d[\w.+~-]*/.exec(tar.toString("latin1", data, data + TAR_BLOCK))?.[0];
 }
 
 async function readContent(path: string): Promise<Buffer | undefined> {
