@@ -3,7 +3,7 @@
 
 import { type ClusterSpec, RaftSettings } from "../gen/specs.ts";
 
-type Settings = Pick<ClusterSpec, "autolock" | "imageCheck" | "labels" | "raft">;
+type Settings = Pick<ClusterSpec, "autolock" | "imageCheck" | "labels" | "raft" | "rebootTimeZone" | "rebootWindow">;
 
 /** The values that managers use, whatever is stored. */
 export const RAFT_DEFAULTS: { readonly [K in keyof RaftSettings]-?: number } = {
@@ -25,6 +25,8 @@ export function storedSettings(after: Settings, before: Settings = {}): Settings
     autolock: (after.autolock ?? before.autolock) === true ? true : undefined,
     imageCheck: (after.imageCheck ?? before.imageCheck) === true ? true : undefined,
     labels: Object.keys(labels?.values ?? {}).length > 0 ? labels : undefined,
+    rebootWindow: (after.rebootWindow ?? before.rebootWindow) || undefined,
+    rebootTimeZone: (after.rebootTimeZone ?? before.rebootTimeZone) || undefined,
     raft:
       changed.length > 0
         ? { ...RaftSettings.create(), ...Object.fromEntries(changed.map((field) => [field, raft?.[field]])) }

@@ -167,6 +167,8 @@ export function addSwarm(command: Command, context: Context): void {
       "Remove workers that have been down for this long (default 0 = never)",
       validatedBy(parseDuration),
     )
+    .option("--reboot-window <string>", 'When to reboot nodes that need it, such as "Sun 03:00-05:00", or "none"')
+    .option("--reboot-time-zone <string>", "IANA time zone of the reboot window (default UTC)")
     .option("--webhook-rm <webhook>", "Remove a webhook by ID or URL", collect)
     .action((options: SwarmUpdateOptions) => {
       if (Object.keys(options).length > 0) return updateSwarm(context, options);

@@ -76,6 +76,8 @@ export interface SwarmUpdateOptions
   readonly taskHistoryBytes?: string;
   readonly taskHistoryAge?: string;
   readonly nodePruneAfter?: string;
+  readonly rebootWindow?: string;
+  readonly rebootTimeZone?: string;
   readonly onVolumeUnavailable?: string;
   readonly networkIsolation?: boolean;
 }
@@ -101,6 +103,8 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
     ...(taskHistoryBytes === undefined ? {} : { taskHistoryBytes: parseBytes(taskHistoryBytes) }),
     ...(taskHistoryAge === undefined ? {} : { taskHistoryAgeMs: parseDuration(taskHistoryAge) }),
     ...(nodePruneAfter === undefined ? {} : { nodePruneAfterMs: parseDuration(nodePruneAfter) }),
+    rebootWindow: options.rebootWindow === "none" ? "" : (options.rebootWindow ?? spec.rebootWindow),
+    rebootTimeZone: options.rebootTimeZone ?? spec.rebootTimeZone,
     ...(networkIsolation === undefined ? {} : { networkIsolation }),
     ...(onVolumeUnavailable === undefined ? {} : { onVolumeUnavailable: clusterPolicy(onVolumeUnavailable) }),
   };

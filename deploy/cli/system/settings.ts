@@ -55,6 +55,9 @@ export function settingsSections(spec: ClusterSpec): readonly Section[] {
         ["Encrypt Data Path", String(spec.encryptDataPath === true)],
         ["Tunnel Port", String(tunnelPortOf(spec))],
         ...(spec.imageCheck === true ? [["Image Check", "daily"] as const] : []),
+        ...(spec.rebootWindow
+          ? [["Reboot Window", `${spec.rebootWindow} ${spec.rebootTimeZone ?? "UTC"}`] as const]
+          : []),
         ...(log === "" ? [] : [["Default Log Driver", log] as const]),
       ],
     ],
@@ -80,6 +83,7 @@ export function settingsJson(spec: ClusterSpec): Record<string, unknown> {
       OnVolumeUnavailable: volumePolicyOf({ spec }),
       NetworkIsolation: spec.networkIsolation === true,
       EncryptDataPath: spec.encryptDataPath === true,
+      ...(spec.rebootWindow && { RebootWindow: spec.rebootWindow, RebootTimeZone: spec.rebootTimeZone ?? "UTC" }),
       TunnelPort: tunnelPortOf(spec),
       ...(spec.imageCheck === true && { ImageCheck: true }),
     },

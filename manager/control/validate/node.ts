@@ -1,6 +1,8 @@
 // Validates node and cluster specs. The checks for role changes need the store and are made when the node is written.
 
 import { printDuration } from "../../../proto/base/units.ts";
+import { parseRebootWindow } from "../../../proto/model/maintenance/reboot-window.ts";
+import { zoneOffset } from "../../../proto/model/service/cron-next.ts";
 import {
   type ClusterSpec,
   type NodeSpec,
@@ -47,6 +49,8 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   checkDuration("cert_expiry", spec.nodeCertExpiryMs, { min: DEFAULTS.nodeCertExpiryMinMs, max: TEN_YEARS_MS });
   const { EMPTY, WAIT } = VolumePolicy;
   checkEnum({ path: "on_volume_unavailable", value: spec.onVolumeUnavailable ?? WAIT }, { WAIT, EMPTY });
+  if (spec.rebootWindow) parseRebootWindow(spec.rebootWindow);
+  zoneOffset(spec.rebootTimeZone ?? "");
   checkDefaultLog({ path: "default_log", value: spec.defaultLog });
   checkLabels({ path: "labels", value: spec.labels?.values ?? {} });
   for (const field of RAFT_FIELDS)

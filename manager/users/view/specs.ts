@@ -134,7 +134,7 @@ export const clusterSpec: Mask<Specs.ClusterSpec> = maskOf<Specs.ClusterSpec>()(
       "networkIsolation",
       "autolock",
     ] as const),
-    ...(["encryptDataPath", "tunnelPort", "imageCheck"] as const),
+    ...(["encryptDataPath", "tunnelPort", "imageCheck", "rebootWindow", "rebootTimeZone"] as const),
   ],
   {
     addressPools,

@@ -12,4 +12,11 @@ export const MAINTENANCE: Feature = {
 /** An older manager may drop it, because nodes report it to each new leader. */
 const HOST_REPORT: Feature = { level: 4, what: "a host's report", fields: ["Node.host?"], otherwise: "store" };
 
-export const MAINTENANCE_FEATURES: readonly Feature[] = [MAINTENANCE, HOST_REPORT];
+const REBOOT_WINDOW: Feature = {
+  level: 4,
+  what: "--reboot-window",
+  fields: ["Cluster.spec.rebootWindow?", "Cluster.spec.rebootTimeZone?"],
+  otherwise: "refuse",
+};
+
+export const MAINTENANCE_FEATURES: readonly Feature[] = [MAINTENANCE, HOST_REPORT, REBOOT_WINDOW];

@@ -93,6 +93,7 @@ const REQUESTS: Record<string, Call[]> = {
   "a schedule for checking a destination": calls(DESTINATION_CALLS, { checkSchedule: "@daily" }),
   "a time zone for backups": schedule({ timeZone: "Europe/Paris" }),
   "a pre-backup command": schedule({ preCommand: {} }),
+  "--reboot-window": cluster({ rebootWindow: "Sun 03:00-05:00" }),
   "--image-check": cluster({ imageCheck: true }),
   "--network-isolation": cluster({ networkIsolation: true }),
   "encrypting traffic between nodes": [
