@@ -6,7 +6,7 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
-import { isDown } from "../../../proto/model/node.ts";
+import { isDown, zoneOf } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { hasFailed } from "../../../proto/model/volume/jobs.ts";
@@ -18,7 +18,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { copyId, copyOn, isHome } from "../copies.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
 import { epochJobsOf } from "../epochs/jobs.ts";
-import { type DataRule, lastingNeeds, ruleOf, unmetNeed, whyExcluded } from "../placement/rule.ts";
+import { type DataRule, lastingNeeds, ruleOf, unmetNeed, whyCannotTakeOver, whyExcluded } from "../placement/rule.ts";
 import { linkedHomes } from "./companions.ts";
 
 /** How long a replica's node may be down, or its transfers fail, before another node gets a replica. */
@@ -38,6 +38,15 @@ export interface Replicated {
 }
 
 type Ruled = Replicated & { readonly rule: DataRule };
+
+interface Candidate {
+  readonly id: string;
+  readonly zone: string | undefined;
+  readonly cost: number;
+  /** Whether the volume's tasks would fit beside the node's own. */
+  readonly fits: boolean;
+  readonly load: number;
+}
 
 export interface ReplicaPlacement {
   readonly nodeIds: readonly string[];
@@ -59,7 +68,8 @@ export function placeReplicas(tx: ReadTx, volume: Replicated, now: UnixMs): Repl
   const isEnough = best.length >= desired && best.every((holder) => holder.isComplete);
   const failing = holders.filter((holder) => holder.until <= now && !holder.isComplete);
   const kept = isEnough ? best : holders.filter((holder) => !failing.slice(0, -FAILING_MAX).includes(holder));
-  const chosen = best.length < desired ? candidates(tx, replicated).slice(0, desired - best.length) : [];
+  const zones = [home, ...best.map(({ job }) => job)].flatMap(({ nodeId }) => tx.nodes.get(nodeId) ?? []).map(zoneOf);
+  const chosen = best.length < desired ? choose(candidates(tx, replicated), zones, desired - best.length) : [];
   const added = chosen.filter((nodeId) => !isBeingRetired(tx, home, nodeId));
   return {
     nodeIds: [...kept.map(({ job }) => job.nodeId), ...added],
@@ -105,8 +115,22 @@ function goodUntil(tx: ReadTx, replicated: Ruled, job: NormalizedVolumeJob): Uni
   return Math.max(...since) + Math.max(REPLACE_AFTER_MS, replicaAgeLimitMs(options.replicaIntervalMs));
 }
 
-/** The IDs of the nodes that could take a new replica, the best first. */
-function candidates(tx: ReadTx, replicated: Ruled): readonly string[] {
+/** `zones` are those of the other copies. The zone matters more than room, which can be made after a failure. */
+function choose(from: readonly Candidate[], zones: readonly Candidate["zone"][], count: number): readonly string[] {
+  const copiesNear = ({ zone }: Candidate): number => zones.filter((each) => each === zone).length;
+  const [first, ...rest] = from.toSorted(
+    (a, b) =>
+      a.cost - b.cost ||
+      copiesNear(a) - copiesNear(b) ||
+      Number(b.fits) - Number(a.fits) ||
+      a.load - b.load ||
+      (a.id < b.id ? -1 : 1),
+  );
+  return first === undefined || count === 0 ? [] : [first.id, ...choose(rest, [...zones, first.zone], count - 1)];
+}
+
+/** The nodes that could take a new replica. */
+function candidates(tx: ReadTx, replicated: Ruled): readonly Candidate[] {
   const { home, jobs, moveTargetId } = replicated;
   if (tx.nodes.get(home.nodeId)?.status.state !== NodeStatus_State.READY || home.missing) return [];
   // A recorded replica may have become the newest copy since the restored state was saved.
@@ -119,10 +143,14 @@ function candidates(tx: ReadTx, replicated: Ruled): readonly string[] {
   return tx.nodes
     .all()
     .filter((node) => !taken.has(node.id) && isAvailable(node) && couldRunOn(tx, replicated, node))
-    .map(({ id }) => ({ id, cost: costOf(id), load: tx.volumeJobs.byNode(id).length }))
-    .filter(({ cost }) => cost !== Infinity)
-    .sort((a, b) => a.cost - b.cost || a.load - b.load || (a.id < b.id ? -1 : 1))
-    .map(({ id }) => id);
+    .map((node) => ({
+      id: node.id,
+      zone: zoneOf(node),
+      cost: costOf(node.id),
+      fits: whyCannotTakeOver(tx, [home], node) === undefined,
+      load: tx.volumeJobs.byNode(node.id).length,
+    }))
+    .filter(({ cost }) => cost !== Infinity);
 }
 
 /** Ranks what the node already has under the volume's name. Infinity if that must not become a replica. */
