@@ -7,7 +7,7 @@ import { machine, tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { readPackage } from "../../deploy/client/package-file.ts";
+import { readExactPackage, readPackage } from "../../deploy/client/package-file.ts";
 import { readSbom } from "../../deploy/packaging/sbom.ts";
 import { VERSION } from "../../deploy/version.ts";
 import { type Ran, runProgram } from "../cluster/support/program.ts";
@@ -61,6 +61,10 @@ await must(["tar", "-C", folder, "-xzf", archive]);
 // As text, this revision would sort after the default one.
 await must([process.execPath, MAIN, "--format", "deb,rpm", "--revision", "9", "--out", join(folder, "earlier")]);
 const { version } = await readPackage(join(folder, `tsswarm-${VERSION}.${machine()}.rpm`));
+
+test("the archive has the same build revision as the packages", async () => {
+  assert.equal((await readExactPackage(archive)).version, version);
+});
 
 test("install.sh installs, reinstalls, and removes everything except the daemon's state", async () => {
   const { code, stdout, stderr } = await onMachine(`./install.sh

@@ -8,6 +8,7 @@ import { RootRotation_Phase } from "../../../proto/gen/ca-rotation.ts";
 import { ControlService, NetworkDoctorResponse, WatchMessage, type WatchRequest } from "../../../proto/gen/control.ts";
 import { FileDetails } from "../../../proto/gen/files.ts";
 import { LocalService } from "../../../proto/gen/local.ts";
+import { MaintenanceResponse, Maintenance_State } from "../../../proto/gen/maintenance.ts";
 import { Cluster, Node, NodeStatus_State, Service } from "../../../proto/gen/objects.ts";
 import { RecoveryStatus } from "../../../proto/gen/recovery.ts";
 import { ListRoutesResponse } from "../../../proto/gen/routes.ts";
@@ -33,7 +34,8 @@ export interface Script {
   readonly endsCleanly?: boolean;
 }
 
-const WRITES = /^(apply|cancel|create|deploy|failover|init|move|remove|restore|resume|rollback|set|start|steer|update)/;
+const WRITES =
+  /^(apply|cancel|create|deploy|end|failover|init|move|remove|restore|resume|rollback|set|start|steer|update)/;
 const WATCH_MS = 500;
 
 export class WaitingDaemon {
@@ -110,6 +112,7 @@ function responses(
   const file = (): FileDetails =>
     FileDetails.create({ file: { spec: { name: "key" }, toUpdate: isDone ? [] : [SERVICE.id] } });
   const ended = writes.includes("cancelDeployment") ? DeploymentState.ROLLED_BACK : DeploymentState.COMPLETE;
+  const maintained = writes.includes("endMaintenance") ? Maintenance_State.ROLLED_BACK : Maintenance_State.COMPLETED;
   return {
     version: () => ({ version: VERSION }),
     info: () => ({ isManager: true, clusterId: "cluster1" }),
@@ -148,6 +151,10 @@ function responses(
     restoreVolumes: () => ({ volumes: [{ restore: job.restore, skipped: "", error: "", warnings: [] }] }),
     maintainBackupDestination: () => ({ isDone }),
     watchBackup: () => job,
+    getMaintenance: () =>
+      MaintenanceResponse.create({
+        maintenance: { upgrade: {}, state: isDone ? maintained : Maintenance_State.RUNNING },
+      }),
     getCluster: cluster,
     updateCluster: cluster,
     getUnlockKey: () => ({ key: "key", pending: isDone ? [] : [{ name: "m2", reachable: true }] }),

@@ -33,7 +33,7 @@ export function followMaintenance(
   const options = {
     read: () => getMaintenance(client),
     everyMs: POLL_MS,
-    outageMs: OUTAGE_MS + (upgrade?.times?.timeoutMs ?? 0),
+    outageMs: OUTAGE_MS + 2 * (upgrade?.times?.timeoutMs ?? 0),
     outageError: lostContact("see --status once they are back"),
   };
   return poll(client, options, (current) => {

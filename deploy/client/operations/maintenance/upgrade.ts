@@ -2,7 +2,7 @@
 
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { Maintenance, type PackageImage, UpgradeTimes } from "../../../../proto/gen/maintenance.ts";
-import { Risk_Severity } from "../../../../proto/gen/readiness.ts";
+import { blocksUpgrade } from "../../../../proto/model/monitoring/risk.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { checkCluster } from "../../queries/readiness.ts";
 import { isTransient } from "../../follow.ts";
@@ -87,7 +87,7 @@ async function chooseDestination(client: OperationClient, wanted: string | undef
 
 async function requireReadiness(client: OperationClient): Promise<void> {
   const lines = (await checkCluster(client)).risks
-    .filter(({ accepted, severity }) => !accepted && severity !== Risk_Severity.WARNING)
+    .filter(blocksUpgrade)
     .map(({ detail, id }) => `\n  ${id}: ${detail}`);
   if (lines.length > 0)
     throw preconditionError(

@@ -56,6 +56,7 @@ const ROWS: readonly Row[] = [
   ["system restore -", "fails", "system", "cli/system/restore"],
   ["system restore --apply", "fails"],
   ["system recover", "fails", "cli/system/recover/command"],
+  ["system upgrade --rollback", "fails", "maintenance/follow"],
 ];
 
 const NO_DAEMON = cannotConnect("/run/tsswarm.sock", "ENOENT");
@@ -104,10 +105,12 @@ for (const [command, onInterrupt] of ROWS) {
   const lasting = { errors: [NO_LEADER], outageFromMs: 2_000, outageUntilMs: Infinity, doneMs: Infinity };
 
   test(`${command} fails in a lasting outage`, async (t) => {
-    const { code, err, tookMs } = await run(t, command, lasting, 700_000);
+    // An upgrade or a reboot also takes down the client's own manager.
+    const limitMs = /upgrade|reboot/.test(command) ? 1_300_000 : 700_000;
+    const { code, err, tookMs } = await run(t, command, lasting, limitMs);
     assert.equal(code, 1);
     assert.match(err, /there is no leader|lost contact with the managers|the managers did not confirm/);
-    assert.ok(tookMs >= 60_000 && tookMs < 700_000, `${tookMs} ms`);
+    assert.ok(tookMs >= 60_000 && tookMs < limitMs, `${tookMs} ms`);
   });
 
   test(`${command} ${onInterrupt} on Ctrl-C, also during an outage`, async (t) => {
