@@ -88,6 +88,7 @@ export interface ControlDeps
   /** These are built on the control layer, so the leader supplies them. */
   readonly checks?: Pick<ClusterControl, "listAlerts" | "checkImages">;
   readonly getQuotaUse?: (deps: BackupDeps, ...call: Parameters<ClusterControl["getQuotaUse"]>) => Promise<QuotaUse>;
+  readonly maintenance?: Pick<ClusterControl, "startUpgrade" | "endMaintenance" | "getMaintenance">;
   readonly beforeDemotion?: BeforeDemotion;
   readonly readiness?: Pick<ClusterControl, "checkCluster" | "acceptRisk">;
   /** Absent if no node reports its images. */
@@ -121,6 +122,11 @@ export function createControl(deps: ControlDeps): ClusterControl {
     applyRestore: () => applyRestore(store),
     getRecovery: asHandler(() => recoveryStatus(store.view())),
     resumeRecovery: (request) => store.update((tx) => resumeRecovery(tx, request)),
+    startUpgrade: async (request, context) => defined(deps.maintenance, "maintenance").startUpgrade(request, context),
+    endMaintenance: async (request, context) =>
+      defined(deps.maintenance, "maintenance").endMaintenance(request, context),
+    getMaintenance: async (request, context) =>
+      defined(deps.maintenance, "maintenance").getMaintenance(request, context),
 
     createUser: (request) => createUser(deps, request),
     listUsers: paged(() => listUsers(store.view())),

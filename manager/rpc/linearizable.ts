@@ -35,6 +35,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getUnlockKey",
   "getRestore",
   "getRecovery",
+  "getMaintenance",
   "getFailover",
   "listNodes",
   "getNode",

@@ -69,6 +69,7 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "manager/history": [...MANAGER, "dashboard", "upgrade", "week"],
   "manager/images": [...MANAGER, ...IMAGES, "volumes"],
   "manager/leader": EVERY_TASK,
+  "manager/maintenance": [...MANAGER, "maintenance"],
   "manager/membership": [...MANAGER, "faults", "network", "security", "upgrade"],
   "manager/metrics": [...MANAGER, "http", "volumes"],
   "manager/orchestrator": EVERY_TASK,

@@ -72,6 +72,9 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   applyRestore: {},
   getRecovery: {},
   resumeRecovery: { skip: [] },
+  startUpgrade: { version: "9.0.0-1", packages: [], times: undefined, plan: true },
+  endMaintenance: { id: "", finish: false },
+  getMaintenance: {},
   updateCluster: { version: 1, spec: ClusterSpec.create(), rotateWorkerToken: false, rotateManagerToken: false },
   setWebhook: {
     url: "https://h.example/secret-webhook-url",
