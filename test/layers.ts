@@ -34,7 +34,7 @@ const PURE = [CLOCK, RANDOM, WAITING];
 
 /** The entries of deploy/, from low to high. Each may import only itself and those of earlier rows. */
 export const DEPLOY_ORDER: readonly (readonly string[])[] = [
-  ["docker", "version.ts"],
+  ["docker", "install-commands.ts", "version.ts"],
   ["client", "config-file.ts"],
   ["lab", "dashboard"],
   ["daemon", "cli"],
@@ -327,7 +327,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/daemon",
     files: /^deploy\/daemon\//,
-    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|config-file|docker\/credentials\/|daemon\/http\/|dashboard\/(team\/messages|api\/sso)\.ts$))/,
+    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|config-file|install-commands|docker\/credentials\/|daemon\/http\/|dashboard\/(team\/messages|api\/sso)\.ts$))/,
     packages: /^(node:|commander|openid-client$)/,
   },
   { name: "deploy", files: /^deploy\//, may: /^(proto|deploy|native)\//, packages: ANY },

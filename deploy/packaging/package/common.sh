@@ -49,8 +49,17 @@ report_failed_start() {
 # Fails if that would leave containers unmanaged. $1 is the installation's directory, and $2 the program that stops units.
 stop_for_removal() {
   "$1/may-remove.sh"
+  cancel_upgrade "$1"
   ! has_systemd || "$2" stop tsswarm-shutdown.service tsswarmd.socket tsswarmd.service
   "$1/unmount-volumes.sh"
+}
+
+# An unfinished `tsswarm system upgrade` could otherwise install a package in the directory $1 again.
+cancel_upgrade() {
+  unit=/etc/systemd/system/tsswarm-upgrade.service
+  [ -f $unit ] || return 0
+  systemctl --quiet disable --now tsswarm-upgrade.service || true
+  rm -rf "$(sed -n 's|^WorkingDirectory=\(/.*/installer\)$|\1|p' $unit)" "$1.upgrade" $unit
 }
 
 finish_removal() {

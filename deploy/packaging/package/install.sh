@@ -76,6 +76,8 @@ install_all() {
   files=$(cd "$(dirname "$0")" && pwd)/files
   [ -d "$files" ] || fail "$files not found; run install.sh from the unpacked archive, or use --remove"
   check_machine
+  # An earlier run may have been interrupted between its two renames.
+  [ -d "$programs" ] || [ ! -d "$programs.old" ] || mv "$programs.old" "$programs"
   check_no_downgrade "$programs"
   check_kernel
   is_new=true

@@ -1,6 +1,7 @@
 // Uploads and installs the package, starts the daemon and runs `doctor`. Each script can be repeated from any state.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
+import { INSTALL_COMMANDS } from "../../../install-commands.ts";
 import { type HostState, readHostState } from "./host-state.ts";
 import type { PackageFile, PackageFormat } from "../../../client/package-file.ts";
 import type { RemoteHost } from "./remote-host.ts";
@@ -20,25 +21,9 @@ echo "$1  ${WORK_DIR}/package" | sha256sum -c > /dev/null 2>&1 || { echo "the ch
 trap - EXIT
 `;
 
-const INSTALLERS: Readonly<Record<PackageFormat, string>> = {
-  // A new host often runs automatic updates, which hold dpkg's lock. This waits five minutes for them.
-  deb: `
-  for attempt in $(seq 60); do
-    dpkg -i package > log 2>&1 && return
-    grep -q 'lock was locked' log || grep -q 'is locked by another process' log || return 1
-    sleep 5
-  done
-  return 1`,
-  // dnf waits for its own lock. Like dpkg, it needs no network here.
-  rpm: `
-  { ln -f package package.rpm && dnf install -y --disablerepo='*' ./package.rpm; } > log 2>&1`,
-  archive: `
-  { tar -xzf package --strip-components 1 && sh ./install.sh; } > log 2>&1`,
-};
-
 /** The installer writes to a file, so a lost connection cannot stop it halfway. */
 const installScript = (format: PackageFormat): string => `
-install_package() {${INSTALLERS[format]}
+install_package() {${INSTALL_COMMANDS[format]}
 }
 cd ${WORK_DIR} || exit 1
 install_package
