@@ -29,7 +29,7 @@ const scriptsIn = (dir: string, names: readonly string[]): FormatDetails["script
   Object.fromEntries(names.map((name) => [name, join(dir, name)]));
 
 /** The dependencies are the pinned Node's libraries, and the tools that the daemon, `doctor` and the scripts run. */
-const TSSWARM: SystemPackage = {
+export const TSSWARM: SystemPackage = {
   name: "tsswarm",
   summary: "container cluster manager",
   description: [

@@ -38,7 +38,7 @@ if fault truncate; then head -c 20 | sh -c "$command"; else sh -c "$command"; fi
   "dpkg-query": `cat "$ROOT/dpkg-status"`,
   dpkg: `
 ! fault dpkg-lock || { echo "dpkg: error: dpkg frontend lock was locked by another process with pid 7" >&2; exit 2; }
-[ -s "$2" ] || exit 2
+[ -s "$3" ] || exit 2
 echo "half-configured 0.3.0" > "$ROOT/dpkg-status"
 change install
 echo "Setting up tsswarm"

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after } from "node:test";
 import { onInterrupt } from "../../support/interrupt.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
-import { programDisk, systemDisk } from "./disks.ts";
+import { programDisk, systemDisk, writePackages } from "./disks.ts";
 import { Machine, PATIENCE_MS } from "./machine.ts";
 import { Wire } from "./network.ts";
 import { RECIPES, type SystemName } from "./systems.ts";
@@ -26,10 +26,11 @@ export interface Pair {
   readonly both: <T>(work: (machine: Machine) => Promise<T>) => Promise<T[]>;
 }
 
-/** Call it at the top of a test file. The machines run Debian, without tsswarm. */
+/** Call it at the top of a test file. The machines run Debian, without tsswarm. `fill` writes their second disk. */
 export async function bootMachines(
   name: SystemName,
   count: number,
+  fill = (dir: string): unknown => writePackages(dir, RECIPES[name]),
 ): Promise<{ folder: string; net: Wire; machines: Machine[] }> {
   const folder = mkdtempSync(join(tmpdir(), "tsswarm-vm-"));
   const opened: { close(): Promise<void> }[] = [];
@@ -41,7 +42,7 @@ export async function bootMachines(
   onInterrupt(close);
 
   const system = await systemDisk(name);
-  const program = await programDisk(folder, RECIPES[name]);
+  const program = await programDisk(folder, fill);
   const net = await Wire.open(count);
   opened.push(net);
   const machines: Machine[] = [];
