@@ -233,6 +233,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Serve the dashboard of the lab that 'tsswarm lab up' created", "tsswarm dashboard --lab lab"],
     ["Sign in to the dashboard that a manager serves", "tsswarm --context prod dashboard --link"],
   ],
+  whatif: [
+    ["Predict the failure of a zone", "tsswarm whatif --down node.labels.zone==a"],
+    ["Try every node and zone", "tsswarm whatif --each"],
+  ],
   why: [
     ["Explain why a service's tasks are not running", "tsswarm why web"],
     ["Explain one task", "tsswarm why web.2"],

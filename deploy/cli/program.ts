@@ -148,6 +148,11 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => withAt((await import("./why.ts")).addWhy),
   },
   {
+    name: "whatif",
+    description: "Predict what happens if nodes fail",
+    load: async () => (await import("./whatif.ts")).addWhatIf,
+  },
+  {
     name: "port-forward",
     description: "Forward local ports to a task on any node",
     load: async () => (await import("./port-forward.ts")).addPortForward,

@@ -89,6 +89,7 @@ export interface ControlDeps
   readonly checks?: Pick<ClusterControl, "listAlerts" | "checkImages">;
   readonly getQuotaUse?: (deps: BackupDeps, ...call: Parameters<ClusterControl["getQuotaUse"]>) => Promise<QuotaUse>;
   readonly maintenance?: Pick<ClusterControl, "startUpgrade" | "endMaintenance" | "getMaintenance">;
+  readonly whatIf?: ClusterControl["whatIf"];
   readonly beforeDemotion?: BeforeDemotion;
   readonly readiness?: Pick<ClusterControl, "checkCluster" | "acceptRisk">;
   /** Absent if no node reports its images. */
@@ -219,6 +220,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     },
     sendImage: (request, context) => sendImage(deps, request, context),
     planNodeUpdate: asHandler((request) => planNodeUpdate(deps, request)),
+    whatIf: (request, context) => defined(deps.whatIf, "whatIf")(request, context),
     planDrain: (request, context) => planDrain(deps, request, context),
     planService: (request, context) => planService(deps, request, context),
 

@@ -8,12 +8,16 @@ import type { WriteTx } from "../store/tx.ts";
 import { storeReports } from "../volumes/reports.ts";
 
 /** Returns true if any job finished. */
-export function finishMoveJobs(tx: WriteTx): boolean {
+export function finishMoveJobs(tx: WriteTx, isSilent?: (nodeId: string) => boolean): boolean {
   if (tx.volumeMoves.count() === 0) return false;
-  const ofMoves = new Set(tx.volumeMoves.all().flatMap(({ jobIds }) => jobIds));
+  const responds = (nodeId: string): boolean => isSilent?.(nodeId) !== true;
+  const moves = tx.volumeMoves.all().filter((move) => responds(move.sourceNodeId) && responds(move.targetNodeId));
+  const ofMoves = new Set(moves.flatMap(({ jobIds }) => jobIds));
   const jobs = tx.volumeJobs
     .all()
-    .filter((job) => !isFinished(job) && (ofMoves.has(job.id) || job.work?.$case === "activate"))
+    .filter(
+      (job) => !isFinished(job) && responds(job.nodeId) && (ofMoves.has(job.id) || job.work?.$case === "activate"),
+    )
     .slice(0, DEFAULTS.transactionChangesMax / 4);
   for (const job of jobs) {
     const status = { ...job.status, state: VolumeJobStatus_State.SUCCEEDED, changedAtMs: tx.atMs };

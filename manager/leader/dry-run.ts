@@ -18,6 +18,7 @@ import { finishMoveJobs } from "./dry-run-jobs.ts";
 import { leaderPasses } from "./reconcile-loop.ts";
 import { PassRunner } from "./pass-runner.ts";
 import type { StoreEvent } from "../store/events.ts";
+import { KIND_NAMES, type Kind, type Objects } from "../store/kinds.ts";
 import { Tables } from "../store/tables.ts";
 import { Transactions } from "../store/transaction.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -27,6 +28,17 @@ export interface DryRunOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Defaults to the current time. */
+  readonly startAtMs?: UnixMs;
+}
+
+/** How an outage differs from a plan, in which every agent complies and every update finishes. */
+interface Faults {
+  readonly skippedPasses: readonly string[];
+  readonly isSilent: (nodeId: string) => boolean;
+  readonly canStart: (task: NormalizedTask) => boolean;
+  /** Whether time must advance for this desired task. */
+  readonly awaitsTimer: (view: ReadTx, task: NormalizedTask, now: UnixMs) => boolean;
 }
 
 /** Number of objects to copy or feed to the passes before yielding to the event loop. */
@@ -68,26 +80,42 @@ export async function simulateDrain(
   return { tasks: await simulation.play(signal), moves: [...simulation.moves.values()] };
 }
 
-class Simulation {
+/** Copies every object, as it is at the time of the call. */
+export async function copyState({ clock, view }: DryRunOptions, { rows }: Tables, signal: AbortSignal): Promise<void> {
+  const put = <K extends Kind>(kind: K, object: Objects[K]): unknown => rows[kind].put(object.id, object);
+  for (const [kind, objects] of KIND_NAMES.map((each) => [each, view[`${each}s`].all()] as const))
+    await inBatches<Objects[Kind]>(objects, { clock, signal }, (object) => put(kind, object));
+}
+
+/** The outcome of a traffic canary cannot be simulated, so it does not count. */
+export function isUpdating(service: NormalizedService | undefined): boolean {
+  return isUpdateInProgress(service?.updateStatus) && pendingCanary(service?.updateStatus) === undefined;
+}
+
+export class Simulation {
   /** The last state of each move that changed, keyed by ID. The passes remove old records. */
-  readonly moves = new Map<string, NormalizedVolumeMove>();
+  readonly moves: Map<string, NormalizedVolumeMove> = new Map();
   readonly #options: DryRunOptions;
   readonly #tables = new Tables();
+  readonly view: ReadTx = { ...this.#tables.reads, version: 0 };
   readonly #transactions = new Transactions(this.#tables);
   readonly #passes: ReturnType<typeof leaderPasses>;
   readonly #runner: PassRunner;
   /** The services whose agents are simulated. */
   readonly #serviceIds: ReadonlySet<string>;
+  readonly #faults: Faults | undefined;
   #now: UnixMs;
 
-  constructor(options: DryRunOptions, serviceIds: ReadonlySet<string>) {
+  constructor(options: DryRunOptions, serviceIds: ReadonlySet<string>, faults?: Faults) {
     const { clock, random, logger } = options;
     this.#options = options;
     this.#serviceIds = serviceIds;
-    this.#now = clock.now();
+    this.#faults = faults;
+    this.#now = options.startAtMs ?? clock.now();
     // A backup schedule always has a next run, so the simulation would never come to rest.
     this.#passes = leaderPasses(() => newId(random)).filter(
-      ({ name }) => !["backups", "restore tests", "expiry", "expired data"].includes(name),
+      ({ name }) =>
+        !["backups", "restore tests", "expiry", "expired data", ...(faults?.skippedPasses ?? [])].includes(name),
     );
     this.#runner = new PassRunner({ passes: this.#passes, logger, strict: true });
   }
@@ -100,18 +128,18 @@ class Simulation {
 
   /** Copies everything that affects placement. Finished tasks of other services are omitted. */
   async fill(signal: AbortSignal): Promise<void> {
-    const { view } = this.#options;
+    const { clock, view } = this.#options;
     const { rows } = this.#tables;
     for (const cluster of view.clusters.all()) rows.cluster.put(cluster.id, cluster);
     for (const network of view.networks.all()) rows.network.put(network.id, network);
     for (const other of view.services.all()) rows.service.put(other.id, other);
-    await this.#inBatches(view.volumes.all(), signal, (copy) => rows.volume.put(copy.id, copy));
+    await inBatches(view.volumes.all(), { clock, signal }, (copy) => rows.volume.put(copy.id, copy));
     const tasks = view.tasks.all();
     const nodes = view.nodes.all();
-    await this.#inBatches(tasks, signal, (task) => {
+    await inBatches(tasks, { clock, signal }, (task) => {
       if (!isTerminal(task.status.state) || this.#serviceIds.has(task.serviceId)) rows.task.put(task.id, task);
     });
-    await this.#inBatches(nodes, signal, (node) => {
+    await inBatches(nodes, { clock, signal }, (node) => {
       rows.node.put(node.id, node);
       // Only the scheduler observes all nodes, because their existing tasks must not be reconciled here.
       const event: StoreEvent = { kind: "node", action: "create", object: node, old: undefined };
@@ -123,6 +151,12 @@ class Simulation {
     this.#runner.observe(
       this.#simulatedTasks().map((object): StoreEvent => ({ kind: "task", action: "create", object, old: undefined })),
     );
+  }
+
+  /** Copies everything, and lets the passes start as they do on a new leader. */
+  async fillAll(signal: AbortSignal): Promise<void> {
+    await copyState(this.#options, this.#tables, signal);
+    this.#runner.showAll(this.view);
   }
 
   addMoves(moves: readonly NormalizedVolumeMove[]): void {
@@ -164,7 +198,7 @@ class Simulation {
   async play(signal: AbortSignal): Promise<readonly NormalizedTask[]> {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       const { changed, next } = this.#transact((tx) => this.#runner.run(tx, this.#now));
-      const stepped = this.#transact((tx) => this.#step(tx) || finishMoveJobs(tx));
+      const stepped = this.#transact((tx) => this.#step(tx) || finishMoveJobs(tx, this.#faults?.isSilent));
       if (!changed && !stepped && (next === null || next > this.#now)) {
         if (next === null || !this.#isInProgress()) break;
         this.#now = next;
@@ -174,12 +208,13 @@ class Simulation {
     return this.#desiredTasks();
   }
 
-  /** Whether an update, move or task is waiting for a timer. The outcome of a traffic canary cannot be simulated. */
+  /** Whether an update, move or task is waiting for a timer. */
   #isInProgress(): boolean {
-    const statuses = [...this.#serviceIds].map((id) => this.#tables.rows.service.get(id)?.updateStatus);
-    if (statuses.some((status) => isUpdateInProgress(status) && pendingCanary(status) === undefined)) return true;
     if (this.moves.values().some(isMoveActive)) return true;
-    return this.#desiredTasks().some(({ notBeforeMs }) => notBeforeMs > this.#now);
+    const [tasks, faults] = [this.#desiredTasks(), this.#faults];
+    if (tasks.some(({ notBeforeMs }) => notBeforeMs > this.#now)) return true;
+    if (faults !== undefined) return tasks.some((task) => faults.awaitsTimer(this.view, task, this.#now));
+    return this.#serviceIds.values().some((id) => isUpdating(this.view.services.get(id)));
   }
 
   /** Moves each task to its desired state, as its agent would. Returns true if any task moved. */
@@ -187,7 +222,8 @@ class Simulation {
     let moved = false;
     for (const task of this.#simulatedTasks()) {
       const state = reached(task);
-      if (state === undefined || !tx.fits(BATCH_SIZE, [task])) continue;
+      if (state === undefined || this.#faults?.isSilent(task.nodeId) === true || !tx.fits(BATCH_SIZE, [task])) continue;
+      if (state !== TaskState.SHUTDOWN && this.#faults?.canStart(task) === false) continue;
       const status = { ...task.status, state, atMs: this.#now, message: "", error: "", why: undefined };
       tx.tasks.update(withStatus(task, status, this.#now));
       moved = true;
@@ -210,12 +246,16 @@ class Simulation {
     for (const event of events) if (event.kind === "volumeMove") this.moves.set(event.object.id, event.object);
     return answer;
   }
+}
 
-  async #inBatches<T>(items: readonly T[], signal: AbortSignal, each: (item: T) => void): Promise<void> {
-    for (const [index, item] of items.entries()) {
-      if (index > 0 && index % BATCH_SIZE === 0) await this.#options.clock.sleep(0, signal);
-      each(item);
-    }
+async function inBatches<T>(
+  items: readonly T[],
+  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
+  each: (item: T) => void,
+): Promise<void> {
+  for (const [index, item] of items.entries()) {
+    if (index > 0 && index % BATCH_SIZE === 0) await clock.sleep(0, signal);
+    each(item);
   }
 }
 

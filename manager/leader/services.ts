@@ -52,6 +52,10 @@ import { ReconcileLoop } from "./reconcile-loop.ts";
 import { linearizableControl, linearizableWrites } from "../rpc/linearizable.ts";
 import { managerMembers } from "../membership/member-info.ts";
 import { type Probe, membershipHandlers } from "../membership/handlers.ts";
+import { StatsRequest } from "../../proto/gen/figures.ts";
+import { stats } from "../control/stats/stats.ts";
+import { handleWhatIf } from "../readiness/whatif/handler.ts";
+import type { WhatIfDeps } from "../readiness/whatif/predict.ts";
 import { simulateService, simulateDrain } from "./dry-run.ts";
 import { RoleManager } from "../membership/role-manager.ts";
 import type { Store } from "../store/store.ts";
@@ -162,6 +166,17 @@ export class LeaderServices {
       routers: this.dispatcher.routerReports,
       wakePasses: () => this.#leader.wake(),
     });
+    const whatIf: WhatIfDeps = {
+      view: store.view(),
+      clock,
+      random,
+      logger: logger.child("whatif"),
+      members: () => managerMembers(log.members()),
+      routerIds: () => this.dispatcher.routerReports.routerIds(),
+      isRelay: (nodeId) => this.dispatcher.tunnelOf(nodeId).entry?.relay === true,
+      images: this.imageSources.locations,
+      stats: (signal) => stats(this.#transfers, StatsRequest.create({ withServices: true }), { signal }),
+    };
     this.#imageChecks = { ...options, managerTags: () => this.imageSources.locations.managerTags() };
     this.#runLeases = new RunLeases({ clock, store });
     const beforeDemotion: BeforeDemotion = (nodeId, signal) => awaitFileCopies(this.#transfers, nodeId, signal);
@@ -175,6 +190,7 @@ export class LeaderServices {
       alerts: options.alerts,
       repositories: options.repositories,
       repositoryActivity: this.#repositoryActivity,
+      whatIf: (request, { signal }) => handleWhatIf(whatIf, request, signal),
       playOut: (service, signal) =>
         simulateService({ view: store.view(), clock, random, logger: logger.child("rehearsal") }, service, signal),
       playOutDrain: (nodes, signal) =>

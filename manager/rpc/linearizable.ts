@@ -75,6 +75,7 @@ export const CONTROL_READS: readonly (keyof ClusterControl)[] = [
   "getFile",
   "why",
   "planService",
+  "whatIf",
   "planDrain",
   "planNodeUpdate",
   "watch",

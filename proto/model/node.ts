@@ -18,7 +18,7 @@ export function isDown(node: NormalizedNode | undefined): boolean {
   return node?.status.state === NodeStatus_State.DOWN;
 }
 
-/** Nodes with the same `zone` label are expected to fail together. Undefined without the label. */
+/** Nodes with the same `zone` label are expected to fail together. Case is ignored, as in constraints. */
 export function zoneOf(node: NormalizedNode): string | undefined {
-  return node.spec.labels["zone"] || undefined;
+  return node.spec.labels["zone"]?.toLowerCase() || undefined;
 }

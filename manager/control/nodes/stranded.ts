@@ -56,7 +56,7 @@ function inPlacementOrder(a: NormalizedService, b: NormalizedService): number {
 }
 
 /** Roles follow the specification after a delay, and a node that has yet to report to a new leader is presumed up. */
-function withNodes(view: ReadTx, changes: NodeChanges): ReadTx {
+export function withNodes(view: ReadTx, changes: NodeChanges): ReadTx {
   const nodes = new Map<string, NormalizedNode>();
   for (const stored of view.nodes.all()) {
     const node = changes.has(stored.id) ? changes.get(stored.id) : stored;

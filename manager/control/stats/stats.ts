@@ -29,7 +29,7 @@ const recent = new WeakMap<NormalizedNode, { readonly message: StatsMessage; rea
 export async function* stats(
   deps: StatsDeps,
   request: StatsRequest,
-  { signal }: CallContext,
+  { signal }: Pick<CallContext, "signal">,
 ): AsyncGenerator<StatsMessage, void, undefined> {
   check(request);
   const { range, withServices } = request;

@@ -119,6 +119,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   sendImage: ["deploy", "push", "images"],
   replicateFiles: ["deploy", "up", "stacks"],
   planService: ["deploy", "service update", "services"],
+  whatIf: ["admin", "whatif", "nodes"],
   planDrain: ["admin", "node drain", "nodes"],
   planNodeUpdate: ["admin", "node update", "nodes"],
   watch: "view",

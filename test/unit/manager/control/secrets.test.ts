@@ -6,6 +6,8 @@ import { test } from "node:test";
 import type { ClusterControl } from "../../../../manager/control/cluster-control.ts";
 import { getQuotaUse } from "../../../../manager/users/deployer/quotas/use.ts";
 import { checkHandlers } from "../../../../manager/alerts/handlers.ts";
+import { handleWhatIf } from "../../../../manager/readiness/whatif/handler.ts";
+import { whatIfDeps } from "../../../support/clusters/whatif.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import { KINDS, KIND_NAMES, type Kind } from "../../../../manager/store/kinds.ts";
 import type { Writes } from "../../../../manager/store/tx.ts";
@@ -193,6 +195,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   stats: { range: undefined, withServices: true, serviceRefs: [], nodeRefs: [] },
   rebalance: { refs: [], maxMoves: 1, dryRun: true },
   planNodeUpdate: { id: "node", version: 1, spec: NodeSpec.create() },
+  whatIf: { down: [], each: true },
   planDrain: { refs: ["n1"], force: false, warningsOnly: false },
   planService: { id: "", spec: webSpec() },
   watch: { kinds: [], serviceId: "", includePresent: true },
@@ -234,6 +237,8 @@ for (const caller of [OPERATOR, WORKER]) {
       clock,
       random: seededRandom(3),
       getQuotaUse,
+      whatIf: (request, { signal }) =>
+        handleWhatIf(whatIfDeps({ view: store.view(), nowMs: clock.now() }), request, signal),
       checks: checkHandlers({ store, clock }),
       members: () => [],
       playOut: () => Promise.resolve([]),

@@ -1,0 +1,37 @@
+// Simulates the whole cluster after nodes have failed.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { isDown } from "../../proto/model/node.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { disconnectDeadline } from "../../proto/model/service/disconnect.ts";
+import { isServing } from "../../proto/model/task/state.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { type DryRunOptions, Simulation, isUpdating } from "./dry-run.ts";
+
+/** They replace no lost task, and their timers would use up the rounds before a long delay has passed. */
+const SKIPPED_PASSES = ["jobs", "autoscale", "replicas", "stacks", "prune", "certificates", "alerts", "announce"];
+
+/** Returns the state in which the cluster settles. The failed nodes must be down in `options.view`. */
+export async function simulateOutage(
+  options: DryRunOptions,
+  canStart: (task: NormalizedTask) => boolean,
+  signal: AbortSignal,
+): Promise<ReadTx> {
+  const simulation = new Simulation(options, new Set(options.view.services.all().map(({ id }) => id)), {
+    skippedPasses: SKIPPED_PASSES,
+    isSilent: (nodeId) => isDown(options.view.nodes.get(nodeId)),
+    canStart,
+    awaitsTimer,
+  });
+  await simulation.fillAll(signal);
+  await simulation.play(signal);
+  return simulation.view;
+}
+
+/** An update may take hours, so it is followed only while it keeps a task from running. */
+function awaitsTimer(view: ReadTx, task: NormalizedTask, now: UnixMs): boolean {
+  const [service, node] = [view.services.get(task.serviceId), view.nodes.get(task.nodeId)];
+  if (service === undefined) return false;
+  const deadline = node === undefined ? Infinity : disconnectDeadline(service.spec, node);
+  return (deadline > now && deadline < Infinity) || (!isServing(task) && isUpdating(service));
+}

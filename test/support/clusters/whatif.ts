@@ -1,0 +1,24 @@
+// The inputs of predictions for a fake cluster.
+
+import { Readable } from "node:stream";
+import type { WhatIfDeps } from "../../../manager/readiness/whatif/predict.ts";
+import { systemClock } from "../../../proto/base/clock.ts";
+import { silentLogger } from "../../../proto/base/log.ts";
+import { seededRandom } from "../../../proto/base/random.ts";
+import type { FakeCluster } from "./fake-cluster.ts";
+
+/** By default there are no managers, routers, local images or stats. */
+export function whatIfDeps(cluster: Pick<FakeCluster, "nowMs" | "view">, more: Partial<WhatIfDeps> = {}): WhatIfDeps {
+  return {
+    view: cluster.view,
+    clock: { ...systemClock, now: () => cluster.nowMs },
+    random: seededRandom(1),
+    logger: silentLogger,
+    members: () => [],
+    routerIds: () => [],
+    isRelay: () => false,
+    images: { mayBeOnlyLocal: () => false, nodesStoring: () => [] },
+    stats: () => Readable.from([]),
+    ...more,
+  };
+}
