@@ -30,6 +30,7 @@ import { StatusReporter } from "./status-reporter.ts";
 import {
   type ImageFollower,
   type Redirect,
+  type ReportHost,
   type VolumeFollower,
   type VolumeJobFollower,
   runSession,
@@ -81,6 +82,7 @@ export interface AgentOptions {
   readonly volumes?: VolumeFollower;
   /** Runs the volume jobs that the leader assigns. */
   readonly volumeJobs?: VolumeJobFollower;
+  readonly reportHost?: ReportHost | undefined;
   /** Serves this node's resource usage. */
   readonly stats?: ServeStats;
   /** Serves connections to this node's Docker API that the leader relays. */
@@ -364,6 +366,7 @@ export class Agent {
             images,
             volumes: this.#options.volumes,
             volumeJobs: this.#options.volumeJobs,
+            reportHost: this.#options.reportHost,
             logins: this.#options.logins,
             onRedis: this.#options.onRedis,
             clock,

@@ -3,6 +3,7 @@
 export { type AgentOptions, Agent } from "./agent.ts";
 export { type AgentComponents, openAgentComponents } from "./open/open.ts";
 export type { AgentComponentsOptions } from "./open/options.ts";
+export type { ReportHost } from "./session.ts";
 export { RedisSink } from "./redis/sink.ts";
 export { LogShipper } from "./task/shipping/shipper.ts";
 export { MASKED_PATHS, READ_ONLY_PATHS } from "./container/spec/spec.ts";
@@ -25,6 +26,8 @@ export { ImageStore, type ImageStoreOptions } from "./image/store/image-store.ts
 export { ImagePeers } from "./image/peers/peers.ts";
 export { newestFirst } from "./image/store/describe.ts";
 export { receiveImage } from "./image/peers/receive.ts";
+export { fetchPackageImage, removePackageImages } from "./image/peers/packages.ts";
+export { runTestContainer } from "./engine/test-container.ts";
 export { RegistryClient, type RegistryClientOptions } from "./image/registry/client.ts";
 export { type Environment, proxyFor } from "./image/registry/proxy.ts";
 export { httpAgent } from "./image/registry/http-agent.ts";

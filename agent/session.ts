@@ -71,6 +71,7 @@ export interface SessionOptions {
   readonly volumes?: VolumeFollower | undefined;
   /** If absent, this node runs no volume jobs. */
   readonly volumeJobs?: VolumeJobFollower | undefined;
+  readonly reportHost?: ReportHost | undefined;
   /** Called for each session message, including the first. */
   readonly onMessage: (message: SessionMessage) => Promise<void>;
 }
@@ -87,6 +88,13 @@ export interface ImageFollower {
   /** Receives an image that is being sent to this node. */
   receive(open: ImageOpen, signal: AbortSignal): AsyncIterable<StreamFrame>;
 }
+
+/** Reports the host until the signal aborts. A failed report does not end the session. */
+export type ReportHost = (
+  client: Pick<Client<typeof DispatcherService>, "reportHost">,
+  sessionId: string,
+  signal: AbortSignal,
+) => Promise<void>;
 
 export interface VolumeFollower {
   /** Reports this node's volumes until the signal aborts. A failed report does not end the session. */
@@ -139,7 +147,8 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     group.spawn(() => follow(options, messages, description));
     group.spawn((stop) => sendHeartbeats(options, sessionId, stop));
     group.spawn((stop) => takeAssignments(options, sessionId, stop));
-    const { images, networks, volumeJobs, volumes } = options;
+    const { images, networks, reportHost, volumeJobs, volumes } = options;
+    if (reportHost !== undefined) group.spawn((stop) => reportHost(options.client, sessionId, stop));
     if (volumeJobs !== undefined) group.spawn((stop) => volumeJobs.report(options.client, sessionId, stop));
     if (volumes !== undefined) group.spawn((stop) => volumes.run(options.client, sessionId, stop));
     if (images !== undefined) group.spawn((stop) => images.follower.run(images.client, stop));

@@ -66,7 +66,7 @@ function configOf(spec: ContainerSpec, limits: Resources | undefined, dir: strin
 }
 
 /** Returns how the command failed, or undefined if it succeeded. */
-async function runToEnd(
+export async function runToEnd(
   container: EngineContainer,
   onOutput: (bytes: Buffer) => void,
   signal: AbortSignal,

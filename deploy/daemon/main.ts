@@ -35,6 +35,7 @@ import { pingSocket } from "./health.ts";
 import { type DaemonContext, openComponents } from "./components.ts";
 import { checkPort, readCertificate } from "./dashboard/checks.ts";
 import { chooseImagePort } from "./images/image-port.ts";
+import { installedPackage } from "./maintenance/installer-package.ts";
 import { SwarmNode } from "./node.ts";
 import { withNetworkService } from "./services/networks.ts";
 import { securityWarnings } from "./settings/security-warnings.ts";
@@ -50,6 +51,8 @@ const ROUTER_STOP_MS = 5_000;
 
 async function serve(options: DaemonOptions, settings: object): Promise<void> {
   disableCoreDumps();
+  // Read first, because an upgrade replaces the files while this daemon runs.
+  const installed = await installedPackage();
   // For connections to proxies, Redis, log collectors and Git servers.
   setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_ATTEMPT_MS);
   loadNetworkLibrary();
@@ -98,6 +101,7 @@ async function serve(options: DaemonOptions, settings: object): Promise<void> {
     ...context,
     components,
     api,
+    installed,
     onFailure: (error) => {
       logger.error("a daemon component failed; exiting so that a restart can recover", {
         error: errorText(error),

@@ -61,7 +61,7 @@ const SHUTTING_DOWN = "this node is shutting down; restart tsswarmd first";
 export class SwarmNode {
   readonly imageHandlers: ReturnType<typeof createImageHandlers>;
   readonly volumeHandlers: ReturnType<typeof createVolumeHandlers>;
-  readonly #options: NodeAgentOptions & { readonly lock: NodeLock };
+  readonly #options: NodeAgentOptions;
   readonly #joinKey = new JoinKey();
   #membership: Membership | undefined;
   /** Set instead of the membership while this manager waits for its unlock key. */
@@ -74,7 +74,7 @@ export class SwarmNode {
   /** Why this node could not resume the membership in its state directory. Empty if there is no problem. */
   #startError = "";
 
-  constructor(options: NodeAgentOptions) {
+  constructor(options: Omit<NodeAgentOptions, "lock">) {
     this.#options = { ...options, lock: new NodeLock(options.options.stateDir, options.random) };
     this.imageHandlers = withImageEvents(
       createImageHandlers(options.components, withChanges),

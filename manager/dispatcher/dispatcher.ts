@@ -34,7 +34,8 @@ import { BatchWindow } from "./batch-window.ts";
 import { BatchWriter } from "./batch-writer.ts";
 import { RestoreReports } from "./restore/reports.ts";
 import { CredentialSet } from "./credential-set.ts";
-import { nodeReady, taskStatus } from "./node-writes.ts";
+import { checkHostReport } from "./check-host.ts";
+import { nodeHost, nodeReady, taskStatus } from "./node-writes.ts";
 import { NetworkFeed } from "./network/feed.ts";
 import { type NetworkHandlers, networkHandlers } from "./network/handlers.ts";
 import { PathReports } from "./network/path-reports.ts";
@@ -139,6 +140,11 @@ export class Dispatcher {
         Promise.try(() => neededVolumes(store.view(), this.#sessions.node(nodeOf(caller).nodeId), names)),
       reportVolumeJobs: async ({ reports, sessionId }, { caller }) => {
         await this.#writer.write(jobReports(this.#sessions.current(caller, sessionId).nodeId, reports));
+        return {};
+      },
+      reportHost: async ({ report, sessionId }, { caller }) => {
+        const { nodeId } = this.#sessions.current(caller, sessionId);
+        await this.#writer.write([nodeHost(nodeId, checkHostReport(report))]);
         return {};
       },
       leave: async (_request, { caller }) => {

@@ -1,7 +1,9 @@
 // The dispatcher's writes to nodes and tasks. Each re-reads the transaction and may turn out to be a no-op.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
+import { equalValues } from "../../proto/base/equal.ts";
 import { because } from "../../proto/base/reason.ts";
+import type { HostReport } from "../../proto/gen/maintenance.ts";
 import { Node, NodeDescription, NodeStatus_State, Task } from "../../proto/gen/objects.ts";
 import { encoded } from "../../proto/model/encoded.ts";
 import { LOCKED_MESSAGE } from "../../proto/model/autolock/locked.ts";
@@ -74,6 +76,10 @@ export function nodeLeft(nodeId: string, stale: () => boolean): Write {
 
 export function nodeMemory(nodeId: string, memoryNearlyFull: true | undefined): Write {
   return onNode(nodeId, (node) => (node.memoryNearlyFull === memoryNearlyFull ? node : { ...node, memoryNearlyFull }));
+}
+
+export function nodeHost(nodeId: string, host: HostReport): Write {
+  return onNode(nodeId, (node) => (equalValues(node.host, host) ? node : { ...node, host }));
 }
 
 export function nodeLocked(nodeId: string, isLocked: boolean): Write {

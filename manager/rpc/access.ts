@@ -42,6 +42,7 @@ export const ACCESS: AccessTable = {
     reportVolumes: NODES,
     neededVolumes: NODES,
     reportVolumeJobs: NODES,
+    reportHost: NODES,
     leave: NODES,
   },
   networks: {

@@ -48,6 +48,7 @@ export function dispatcherHandlers({ leadership, managers }: AgentHandlersOption
     neededVolumes: (request, context) => Promise.try(() => leader(context).handlers.neededVolumes(request, context)),
     reportVolumeJobs: (request, context) =>
       Promise.try(() => leader(context).handlers.reportVolumeJobs(request, context)),
+    reportHost: (request, context) => Promise.try(() => leader(context).handlers.reportHost(request, context)),
     leave: (request, context) => Promise.try(() => leader(context).handlers.leave(request, context)),
   };
 }

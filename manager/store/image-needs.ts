@@ -4,6 +4,7 @@
 
 import { seedOf } from "../../proto/model/volume/jobs.ts";
 import type { HeldImage, NeededImage } from "../../proto/gen/blobs.ts";
+import { Maintenance_State } from "../../proto/gen/maintenance.ts";
 import type { Mount, ServiceSpec } from "../../proto/gen/specs.ts";
 import { imagesOf, seedImageOf } from "../../proto/model/image/mounted-images.ts";
 import { type ImageNeed, matchNeeds } from "../../proto/model/image/needs.ts";
@@ -35,7 +36,12 @@ export function* imageNeeds(
 }
 
 export function neededAmong(view: ReadTx, images: readonly HeldImage[]): readonly NeededImage[] {
-  return matchNeeds(imageNeeds(view), images);
+  const maintenance = view.clusters.all()[0]?.maintenance;
+  const packages = maintenance?.state === Maintenance_State.RUNNING ? (maintenance.upgrade?.packages ?? []) : [];
+  const forUpgrade = images
+    .filter(({ id }) => packages.some(({ imageId }) => imageId === id))
+    .map(({ id, tags }): NeededImage => ({ id, service: "", image: tags[0] ?? id, digest: "", forRollback: false }));
+  return [...matchNeeds(imageNeeds(view), images), ...forUpgrade];
 }
 
 function* needsOf(

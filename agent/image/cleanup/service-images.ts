@@ -84,6 +84,7 @@ async function reasonToKeep(
     return (await isPulled(image, registries, signal)) ? undefined : `${UNKNOWN}, and ${NO_REGISTRY}`;
   const own = needs.filter(({ id }) => id === image.id).sort((a, b) => Number(a.forRollback) - Number(b.forRollback));
   for (const need of own) {
+    if (need.service === "") return "the running upgrade needs it";
     if (await canBePulled(image, { need, registries }, signal)) continue;
     return `service ${need.service} needs it${need.forRollback ? " for a rollback" : ""}, and ${NO_REGISTRY}`;
   }

@@ -61,11 +61,15 @@ export class NodeLock implements KeyWrapper {
     });
   }
 
+  /** Whether a restarted daemon would wait for the unlock key. */
+  async needsUnlock(environment: NodeJS.ProcessEnv): Promise<boolean> {
+    return this.disk.exists && !this.disk.isAt((await readCredential(environment).catch(() => ""))?.trim() ?? "");
+  }
+
   /** Tries the systemd credential, if there is one. Returns why it failed, or an empty string. */
   async unlockWithCredential(environment: NodeJS.ProcessEnv): Promise<string> {
-    const dir = environment["CREDENTIALS_DIRECTORY"] ?? "";
     try {
-      const key = dir === "" ? undefined : await readTextIfExists(join(dir, CREDENTIAL));
+      const key = await readCredential(environment);
       if (key !== undefined) this.disk.unlock(key);
       return "";
     } catch (error) {
@@ -74,6 +78,11 @@ export class NodeLock implements KeyWrapper {
       return `the systemd credential ${CREDENTIAL} does not unlock this node: ${advice}`;
     }
   }
+}
+
+async function readCredential(environment: NodeJS.ProcessEnv): Promise<string | undefined> {
+  const dir = environment["CREDENTIALS_DIRECTORY"] ?? "";
+  return dir === "" ? undefined : readTextIfExists(join(dir, CREDENTIAL));
 }
 
 function lockFile(stateDir: string): LockFile {

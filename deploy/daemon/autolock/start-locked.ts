@@ -23,7 +23,7 @@ export interface LockedNode {
 
 /** Returns undefined if the node's files can be read now. Throws FailedPrecondition if they are corrupt. */
 export async function startIfLocked(
-  options: NodeAgentOptions & { readonly lock: NodeLock },
+  options: NodeAgentOptions,
   identity: IdentityOptions,
   signal: AbortSignal,
 ): Promise<LockedNode | undefined> {

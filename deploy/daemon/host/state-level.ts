@@ -1,6 +1,7 @@
 // Records the format level of the state directory, covering all files that have no version of their own. A daemon that
 // is too old for the directory fails before it changes anything.
 
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
@@ -9,9 +10,10 @@ import { LEVEL, VERSION } from "../../../proto/model/levels.ts";
 
 /**
  * Raise this to the level of the first release that writes state which earlier releases would misread. Adding a field
- * does not require it.
+ * does not require it. Such state must not be written while an upgrade holds the level.
  */
 const STATE_LEVEL = 1;
+const HOLD_FILE = "held-level";
 
 interface StateLevel {
   readonly needsLevel: number;
@@ -31,7 +33,7 @@ export async function claimStateLevel(stateDir: string): Promise<boolean> {
       `state directory ${stateDir} was written by tsswarm ${found.writtenBy}, and this is ${VERSION}: install ${found.writtenBy} or later, ` +
         "or choose another --state-dir",
     );
-  await raiseStateLevel(stateDir, STATE_LEVEL);
+  await raiseStateLevel(stateDir, Math.min(STATE_LEVEL, await heldLevel(stateDir)));
   return found !== undefined;
 }
 
@@ -39,8 +41,26 @@ export async function claimStateLevel(stateDir: string): Promise<boolean> {
 export async function raiseStateLevel(stateDir: string, needsLevel: number): Promise<void> {
   const path = join(stateDir, "level.json");
   if (((await read(path))?.needsLevel ?? 0) >= needsLevel) return;
+  if (needsLevel > (await heldLevel(stateDir)))
+    throw preconditionError(
+      'the previous release could not read this change to the node: run "tsswarm system upgrade --finish" first',
+    );
   const level: StateLevel = { needsLevel, writtenBy: VERSION };
   await writeAtomic(path, `${JSON.stringify(level)}\n`, { sync: true });
+}
+
+/** Keeps the directory readable for this release while a later one is on trial. */
+export function holdStateLevel(stateDir: string): Promise<void> {
+  return writeAtomic(join(stateDir, HOLD_FILE), `${LEVEL}\n`, { sync: true });
+}
+
+export async function releaseStateLevel(stateDir: string): Promise<void> {
+  await rm(join(stateDir, HOLD_FILE), { force: true });
+  await raiseStateLevel(stateDir, STATE_LEVEL);
+}
+
+async function heldLevel(stateDir: string): Promise<number> {
+  return Number((await readTextIfExists(join(stateDir, HOLD_FILE))) ?? Infinity);
 }
 
 /** Returns undefined if the file is missing or a crash left it empty. */

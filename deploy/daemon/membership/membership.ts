@@ -21,7 +21,6 @@ import { NodeRole } from "../../../proto/gen/specs.ts";
 import { type RpcChannel, tlsChannel } from "../../../proto/rpc/channel.ts";
 import { type ClientSecurity, clientCredentials } from "../../../proto/rpc/tls.ts";
 import { localListenerAddr } from "../addresses/addresses.ts";
-import type { NodeLock } from "../autolock/node-lock.ts";
 import type { NodeAddresses } from "../addresses/config.ts";
 import { openImageListener } from "../images/image-listener.ts";
 import { ManagerServer, removeManagerState, loadManagers, managerOptions } from "./manager-server.ts";
@@ -29,7 +28,6 @@ import { NodeAgent, type NodeAgentOptions } from "./node-agent.ts";
 
 export interface MembershipOptions extends NodeAgentOptions {
   readonly identity: NodeIdentity;
-  readonly lock: NodeLock;
   readonly addresses: NodeAddresses;
   /** Set if the node is already a manager. */
   readonly part: ManagerServer | undefined;

@@ -18,6 +18,7 @@ import { unavailable } from "../../../proto/base/errors.ts";
 import { Group } from "../../../proto/base/task-group.ts";
 import { ImageSourcesService } from "../../../proto/gen/blobs.ts";
 import { DispatcherService } from "../../../proto/gen/dispatcher.ts";
+import type { PackageInfo } from "../../../proto/gen/maintenance.ts";
 import { NetworksService } from "../../../proto/gen/networks.ts";
 import { RoutersService } from "../../../proto/gen/routes.ts";
 import type { RpcChannel } from "../../../proto/rpc/channel.ts";
@@ -26,6 +27,9 @@ import { splitHostPort } from "../addresses/addresses.ts";
 import type { DaemonContext } from "../components.ts";
 import type { NodeAddresses } from "../addresses/config.ts";
 import { hostAddrs } from "../addresses/own-addresses.ts";
+import type { NodeLock } from "../autolock/node-lock.ts";
+import type { Host } from "../maintenance/host.ts";
+import { openHost } from "../maintenance/open.ts";
 import type { RemoteApi } from "../remote/api.ts";
 import { serveRelayed } from "../remote/relayed.ts";
 import { watchRouterHealth } from "../router-health.ts";
@@ -33,6 +37,8 @@ import { watchRouterHealth } from "../router-health.ts";
 export interface NodeAgentOptions extends DaemonContext {
   readonly components: AgentComponents;
   readonly api: RemoteApi | undefined;
+  readonly installed: PackageInfo | undefined;
+  readonly lock: NodeLock;
   /** Called when a component fails and the daemon cannot continue. */
   readonly onFailure: (error: unknown) => void;
 }
@@ -54,6 +60,8 @@ export class NodeAgent {
   readonly agent: Agent;
   readonly #options: NodeAgentOptions;
   readonly #stats: NodeStats;
+  /** A daemon that only stops the containers has none. */
+  readonly #host: Host | undefined;
   readonly #group: Group = new Group(new AbortController().signal);
   readonly #connected = Promise.withResolvers<undefined>();
   #link: ClusterLink | undefined;
@@ -73,6 +81,7 @@ export class NodeAgent {
       clock,
       logger: logger.child("stats"),
     });
+    this.#host = api && openHost(options);
     this.agent = new Agent({
       dir,
       managers,
@@ -104,13 +113,17 @@ export class NodeAgent {
       },
       volumes: components.volumeReporter,
       volumeJobs: components.volumeJobs,
+      reportHost: this.#host?.report,
       logins: components.logins,
       onRedis: (setting) => components.redis.use(setting),
       allowJsonLogs: () => components.logs.allowJson(),
       clock,
       random,
       logger: logger.child("agent"),
-      onNode: (...update) => this.#link?.onNode(...update),
+      onNode: (node, trust) => {
+        this.#host?.take(node.hostOrder);
+        this.#link?.onNode(node, trust);
+      },
     });
   }
 
@@ -136,6 +149,7 @@ export class NodeAgent {
     this.#group.spawn((signal) => this.agent.run(signal));
     this.#group.spawn((signal) => this.#stats.run(signal));
     this.#group.spawn((signal) => watchRouterHealth(this.#options, this.agent, signal));
+    this.#group.spawn(async (signal) => this.#host?.run(signal));
     this.#group.join().catch((error: unknown) => this.#options.onFailure(error));
   }
 

@@ -2,6 +2,7 @@
 
 import { shortList } from "../../../proto/base/text.ts";
 import type { InventoryTag, TagOnNode } from "../../../proto/gen/blobs.ts";
+import { HostOrder_Action } from "../../../proto/gen/maintenance.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import type { ImageNeed } from "../../../proto/model/image/needs.ts";
@@ -60,14 +61,25 @@ export class ImageLocations {
     return holders.length > 0 && holders.every(({ role }) => role !== NodeRole.MANAGER);
   }
 
-  /** Resolves the tag on the other managers. Workers cannot query this or influence which image a service runs. */
+  /**
+   * Resolves the tag on the other managers. Workers cannot influence which image a service runs, and can query only their
+   * packages, by image ID.
+   */
   tagOnManagers(tag: string, asker: NormalizedNode): readonly TagOnNode[] {
     const { inventories, store } = this.#options;
-    if (asker.role !== NodeRole.MANAGER) return [];
+    const packages = this.packagesFor(asker).filter((found) => found.tag?.imageId === tag);
+    if (packages.length > 0 || asker.role !== NodeRole.MANAGER) return packages;
     return [...store.view().nodes.all()]
       .filter(({ id, role }) => role === NodeRole.MANAGER && id !== asker.id)
       .map(({ description: { hostname }, id }) => ({ hostname, tag: inventories.tag(id, tag) }))
       .filter((found) => found.tag !== undefined);
+  }
+
+  /** The managers' images of the packages that the node has been ordered to fetch. */
+  packagesFor({ hostOrder }: NormalizedNode): readonly TagOnNode[] {
+    if (hostOrder?.action !== HostOrder_Action.PREPARE) return [];
+    const ids = [hostOrder.next?.imageId, hostOrder.previous?.imageId];
+    return this.managerTags().filter(({ tag }) => tag.imageId !== undefined && ids.includes(tag.imageId));
   }
 
   /** Whether the node that built or loaded the image has reported it to this leader. */

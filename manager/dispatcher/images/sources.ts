@@ -163,10 +163,12 @@ export class ImageSources {
 
   #mayHave(nodeId: string, digest: string): boolean {
     const { nodes, tasks, volumeJobs } = this.#store.view();
-    if (nodes.get(nodeId) === undefined) return false;
+    const node = nodes.get(nodeId);
+    if (node === undefined) return false;
+    if (this.locations.packagesFor(node).some(({ tag }) => tag?.digest === digest)) return true;
     if (this.#sent.has(`${nodeId} ${digest}`)) return true;
     // A deployer may use another manager's tag through this one.
-    const isManager = nodes.get(nodeId)?.role === NodeRole.MANAGER;
+    const isManager = node.role === NodeRole.MANAGER;
     if (isManager && this.locations.managerTags().some(({ tag }) => tag.digest === digest)) return true;
     const stack = this.locations.filesStackOf(digest);
     const isIt = (image: ServiceImage): boolean =>

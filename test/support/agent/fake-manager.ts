@@ -96,6 +96,7 @@ export class FakeManager {
     taskFiles: async function* () {},
     reportVolumes: () => Promise.resolve({ stored: true }),
     reportVolumeJobs: () => Promise.resolve({}),
+    reportHost: () => Promise.resolve({}),
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => {
       this.onFarewell();

@@ -142,6 +142,7 @@ function clientOf(dispatcher: () => Dispatcher | undefined): Client<typeof Dispa
     taskFiles: (request, { signal }) => handlers().taskFiles(request, context(signal)),
     reportVolumes: async (request, { signal }) => handlers().reportVolumes(request, context(signal)),
     reportVolumeJobs: async (request, { signal }) => handlers().reportVolumeJobs(request, context(signal)),
+    reportHost: async (request, { signal }) => handlers().reportHost(request, context(signal)),
     neededVolumes: async (request, { signal }) => handlers().neededVolumes(request, context(signal)),
     leave: async (request, { signal }) => handlers().leave(request, context(signal)),
   };

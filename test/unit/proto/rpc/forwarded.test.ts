@@ -39,6 +39,7 @@ const ACCESS = {
   reportVolumes: ["local"],
   neededVolumes: ["local"],
   reportVolumeJobs: ["local"],
+  reportHost: ["local"],
   leave: ["local"],
 } as const;
 
@@ -81,6 +82,7 @@ async function withClients(body: (ends: Ends) => Promise<void>): Promise<void> {
     taskFiles: async function* () {},
     reportVolumes: () => Promise.resolve({ stored: true }),
     reportVolumeJobs: () => Promise.resolve({}),
+    reportHost: () => Promise.resolve({}),
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => Promise.resolve({ warnings: [] }),
   };

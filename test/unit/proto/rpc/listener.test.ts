@@ -34,6 +34,7 @@ const ACCESS = {
   reportVolumes: worker,
   neededVolumes: worker,
   reportVolumeJobs: worker,
+  reportHost: worker,
 };
 
 async function serving(

@@ -36,6 +36,7 @@ const access = {
   reportVolumes: everyone,
   neededVolumes: everyone,
   reportVolumeJobs: everyone,
+  reportHost: everyone,
   leave: everyone,
 };
 
@@ -60,6 +61,7 @@ async function withServer(
     taskFiles: async function* () {},
     reportVolumes: () => Promise.resolve({ stored: true }),
     reportVolumeJobs: () => Promise.resolve({}),
+    reportHost: () => Promise.resolve({}),
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => Promise.resolve({ warnings: [] }),
     ...overrides,
