@@ -23,7 +23,11 @@ export const BIN_DIR: string = fileURLToPath(
 );
 
 /** Starts the node's daemon detached, with its output in the node's log file. */
-export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
+export async function startDaemon(
+  lab: Lab,
+  node: LabNode,
+  launcher: readonly string[] = [`${BIN_DIR}/tsswarmd`],
+): Promise<void> {
   const paths = labNodePaths(lab.name, node.name);
   if (daemonPid(lab, node.name) !== undefined) throw preconditionError(`the daemon on ${node.name} is already running`);
   await mkdir(paths.stateDir, { recursive: true, mode: 0o700 });
@@ -31,7 +35,7 @@ export async function startDaemon(lab: Lab, node: LabNode): Promise<void> {
   const log = openSync(paths.log, "a");
   try {
     const daemon = [
-      `${BIN_DIR}/tsswarmd`,
+      ...launcher,
       ...["--state-dir", paths.stateDir],
       ...["--run-dir", paths.runDir],
       ...["--socket", paths.socket],
