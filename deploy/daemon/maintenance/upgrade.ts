@@ -5,7 +5,7 @@ import { writeAtomic } from "../../../proto/base/durable.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { readJsonFile } from "../../../proto/base/json-file.ts";
 import {
-  type HostOrder,
+  HostOrder,
   HostOrder_Action as Action,
   HostReport_Progress as Progress,
   type PackageInfo,
@@ -35,11 +35,7 @@ export async function endOtherUpgrade(deps: HostDeps, id: string | undefined, si
   const record = await read(deps);
   if (record === undefined || record.id === id || record.isCleanedUp) return true;
   const action = (await deps.installer.status())?.phase === "confirmed" ? Action.FINISH : Action.ROLL_BACK;
-  const { progress } = await advanceUpgrade(
-    deps,
-    { maintenanceId: record.id, action, timeoutMs: 0, bootId: "" },
-    signal,
-  );
+  const { progress } = await advanceUpgrade(deps, HostOrder.create({ maintenanceId: record.id, action }), signal);
   return progress !== Progress.RESTARTING;
 }
 

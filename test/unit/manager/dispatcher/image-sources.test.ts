@@ -7,7 +7,9 @@ import { fc } from "../../../support/fast-check.ts";
 import { CHILDREN_MAX, IMAGES_PER_NODE_MAX, ImageDirectory } from "../../../../manager/dispatcher/images/directory.ts";
 import { ImageSources } from "../../../../manager/dispatcher/images/sources.ts";
 import type { Store } from "../../../../manager/store/store.ts";
-import { TellImagesRequest } from "../../../../proto/gen/blobs.ts";
+import { ImageInventory, TellImagesRequest } from "../../../../proto/gen/blobs.ts";
+import { HostOrder, HostOrder_Action } from "../../../../proto/gen/maintenance.ts";
+import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { NodeDescription, NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
@@ -63,6 +65,26 @@ test("the first node pulls from the registry, and later ones from earlier nodes 
     [undefined, "n1", "n1", "n1", "n2", "n2", "n2", "n3", "n3", "n3"],
     `${CHILDREN_MAX} to each`,
   );
+});
+
+test("a worker finds and reads only the packages that it is ordered to prepare", async () => {
+  const { sources, store } = await cluster(1);
+  const hostOrder = HostOrder.create({ next: { imageId: "package" } });
+  await addNode(store, "m", { role: NodeRole.MANAGER });
+  await addNode(store, "preparing", { hostOrder });
+  await addNode(store, "installing", { hostOrder: { ...hostOrder, action: HostOrder_Action.INSTALL } });
+  const tags = [
+    { tag: "tsswarm-package:2", imageId: "package", digest: OTHER },
+    { tag: "private:1", imageId: "private", digest: IMAGE },
+  ];
+  await tell(sources, "m", { inventory: ImageInventory.create({ tags }) });
+  const access = async (nodeId: string, tag: string, digest: string): Promise<unknown> => [
+    (await sources.handlers.findTag({ tag }, as(nodeId))).found.length,
+    (await sources.handlers.mayRead({ digest, nodeId }, as("m"))).allowed,
+  ];
+  assert.deepEqual(await access("preparing", "package", OTHER), [1, true]);
+  assert.deepEqual(await access("preparing", "private", IMAGE), [0, false]);
+  for (const nodeId of ["installing", "n1"]) assert.deepEqual(await access(nodeId, "package", OTHER), [0, false]);
 });
 
 test("prefers nodes with the complete image to nodes that are still fetching it", async () => {
