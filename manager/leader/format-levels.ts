@@ -1,11 +1,12 @@
 // Limits what can be stored to the format level of the oldest manager. An unreachable manager counts with the version
 // that it last reported, to this manager or in the store, and one that never reported counts as the first release. A
 // level that the state already needs is always allowed, since older managers are locked out
-// (replication/level-guard.ts).
+// (replication/level-guard.ts). An upgrade holds the level of its oldest node for as long as it can be rolled back.
 
 import { plural } from "../../proto/base/text.ts";
 import type { Feature } from "../../proto/model/feature-finder.ts";
 import { type ReleaseInfo, levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
+import { revertibleUpgrade } from "../../proto/model/maintenance/state.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import type { GroupLog, MemberView } from "../membership/group-log.ts";
 import type { LevelGate } from "../store/level-gate.ts";
@@ -21,6 +22,9 @@ export class FormatLevelGate implements LevelGate {
   }
 
   rejection({ level, what }: Feature): string | undefined {
+    const upgrade = revertibleUpgrade(this.#store.view());
+    if (upgrade !== undefined && level > upgrade.heldLevel)
+      return `${what} would prevent a rollback of the upgrade to ${upgrade.version}: run "tsswarm system upgrade --finish" first`;
     const older = this.#log
       .members()
       .map((member) => ({ member, program: this.#programOf(member) }))

@@ -50,6 +50,10 @@ import { ImageCopier } from "./image-copier.ts";
 import { ImageNamer } from "./image-namer.ts";
 import { ReconcileLoop } from "./reconcile-loop.ts";
 import { linearizableControl, linearizableWrites } from "../rpc/linearizable.ts";
+import { maintenanceHandlers } from "../maintenance/handlers.ts";
+import { MaintenanceLoop } from "../maintenance/loop.ts";
+import { routeProblems } from "../maintenance/routes.ts";
+import { upgradeDriver } from "../maintenance/upgrade/driver.ts";
 import { managerMembers } from "../membership/member-info.ts";
 import { type Probe, membershipHandlers } from "../membership/handlers.ts";
 import { StatsRequest } from "../../proto/gen/figures.ts";
@@ -106,6 +110,7 @@ export class LeaderServices {
   readonly #imageCopier: ImageCopier;
   readonly #repositoryActivity = new RepositoryActivity();
   readonly #runLeases: RunLeases;
+  readonly #maintenance: MaintenanceLoop;
   readonly #autoscaler: Autoscaler;
   readonly #over: AbortController = new AbortController();
   /** Nodes with a join in progress. */
@@ -186,6 +191,7 @@ export class LeaderServices {
       random,
       streams,
       runLeases: this.#runLeases,
+      maintenance: maintenanceHandlers(signing, random, log.self.nodeId),
       redis: options.redis,
       alerts: options.alerts,
       repositories: options.repositories,
@@ -216,6 +222,16 @@ export class LeaderServices {
       prepareRotation: (current, request) => prepareRotation({ clock, random }, current, request),
     };
     this.control = linearizableControl(withAuthors(authorizeControl(createControl(deps), deps)), { log, store });
+    this.#maintenance = new MaintenanceLoop({
+      store,
+      clock,
+      log,
+      logger: logger.child("maintenance"),
+      hasSession: (nodeId) => this.dispatcher.hasSession(nodeId),
+      routeProblems: (nodeId) => routeProblems(deps, nodeId),
+      examineNetwork: (signal) => doctor.examine(signal),
+      drivers: [upgradeDriver(store)],
+    });
     const members = { store: signing, log, clock, probe, joining: this.#joining, logger: logger.child("members") };
     this.membership = linearizableWrites(withAuthors(membershipHandlers({ ...members, beforeDemotion })), {
       log,
@@ -253,6 +269,7 @@ export class LeaderServices {
     group.spawn((stop) => this.dispatcher.run(stop));
     group.spawn((stop) => this.#autoscaler.run(stop));
     group.spawn((stop) => this.#runLeases.run(stop));
+    group.spawn((stop) => this.#maintenance.run(stop));
     group.spawn((stop) => roles.run(stop));
     group.spawn((stop) => driveRotations({ store, clock, random, logger: logger.child("ca") }, stop));
     group.spawn((stop) => this.#imageCopier.run(stop));

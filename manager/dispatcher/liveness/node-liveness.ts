@@ -10,6 +10,7 @@ import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { isNodeRestarting } from "../../../proto/model/maintenance/state.ts";
 import { LEFT_MESSAGE } from "../../../proto/model/monitoring/conditions.ts";
 import { disconnectDeadline } from "../../../proto/model/service/disconnect.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
@@ -65,6 +66,8 @@ export class NodeLiveness {
   readonly #orphanTimers = new Map<string, () => void>();
   /** Nodes that were unknown at the start and have not sent a heartbeat since. */
   readonly #unknown = new Set<string>();
+  /** Unknown nodes whose hosts failed their latest probe. */
+  readonly #gone = new Set<string>();
 
   constructor(options: NodeLivenessOptions) {
     const { clock, random, store } = options;
@@ -192,7 +195,7 @@ export class NodeLiveness {
   }
 
   async #probeUnknown(signal: AbortSignal): Promise<void> {
-    const { clock, hosts, onVerdict, store } = this.#options;
+    const { clock, hosts, store } = this.#options;
     if (hosts === undefined) return;
     const isAbsent = (id: string): boolean => this.#unknown.has(id);
     const absent = store
@@ -206,11 +209,17 @@ export class NodeLiveness {
         behindNat: this.#natHosts?.get(id),
       }));
     const isBusy = (): boolean => this.#grace.isActive(heartbeatPeriod(store));
+    const onVerdict = (nodeId: string, isGone: boolean): void => {
+      this.#gone[isGone ? "add" : "delete"](nodeId);
+      this.#options.onVerdict(nodeId, isGone);
+    };
     await probeAbsentHosts(absent, { clock, probe: hosts.probe, isAbsent, isBusy, onVerdict }, signal);
   }
 
   #missedHeartbeats(nodeId: string): void {
-    if (this.#grace.extend(nodeId, heartbeatPeriod(this.#options.store))) {
+    const { store } = this.#options;
+    const isGone = this.#unknown.has(nodeId) && this.#gone.has(nodeId);
+    if ((isNodeRestarting(store.view(), nodeId) && !isGone) || this.#grace.extend(nodeId, heartbeatPeriod(store))) {
       this.#heartbeats.beat(nodeId, 1);
       return;
     }

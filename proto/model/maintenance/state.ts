@@ -1,6 +1,13 @@
 // The states of an upgrade or a rolling reboot.
 
-import { type Maintenance, Maintenance_State } from "../../gen/maintenance.ts";
+import {
+  type Maintenance,
+  type MaintenanceStep,
+  MaintenanceStep_State as Step,
+  Maintenance_State,
+  type Upgrade,
+} from "../../gen/maintenance.ts";
+import type { Cluster, Node } from "../../gen/objects.ts";
 
 /** Whether it is restarting nodes. */
 export function isMaintenanceActive(maintenance: Maintenance | undefined): boolean {
@@ -10,4 +17,34 @@ export function isMaintenanceActive(maintenance: Maintenance | undefined): boole
 /** Also true for an upgrade that only waits to be finished. */
 export function isMaintenanceOpen(maintenance: Maintenance | undefined): boolean {
   return isMaintenanceActive(maintenance) || maintenance?.state === Maintenance_State.UPGRADED;
+}
+
+/** Whether the step's node may restart its daemon or its host at any time. */
+export function isRestarting({ state }: MaintenanceStep): boolean {
+  return (
+    state === Step.RESTARTING || state === Step.VERIFYING || state === Step.CONFIRMING || state === Step.ROLLING_BACK
+  );
+}
+
+interface View {
+  readonly clusters: { all(): readonly Pick<Cluster, "maintenance">[] };
+  readonly nodes: { all(): readonly Pick<Node, "hostOrder">[] };
+}
+
+/** The upgrade that nodes can still go back from. That includes one whose rollback stopped halfway. */
+export function revertibleUpgrade(view: View): Upgrade | undefined {
+  const maintenance = view.clusters.all()[0]?.maintenance;
+  const isHalfway =
+    maintenance?.state === Maintenance_State.STOPPED &&
+    view.nodes.all().some(({ hostOrder }) => hostOrder?.maintenanceId === maintenance.id);
+  return isHalfway || isMaintenanceOpen(maintenance) ? maintenance?.upgrade : undefined;
+}
+
+/** Whether the node's daemon is expected to miss heartbeats. The step's timeout limits this. */
+export function isNodeRestarting(view: Pick<View, "clusters">, nodeId: string): boolean {
+  const maintenance = view.clusters.all()[0]?.maintenance;
+  return (
+    isMaintenanceActive(maintenance) &&
+    maintenance?.steps.some((step) => step.nodeId === nodeId && isRestarting(step)) === true
+  );
 }

@@ -1,0 +1,40 @@
+// Ends the time in which an upgrade can be rolled back, which releases the format level.
+
+import { preconditionError } from "../../../proto/base/errors.ts";
+import {
+  HostOrder_Action as Action,
+  MaintenanceStep_State as Step,
+  Maintenance_State as State,
+} from "../../../proto/gen/maintenance.ts";
+import { isMaintenanceActive } from "../../../proto/model/maintenance/state.ts";
+import { nodeName } from "../../../proto/model/node.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { current, maintenanceOf, setState } from "../run.ts";
+import { orderOf, runsVersion, upgradeOf } from "./orders.ts";
+
+/** After a rollback that stopped, it leaves every node at the version that it has. */
+export function finishUpgrade(tx: WriteTx): void {
+  const { state, steps } = current(tx);
+  const name = `the upgrade to ${upgradeOf(tx).version}`;
+  if (state === State.COMPLETED) return;
+  if (state === State.ROLLED_BACK) throw preconditionError(`${name} was rolled back, so there is nothing to finish`);
+  if (isMaintenanceActive(current(tx))) throw preconditionError(`${name} is in progress: wait until it ends`);
+  const unsettled = steps.find(
+    (step) => step.state === Step.FAILED && (orderOf(tx, step.nodeId)?.action ?? Action.CONFIRM) !== Action.CONFIRM,
+  );
+  if (unsettled !== undefined)
+    throw preconditionError(
+      `node ${unsettled.nodeName} may still roll back: repair it, or remove it with "tsswarm node rm"`,
+    );
+  setState(tx, State.COMPLETED);
+}
+
+/** Names the nodes that joined too late, or without a package that fits. */
+export function leftOutWarnings(view: ReadTx): readonly string[] {
+  if (maintenanceOf(view)?.state !== State.UPGRADED) return [];
+  const { version } = upgradeOf(view);
+  return view.nodes
+    .all()
+    .filter((node) => !runsVersion(node, version))
+    .map((node) => `node ${nodeName(node)} does not run ${version}: finish this upgrade, then start it again`);
+}
