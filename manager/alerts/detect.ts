@@ -32,6 +32,7 @@ import { shortList } from "../../proto/base/text.ts";
 import { redactReason } from "../../proto/model/monitoring/redact-reason.ts";
 import { certificateTrouble, nextTrouble } from "../certificates/health.ts";
 import { deploymentOf } from "../control/stack/deployments.ts";
+import { maintenanceFailed, maintenanceRunning } from "../maintenance/alerts.ts";
 import { imageOutdated } from "../images/outdated/findings.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
@@ -48,7 +49,7 @@ const VOLUMES_NAMED_MAX = 5;
 export interface Check {
   readonly event: AlertEvent;
   /** Stacks and volumes are identified by name. */
-  readonly objectType: "node" | "service" | "stack" | "certificate" | "destination" | "backup" | "volume";
+  readonly objectType: "cluster" | "node" | "service" | "stack" | "certificate" | "destination" | "backup" | "volume";
   readonly find: (view: ReadTx, id: string, now: UnixMs) => Finding;
   /** How often to recheck a condition that can clear with time alone. */
   readonly everyMs?: number;
@@ -61,6 +62,8 @@ export const CHECKS: readonly Check[] = [
   { event: "disk", objectType: "node", find: diskFullWithVolumes },
   { event: "memory", objectType: "node", find: (view, id) => memoryFull(view.nodes.get(id)) },
   { event: "volume-full", objectType: "volume", find: (view, name) => volumeFull(view.volumes.byName(name)) },
+  { event: "maintenance", objectType: "cluster", find: maintenanceRunning },
+  { event: "maintenance-failed", objectType: "cluster", find: maintenanceFailed, everyMs: 600_000 },
   { event: "image-outdated", objectType: "service", find: imageOutdated },
   {
     event: "crash-loop",
@@ -158,6 +161,7 @@ export function allSubjects(view: ReadTx): Readonly<Record<Check["objectType"], 
   const ids = (objects: readonly { readonly id: string }[]): ReadonlySet<string> =>
     new Set(objects.map(({ id }) => id));
   return {
+    cluster: ids(view.clusters.all()),
     node: ids(view.nodes.all()),
     service: ids(view.services.all()),
     certificate: ids(view.certificates.all()),
@@ -179,7 +183,7 @@ export function alertReason(reason: string): string {
 /** Returns the objects that must be rechecked after a change. */
 export function affectedObjects({ kind, object, old }: StoreEvent): readonly Subject[] {
   const volume = (id: string): Subject => ({ type: "volume", id });
-  if (kind === "node" || kind === "certificate") return [{ type: kind, id: object.id }];
+  if (kind === "cluster" || kind === "node" || kind === "certificate") return [{ type: kind, id: object.id }];
   if (kind === "service") {
     const sized = object.spec.task.container.mounts.filter((mount) => sizedOptionsOf(mount) !== undefined);
     return [{ type: kind, id: object.id }, ...sized.map(({ source }) => volume(source))];

@@ -38,6 +38,11 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
   "backup-failed": { firing: "failed", resolved: "is no longer failing" },
   "backup-overdue": { firing: "is overdue", resolved: "is no longer overdue" },
   replica: { firing: "has an outdated or missing replica", resolved: "no longer has an outdated or missing replica" },
+  maintenance: { firing: "is restarting its nodes", resolved: "is no longer restarting its nodes" },
+  "maintenance-failed": {
+    firing: "did not complete an upgrade or reboot",
+    resolved: "has no recent failed upgrade or reboot",
+  },
   "move-failed": { firing: "failed to move", resolved: "no longer has a failed move" },
   "restore-test-failed": { firing: "failed its restore test", resolved: "no longer has a failed restore test" },
   "volume-conflict": { firing: "has conflicting copies", resolved: "no longer has conflicting copies" },

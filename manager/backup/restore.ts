@@ -29,6 +29,7 @@ import { dropVolumeWork } from "./restore-volumes.ts";
 import type { Store } from "../store/store.ts";
 import { suspendRestoredUsers } from "../users/recovery.ts";
 import { beginRecovery, haltRecovery } from "./recovery/begin.ts";
+import { dropRestoredMaintenance } from "../maintenance/abandon.ts";
 import { pauseExpiries } from "./pause-expiries.ts";
 
 /** Throws InvalidArgument for an invalid or incomplete backup, or an invalid signing request. */
@@ -80,6 +81,7 @@ export async function restoreGroup(
   await forgetNodeKeys(draft, request.nodeId);
   await endDeployments(draft);
   await pauseExpiries(draft);
+  await dropRestoredMaintenance(draft);
   await suspendRestoredUsers(draft);
   await beginNewSeries(draft, random);
   await endBackupWork(draft);

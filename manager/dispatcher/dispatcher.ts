@@ -382,6 +382,11 @@ export class Dispatcher {
     return this.#sessions.get(nodeId) !== undefined;
   }
 
+  /** It changes when the node's daemon restarts. */
+  sessionIdOf(nodeId: string): string | undefined {
+    return this.#sessions.get(nodeId)?.id;
+  }
+
   /** Returns the address at which other nodes reach the caller. */
   #addressOf(caller: Caller): string {
     const host = hostOf(nodeOf(caller).addr);

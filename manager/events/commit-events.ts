@@ -9,6 +9,7 @@ import type { HistoricalCommit } from "../history/types.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { changedFields } from "./changed-fields.ts";
 import { type Attributes, type Find, OUTLINES, onNode } from "./attributes.ts";
+import { maintenanceEvents } from "./maintenance-events.ts";
 import { owningStack } from "./owning-stack.ts";
 import { updateTransition } from "./update-event.ts";
 import { expiryStatusOf } from "../../proto/model/service/expiry.ts";
@@ -38,6 +39,8 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
     });
   }
   for (const change of changes) {
+    if (change.kind === "cluster") drafts.push(...maintenanceEvents(change));
+    if (isMaintenanceProgress(change)) continue;
     if (isHidden(change) || isJobProgress(change) || isReplicaRefresh(change) || isCountdown(change)) continue;
     const draft = draftOf(change, find);
     const stack = owningStack(view, { $case: change.kind, value: change.object } as never);
@@ -62,6 +65,11 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
 function isJobProgress({ action, kind, object, old }: StoreEvent): boolean {
   if (kind !== "volumeJob" || action !== "update") return false;
   return old?.status.state === object.status.state && old.status.error === object.status.error;
+}
+
+function isMaintenanceProgress({ kind, object, old }: StoreEvent): boolean {
+  if (kind !== "cluster" || old === undefined || equalValues(object.maintenance, old.maintenance)) return false;
+  return equalValues(object, { ...old, maintenance: object.maintenance, meta: object.meta });
 }
 
 function isCountdown({ action, kind, object, old }: StoreEvent): boolean {

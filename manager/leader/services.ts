@@ -227,9 +227,9 @@ export class LeaderServices {
       clock,
       log,
       logger: logger.child("maintenance"),
-      hasSession: (nodeId) => this.dispatcher.hasSession(nodeId),
+      sessionIdOf: (nodeId) => this.dispatcher.sessionIdOf(nodeId),
       routeProblems: (nodeId) => routeProblems(deps, nodeId),
-      examineNetwork: (signal) => doctor.examine(signal),
+      examineNetwork: (signal) => this.control.networkDoctor({}, { caller: { kind: "local" }, signal }),
       drivers: [upgradeDriver(store)],
     });
     const members = { store: signing, log, clock, probe, joining: this.#joining, logger: logger.child("members") };

@@ -20,11 +20,12 @@ const REPEAT_MS = 5_000;
 /** Called after each change to the cluster or a node, and periodically. */
 export type Driver = (update: <T>(decide: (run: Run) => T) => Promise<T>, signal: AbortSignal) => Promise<void>;
 
-export interface MaintenanceLoopDeps extends Pick<Leader, "hasSession" | "routeProblems"> {
+export interface MaintenanceLoopDeps extends Pick<Leader, "routeProblems"> {
   readonly store: Store;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly log: Pick<GroupLog, "members" | "transferLeadership">;
+  readonly sessionIdOf: (nodeId: string) => string | undefined;
   readonly examineNetwork: (signal: AbortSignal) => Promise<{ readonly findings: readonly DoctorFinding[] }>;
   readonly drivers: readonly Driver[];
 }
@@ -43,10 +44,10 @@ export class MaintenanceLoop {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    const { clock, drivers, hasSession, log, routeProblems, store } = this.#deps;
+    const { clock, drivers, log, routeProblems, sessionIdOf, store } = this.#deps;
     const startedMs = clock.monotonicMs();
     const leader: Leader = {
-      hasSession,
+      hasSession: (nodeId) => sessionIdOf(nodeId) !== undefined,
       routeProblems,
       members: () => log.members(),
       ageMs: () => clock.monotonicMs() - startedMs,
@@ -78,7 +79,7 @@ export class MaintenanceLoop {
   }
 
   #healthyForMs(step: MaintenanceStep, isHealthy: boolean): number {
-    const [key, nowMs] = [keyOf(step), this.#deps.clock.monotonicMs()];
+    const [key, nowMs] = [this.#keyOf(step), this.#deps.clock.monotonicMs()];
     const sinceMs = this.#healthy?.key === key ? this.#healthy.sinceMs : nowMs;
     this.#healthy = isHealthy ? { key, sinceMs } : undefined;
     return nowMs - sinceMs;
@@ -86,7 +87,7 @@ export class MaintenanceLoop {
 
   #networkProblems(step: MaintenanceStep): readonly Problem[] | undefined {
     const { clock, examineNetwork } = this.#deps;
-    const key = keyOf(step);
+    const key = this.#keyOf(step);
     if (this.#network?.key === key && clock.monotonicMs() - this.#network.atMs < REPEAT_MS)
       return this.#network.problems;
     this.#loop.start("network", (stop) =>
@@ -95,6 +96,8 @@ export class MaintenanceLoop {
           .filter(
             ({ nodeIds, severity }) => severity === DoctorFinding_Severity.PROBLEM && nodeIds.includes(step.nodeId),
           )
+          // Clocks are compared with the leader's, which changes.
+          .filter(({ kind }) => kind !== "clock")
           .map(({ kind, text }) => ({ key: `network/${kind}`, text }));
         this.#network = { key, atMs: clock.monotonicMs(), problems };
       }),
@@ -112,8 +115,9 @@ export class MaintenanceLoop {
       await this.#deps.clock.sleep(ACTIVE_POLL_MS, signal);
     }
   }
-}
 
-function keyOf({ nodeId, sinceMs, state }: MaintenanceStep): string {
-  return `${nodeId}/${state}/${sinceMs}`;
+  /** A daemon that restarts again is measured again. */
+  #keyOf({ nodeId, sinceMs, state }: MaintenanceStep): string {
+    return [nodeId, this.#deps.sessionIdOf(nodeId), state, sinceMs].join();
+  }
 }

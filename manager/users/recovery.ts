@@ -8,6 +8,7 @@ import { type StoreChange, StoreChange_Action, type StoreChanges } from "../../p
 import type { Meta } from "../../proto/gen/objects.ts";
 import { revoked } from "../../proto/model/stored-join-token.ts";
 import type { NormalizedUser } from "../../proto/model/users/user.ts";
+import { withStoppedMaintenance, withoutPendingOrder } from "../maintenance/abandon.ts";
 import type { LogStorage } from "../replication/replicated-log-storage.ts";
 import { loggedChanges } from "../replication/storage/logged-changes.ts";
 import { Store } from "../store/store.ts";
@@ -17,7 +18,7 @@ export async function suspendRestoredUsers(draft: Store): Promise<void> {
   for (const user of suspendedUsers(draft)) await draft.update((tx) => tx.users.update(user));
 }
 
-/** For a forced new cluster: the entries that suspend users and revoke tokens in a log that is not running. */
+/** For a forced new cluster: the entries that suspend users, revoke tokens and withdraw orders in a stopped log. */
 export async function revocationEntries(storage: LogStorage, atMs: UnixMs): Promise<readonly StoreChanges[]> {
   const store = new Store({ now: () => atMs });
   const snapshot = await storage.loadSnapshot();
@@ -36,10 +37,13 @@ export async function revocationEntries(storage: LogStorage, atMs: UnixMs): Prom
   const nodes = store
     .view()
     .nodes.all()
-    .flatMap((node) => (node.certificate === undefined ? [] : [{ ...node, certificate: undefined }]));
+    .filter(({ certificate, hostOrder }) => certificate !== undefined || hostOrder !== undefined)
+    .map((node) => ({ ...withoutPendingOrder(node), certificate: undefined }));
+  const clusters = withStoppedMaintenance(store.view(), "a new cluster was forced", atMs);
   const objects: readonly StoreChange["object"][] = [
     ...suspendedUsers(store).map((user) => ({ $case: "user", value: touched(user) }) as const),
     ...tokens.map((token) => ({ $case: "joinToken", value: touched(token) }) as const),
+    ...clusters.map((cluster) => ({ $case: "cluster", value: touched(cluster) }) as const),
     ...nodes.map((node) => ({ $case: "node", value: touched(node) }) as const),
   ];
   const { needsLevel } = store;

@@ -60,6 +60,22 @@ export class Gate {
         await deps.audit.access(context.caller, { action: "volume-rm", target: request.name, detail: "" });
         return response;
       },
+      startUpgrade: async (request, context) => {
+        // The entries come first, because an upgrade can start even if the response is lost.
+        await control.startUpgrade({ ...request, plan: true }, context);
+        for (const { info, sha256 } of request.plan ? [] : request.packages) {
+          const detail = [info?.version, info?.format, info?.architecture, `sha256:${sha256}`].join(" ");
+          await deps.audit.access(context.caller, { action: "upgrade", target: request.version, detail });
+        }
+        return control.startUpgrade(request, context);
+      },
+      endMaintenance: async (request, context) => {
+        const response = await control.endMaintenance(request, context);
+        const target = response.maintenance?.upgrade?.version;
+        const detail = request.finish ? "finish" : "rollback";
+        if (target !== undefined) await deps.audit.access(context.caller, { action: "upgrade", target, detail });
+        return response;
+      },
       runService: async (request, context) => {
         // The command starts only after the client has this response.
         const response = await control.runService(request, context);

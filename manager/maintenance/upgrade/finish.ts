@@ -29,12 +29,13 @@ export function finishUpgrade(tx: WriteTx): void {
   setState(tx, State.COMPLETED);
 }
 
-/** Names the nodes that joined too late, or without a package that fits. */
+/** Names the nodes that joined too late or without a package, or that a stopped upgrade left behind. */
 export function leftOutWarnings(view: ReadTx): readonly string[] {
-  if (maintenanceOf(view)?.state !== State.UPGRADED) return [];
-  const { version } = upgradeOf(view);
+  const { error, state, upgrade } = maintenanceOf(view) ?? {};
+  if (upgrade === undefined || !(state === State.UPGRADED || (state === State.COMPLETED && error !== ""))) return [];
+  const { version } = upgrade;
   return view.nodes
     .all()
     .filter((node) => !runsVersion(node, version))
-    .map((node) => `node ${nodeName(node)} does not run ${version}: finish this upgrade, then start it again`);
+    .map((node) => `node ${nodeName(node)} does not run ${version}: once this upgrade is finished, start it again`);
 }

@@ -36,12 +36,12 @@ export function firstOrder(
   if (installed.version.localeCompare(version, "en", { numeric: true }) > 0)
     return `runs ${installed.version}, and cannot be downgraded to ${version}`;
   const find = (info: PackageInfo): PackageImage | undefined =>
-    packages.find((each) => each.info !== undefined && fileName(each.info) === fileName(info));
+    packages.find((each) => each.info !== undefined && packageName(each.info) === packageName(info));
   const next = find({ ...installed, version });
-  if (next === undefined) return `needs another package: add ${fileName({ ...installed, version })}`;
+  if (next === undefined) return `needs another package: add ${packageName({ ...installed, version })}`;
   const previous = host.hasPackage ? undefined : find(installed);
   if (!host.hasPackage && previous === undefined)
-    return `has no package to roll back to: add --previous ${fileName(installed)}`;
+    return `has no package to roll back to: add --previous ${packageName(installed)}`;
   return { action: Action.PREPARE, next, previous, timeoutMs: times?.timeoutMs ?? 0 };
 }
 
@@ -56,8 +56,11 @@ export function orderOf(view: ReadTx, nodeId: string): HostOrder | undefined {
   return order?.maintenanceId === current(view).id ? order : undefined;
 }
 
-export function fileName({ architecture, format, version }: PackageInfo): string {
-  if (format === "deb") return `tsswarm_${version}_${architecture}.deb`;
-  if (format === "rpm") return `tsswarm-${version}.${architecture === "amd64" ? "x86_64" : "aarch64"}.rpm`;
-  return `tsswarm-${version}-linux-${architecture}.tar.gz`;
+/** The name of its file, followed by the version with its build revision. */
+export function packageName({ architecture, format, version }: PackageInfo): string {
+  const release = version.replace(/-[^-]*$/, "");
+  const isAmd64 = architecture === "amd64";
+  if (format === "deb") return `tsswarm_${release}_${architecture}.deb (${version})`;
+  if (format === "rpm") return `tsswarm-${release}.${isAmd64 ? "x86_64" : "aarch64"}.rpm (${version})`;
+  return `tsswarm-${release}-linux-${isAmd64 ? "x64" : architecture}.tar.gz (${version})`;
 }

@@ -19,7 +19,7 @@ import { compareText } from "../../control/text.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import { busyReasons, checkNoMaintenance } from "../busy.ts";
 import { setMaintenance } from "../run.ts";
-import { fileName, firstOrder, runsVersion } from "./orders.ts";
+import { packageName, firstOrder, runsVersion } from "./orders.ts";
 
 /** Every step is stored in the cluster's object. */
 export const NODES_MAX = 500;
@@ -90,7 +90,7 @@ function checkPackages({ packages, plan, version }: StartUpgradeRequest): void {
       !/^(deb|rpm|archive) (amd64|arm64)$/.test(`${info.format} ${info.architecture}`)
     )
       throw invalid("invalid package: expected a version of a deb, rpm or archive for amd64 or arm64");
-    const name = fileName(info);
+    const name = packageName(info);
     if (names.has(name)) throw invalid(`package ${name} is specified twice`);
     names.add(name);
     if (!plan && !/^sha256:[\da-f]{64} [\da-f]{64}$/.test(`${imageId} ${sha256}`))

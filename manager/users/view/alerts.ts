@@ -24,6 +24,7 @@ const PUBLIC_REASONS: ReadonlySet<string> = new Set<AlertEvent>([
   "replica",
   "volume-conflict",
   "image-outdated",
+  "maintenance",
   "backup-overdue",
   "backup-series",
   "backup-unscheduled",

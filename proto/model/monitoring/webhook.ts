@@ -25,6 +25,8 @@ export const ALERT_EVENTS = [
   "volume-conflict",
   "move-failed",
   "restore-test-failed",
+  "maintenance",
+  "maintenance-failed",
   "memory",
   "volume-full",
   "image-outdated",
