@@ -88,6 +88,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["List all nodes", "tsswarm node ls"],
     ["List only managers", "tsswarm node ls --filter role=manager"],
   ],
+  "node reboot": [
+    ["See which nodes need a reboot, and what would be down", "tsswarm node reboot --all --plan"],
+    ["Reboot them one at a time", "tsswarm node reboot --all"],
+  ],
   "node drain": [
     ["Preview a drain", "tsswarm node drain --plan w1"],
     ["Drain a node and wait until its tasks run elsewhere", "tsswarm node drain --wait w1"],

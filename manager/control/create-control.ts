@@ -90,6 +90,7 @@ export interface ControlDeps
   readonly getQuotaUse?: (deps: BackupDeps, ...call: Parameters<ClusterControl["getQuotaUse"]>) => Promise<QuotaUse>;
   readonly maintenance?: Pick<ClusterControl, "startUpgrade" | "endMaintenance" | "getMaintenance">;
   readonly whatIf?: ClusterControl["whatIf"];
+  readonly startReboot?: ClusterControl["startReboot"];
   readonly beforeDemotion?: BeforeDemotion;
   readonly readiness?: Pick<ClusterControl, "checkCluster" | "acceptRisk">;
   /** Absent if no node reports its images. */
@@ -124,6 +125,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     getRecovery: asHandler(() => recoveryStatus(store.view())),
     resumeRecovery: (request) => store.update((tx) => resumeRecovery(tx, request)),
     startUpgrade: async (request, context) => defined(deps.maintenance, "maintenance").startUpgrade(request, context),
+    startReboot: async (request, context) => defined(deps.startReboot, "reboots")(request, context),
     endMaintenance: async (request, context) =>
       defined(deps.maintenance, "maintenance").endMaintenance(request, context),
     getMaintenance: async (request, context) =>

@@ -52,6 +52,8 @@ import { ReconcileLoop } from "./reconcile-loop.ts";
 import { linearizableControl, linearizableWrites } from "../rpc/linearizable.ts";
 import { maintenanceHandlers } from "../maintenance/handlers.ts";
 import { MaintenanceLoop } from "../maintenance/loop.ts";
+import { rebootDriver } from "../maintenance/reboot/driver.ts";
+import { type RebootDeps, startReboot } from "../maintenance/reboot/start.ts";
 import { routeProblems } from "../maintenance/routes.ts";
 import { upgradeDriver } from "../maintenance/upgrade/driver.ts";
 import { managerMembers } from "../membership/member-info.ts";
@@ -59,7 +61,7 @@ import { type Probe, membershipHandlers } from "../membership/handlers.ts";
 import { StatsRequest } from "../../proto/gen/figures.ts";
 import { stats } from "../control/stats/stats.ts";
 import { handleWhatIf } from "../readiness/whatif/handler.ts";
-import type { WhatIfDeps } from "../readiness/whatif/predict.ts";
+import { type WhatIfDeps, predict } from "../readiness/whatif/predict.ts";
 import { simulateService, simulateDrain } from "./dry-run.ts";
 import { RoleManager } from "../membership/role-manager.ts";
 import type { Store } from "../store/store.ts";
@@ -185,12 +187,19 @@ export class LeaderServices {
     this.#imageChecks = { ...options, managerTags: () => this.imageSources.locations.managerTags() };
     this.#runLeases = new RunLeases({ clock, store });
     const beforeDemotion: BeforeDemotion = (nodeId, signal) => awaitFileCopies(this.#transfers, nodeId, signal);
+    const reboots: RebootDeps = {
+      store: signing,
+      random,
+      leaderId: log.self.nodeId,
+      predict: (nodeIds, signal) => predict(whatIf, nodeIds, signal),
+    };
     const deps: ControlDeps & AdmissionDeps = {
       store: signing,
       clock,
       random,
       streams,
       runLeases: this.#runLeases,
+      startReboot: (request, { signal }) => startReboot(reboots, request, signal),
       maintenance: maintenanceHandlers(signing, random, log.self.nodeId),
       redis: options.redis,
       alerts: options.alerts,
@@ -230,7 +239,7 @@ export class LeaderServices {
       sessionIdOf: (nodeId) => this.dispatcher.sessionIdOf(nodeId),
       routeProblems: (nodeId) => routeProblems(deps, nodeId),
       examineNetwork: (signal) => this.control.networkDoctor({}, { caller: { kind: "local" }, signal }),
-      drivers: [upgradeDriver(store)],
+      drivers: [upgradeDriver(store), rebootDriver(reboots)],
     });
     const members = { store: signing, log, clock, probe, joining: this.#joining, logger: logger.child("members") };
     this.membership = linearizableWrites(withAuthors(membershipHandlers({ ...members, beforeDemotion })), {

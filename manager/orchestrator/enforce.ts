@@ -27,6 +27,7 @@ import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { WakeTimes } from "../wake-times.ts";
 import { isMisplaced, writesToRetiredCopy } from "../volumes/misplaced.ts";
 import { isHeldByVolume, waitsForVolumes } from "../volumes/obstacle.ts";
+import { staysForReboot } from "../volumes/reboot-hold.ts";
 import { hasStarted } from "../volumes/uses.ts";
 import { staysInDrain } from "./drain.ts";
 import { hasStaticAddress, replaceTask, stopTask } from "./new-task.ts";
@@ -163,7 +164,8 @@ function staysUntil(tx: ReadTx, task: NormalizedTask, service: NormalizedService
   if (isTerminal(task.status.state)) return Infinity;
   const node = tx.nodes.get(task.nodeId);
   if (node !== undefined && staysInDrain(tx, task, node)) return Infinity;
-  return node !== undefined && isFit(tx, node, task) ? disconnectDeadline(service.spec, node) : -Infinity;
+  if (node === undefined || !isFit(tx, node, task)) return -Infinity;
+  return staysForReboot(tx, task, service) ? Infinity : disconnectDeadline(service.spec, node);
 }
 
 function isFit(tx: ReadTx, node: NormalizedNode, task: NormalizedTask): boolean {

@@ -15,17 +15,23 @@ import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { awaitsPorts } from "../../proto/model/routes/closed-ports.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { staysForReboot } from "../volumes/reboot-hold.ts";
 import { hasStaticAddress } from "./new-task.ts";
 import { slotOf } from "./slots.ts";
 
 /** Whether a successor should start on another node before this task stops. */
 export function movesBeforeShutdown(tx: ReadTx, task: NormalizedTask, service: NormalizedService): boolean {
-  if (!isOnStoppingNode(tx, task) || !isServing(task) || replicasOf(service.spec) === undefined) return false;
-  // Only a move in which the two tasks overlap avoids an outage.
-  if (drainsStopFirst(service.spec) || hasStaticAddress(service, task) || awaitsBoot(service)) return false;
+  if (!isOnStoppingNode(tx, task) || !isServing(task) || !canMoveBeforeShutdown(task, service)) return false;
+  if (staysForReboot(tx, task, service)) return false;
   return !tx.tasks
     .byService(service.id)
     .some((other) => isServing(other) && !isOnStoppingNode(tx, other) && !isOnDownNode(tx, other));
+}
+
+/** Only a move in which the two tasks overlap avoids an outage. */
+export function canMoveBeforeShutdown(task: NormalizedTask, service: NormalizedService): boolean {
+  if (replicasOf(service.spec) === undefined) return false;
+  return !drainsStopFirst(service.spec) && !hasStaticAddress(service, task) && !awaitsBoot(service);
 }
 
 /** Whether the node should delay stopping its tasks, because one is moving and its successor can still start. */
@@ -45,10 +51,10 @@ export function hasMovingTasks(tx: ReadTx, node: NormalizedNode): boolean {
  */
 export function awaitsBootUntil(tx: ReadTx, task: NormalizedTask, service: NormalizedService): UnixMs {
   const node = tx.nodes.get(task.nodeId);
-  if (node?.description.shuttingDown !== true || !isStoppedByHost(task.status) || !awaitsBoot(service))
-    return -Infinity;
+  if (node?.description.shuttingDown !== true || !isStoppedByHost(task.status)) return -Infinity;
   const isFit = node.spec.availability !== NodeSpec_Availability.DRAIN && meetsPlacement(node, task.spec.placement);
-  return isFit ? disconnectDeadline(service.spec, node) : -Infinity;
+  if (isFit && staysForReboot(tx, task, service)) return Infinity;
+  return isFit && awaitsBoot(service) ? disconnectDeadline(service.spec, node) : -Infinity;
 }
 
 /** `--on-disconnect` also covers a planned reboot, but only for data: other tasks move without an outage. */

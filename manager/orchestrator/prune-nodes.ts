@@ -16,6 +16,7 @@ import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { WakeTimes } from "../wake-times.ts";
 import { waitsForVolumes } from "../volumes/obstacle.ts";
+import { rebootingNodeId } from "../volumes/reboot-hold.ts";
 import { isAwaitedWriter } from "../volumes/writers.ts";
 import { awaitsBootUntil } from "./host-shutdown.ts";
 
@@ -79,7 +80,7 @@ export class PrunePass implements Pass {
       return at;
     }
     this.#expected.delete(id);
-    if (run.afterMs === 0 || !isLostWorker(node)) return Infinity;
+    if (run.afterMs === 0 || !isLostWorker(node) || id === rebootingNodeId(tx)) return Infinity;
     this.#lost.add(id);
     return Math.max((status.downAtMs ?? run.now) + run.afterMs, awaitedOn(tx, node));
   }

@@ -9,6 +9,7 @@ import { copyOn, isHome, isHomeInUse } from "./copies.ts";
 import { whyBlocked } from "./epochs/blocked.ts";
 import { rivalsOf } from "./epochs/conflicts.ts";
 import { resumingNodeOf } from "./moves/holds.ts";
+import { awaitsReboot } from "./reboot-hold.ts";
 import { rejoinedCopyOf } from "./rejoined.ts";
 import { hasReplicas } from "./replicas/desired.ts";
 import { type VolumeTask, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
@@ -79,10 +80,14 @@ function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: Vol
   return found.length === 0 ? [] : [anyOf(use, usable.length > 0 ? usable : found)];
 }
 
-/** The service's own policy. A move can also make it wait for a while. */
+/** The service's own policy, unless its data's node reboots. A move can also make it wait for a while. */
 export function prefersWaiting(tx: ReadTx, service: NormalizedService): boolean {
   if (hasSingleCopy(service.spec)) return true;
-  return volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait" || hasReplicas(tx, service);
+  return (
+    volumePolicyOf(tx.clusters.all()[0], service.spec) === "wait" ||
+    hasReplicas(tx, service) ||
+    awaitsReboot(tx, service)
+  );
 }
 
 function usesSingleCopy({ spec }: NormalizedService, name: string): boolean {

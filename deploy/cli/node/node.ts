@@ -1,6 +1,6 @@
 // `tsswarm node`: defines the subcommands and their flags.
 
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
@@ -17,6 +17,7 @@ import { type AddOptions, addFlags } from "./add/options.ts";
 import { drain } from "./drain.ts";
 import { listNodes } from "./ls.ts";
 import { prettyNode } from "./pretty.ts";
+import { type RebootOptions, reboot } from "./reboot.ts";
 import { changeRoles, update } from "./update.ts";
 
 export function addNode(command: Command, context: Context, words?: readonly string[]): void {
@@ -99,6 +100,22 @@ export function addNode(command: Command, context: Context, words?: readonly str
     .option("--plan", "Show what would happen to each task without changing anything")
     .option("--wait", "Wait until the tasks run on other nodes, and fail if any cannot")
     .action((refs: readonly string[], options: Parameters<typeof drain>[2]) => drain(context, refs, options));
+
+  const starting = ["all", "force", "plan", "allowDowntime", "monitor"];
+  command
+    .command("reboot")
+    .description("Reboot nodes one at a time, when the cluster can spare them")
+    .argument("[node...]")
+    .option("--all", "Reboot the nodes that need it")
+    .option("--force", "With --all, also reboot nodes that do not need it")
+    .option("--plan", "Show the order and the downtime without changing anything")
+    .option("--allow-downtime", "Accept the downtime that the plan lists")
+    .option("--monitor <duration>", "How long a node must stay healthy before the next one reboots (default 1m)")
+    .option("-d, --detach", "Exit without waiting for the reboots")
+    .addOption(new Option("--status", "Show the current or latest reboot").conflicts([...starting, "cancel"]))
+    .addOption(new Option("--format <string>", "Format of --status").choices(["json"]))
+    .addOption(new Option("--cancel", "Stop after the current node").conflicts(starting))
+    .action((refs: readonly string[], options: RebootOptions) => reboot(context, refs, options));
 
   command
     .command("promote")

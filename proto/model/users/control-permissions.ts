@@ -12,6 +12,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   getRecovery: ["admin", "system recover", "cluster"],
   resumeRecovery: ["admin", "system recover", "cluster"],
   startUpgrade: ["admin", "system upgrade", "cluster"],
+  startReboot: ["admin", "node reboot", "nodes"],
   endMaintenance: ["admin", "system upgrade", "cluster"],
   getMaintenance: ["admin", "system upgrade --status", "cluster"],
   createUser: ["admin", "user create", "users"],

@@ -75,6 +75,7 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
   getRecovery: {},
   resumeRecovery: { skip: [] },
   startUpgrade: { version: "9.0.0-1", packages: [], times: undefined, plan: true },
+  startReboot: { nodeRefs: [], all: true, force: true, allowDowntime: false, monitorMs: 0, plan: true },
   endMaintenance: { id: "", finish: false },
   getMaintenance: {},
   updateCluster: { version: 1, spec: ClusterSpec.create(), rotateWorkerToken: false, rotateManagerToken: false },

@@ -1,0 +1,51 @@
+// Drives reboots on the leader. A prediction takes time, so it is computed between transactions, and used only while the
+// nodes and the affected tasks are as they were.
+
+import type { Scenario } from "../../../proto/gen/whatif.ts";
+import { isMaintenanceActive } from "../../../proto/model/maintenance/state.ts";
+import { isServing } from "../../../proto/model/task/state.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { rebootingNodeId } from "../../volumes/reboot-hold.ts";
+import type { Driver } from "../loop.ts";
+import { maintenanceOf } from "../run.ts";
+import { advanceReboot, releaseNode } from "./advance.ts";
+import { type RebootDeps, startScheduled } from "./start.ts";
+
+/** Other inputs, such as images and free memory, may be this old. */
+const PREDICTION_AGE_MAX_MS = 5_000;
+
+export function rebootDriver(deps: RebootDeps): Driver {
+  let latest: { readonly inputs: string; readonly scenario: Scenario; usedAtMs?: number } | undefined;
+  return async (update, signal) => {
+    const [cluster] = deps.store.view().clusters.all();
+    if (cluster?.spec.rebootWindow === undefined && cluster?.maintenance?.reboot === undefined) return;
+    const missing = await update((run) => {
+      const { tx } = run;
+      const nodeIds: string[] = [];
+      const scenarioOf = (nodeId: string): Scenario | undefined => {
+        if (latest?.inputs === inputsOf(tx, nodeId)) {
+          latest.usedAtMs ??= tx.atMs;
+          if (tx.atMs - latest.usedAtMs < PREDICTION_AGE_MAX_MS) return latest.scenario;
+        }
+        nodeIds.push(nodeId);
+        return undefined;
+      };
+      const maintenance = maintenanceOf(tx);
+      if (maintenance?.reboot !== undefined && isMaintenanceActive(maintenance))
+        advanceReboot({ ...deps, ...run, scenarioOf });
+      else if (rebootingNodeId(tx) === "") startScheduled(tx, deps);
+      else releaseNode(tx);
+      if (latest?.usedAtMs === undefined) latest = undefined;
+      return nodeIds;
+    });
+    for (const nodeId of missing)
+      latest = { inputs: inputsOf(deps.store.view(), nodeId), scenario: await deps.predict([nodeId], signal) };
+  };
+}
+
+function inputsOf(tx: ReadTx, nodeId: string): string {
+  const nodes = tx.nodes.all().map(({ id, spec, status }) => [id, spec, status.state]);
+  const serviceIds = new Set(tx.tasks.byNode(nodeId).flatMap((task) => (isServing(task) ? task.serviceId : [])));
+  const tasks = [...serviceIds].flatMap((id) => tx.tasks.byService(id).filter(isServing));
+  return JSON.stringify([nodeId, nodes, tasks.map(({ id }) => id).sort()]);
+}

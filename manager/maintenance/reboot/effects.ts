@@ -1,0 +1,65 @@
+// What a node's reboot would do: the prediction for its sudden loss, less what switches and the shutdown hand over.
+
+import type { RebootEffect } from "../../../proto/gen/maintenance.ts";
+import { type Impact, Impact_Outcome, type Scenario } from "../../../proto/gen/whatif.ts";
+import { nodeName } from "../../../proto/model/node.ts";
+import type { NormalizedNode, NormalizedService } from "../../../proto/model/objects.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
+import { isServing } from "../../../proto/model/task/state.ts";
+import { volumesText } from "../../../proto/model/volume/move.ts";
+import { canMoveBeforeShutdown } from "../../orchestrator/host-shutdown.ts";
+import { partnersOf } from "../../placement/followers.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { copyOn } from "../../volumes/copies.ts";
+import { servicesOf } from "../../volumes/moves/group.ts";
+import { mountedBy } from "../../../proto/model/volume/storage.ts";
+import { switchesOn } from "./switches.ts";
+
+export type Predict = (nodeIds: readonly string[], signal: AbortSignal) => Promise<Scenario>;
+
+const CLUSTER_KINDS = new Set(["quorum", "routes", "relay"]);
+
+export function effectsOf(tx: ReadTx, node: NormalizedNode, { impacts }: Scenario): readonly RebootEffect[] {
+  const effect = (text: string, downtimeKey = ""): RebootEffect => ({ nodeId: node.id, text, downtimeKey });
+  const switches = switchesOn(tx, node);
+  const pauses = switches.map(({ group, target }) =>
+    effect(
+      `short pause of ${servicesOf(group).join(", ")}, to switch ${volumesText(group.volumes)} to ${nodeName(target)} without loss`,
+    ),
+  );
+  const switched = new Set(switches.flatMap(({ group }) => group.members.map(({ service }) => service.id)));
+  const others = impacts.flatMap((impact) => {
+    const { detail, kind, objectId, outcome } = impact;
+    const key = `${kind}/${objectId}`;
+    if (CLUSTER_KINDS.has(kind)) return effect(`${kind}: ${detail}`, outcome === Impact_Outcome.LOST ? key : "");
+    // A service's own volume impact is about storage that the cluster does not manage, such as a host path.
+    if (kind === "volume" && tx.services.get(objectId) !== undefined) return effect(`${impact.name}: ${detail}`, key);
+    const service = kind === "service" && !switched.has(objectId) ? tx.services.get(objectId) : undefined;
+    const outage = service && outageOf(tx, { impact, node, service });
+    return outage === undefined ? [] : effect(`service ${impact.name}: ${outage}`, key);
+  });
+  return [...pauses, ...others];
+}
+
+function outageOf(
+  tx: ReadTx,
+  {
+    impact,
+    node,
+    service,
+  }: { readonly impact: Impact; readonly node: NormalizedNode; readonly service: NormalizedService },
+): string | undefined {
+  const { tasksAfter, tasksBefore, tasksSurviving } = impact;
+  const { minAvailable = 0 } = service.spec;
+  if (isJob(service.spec) || tasksBefore === 0) return undefined;
+  if (tasksSurviving > 0)
+    return tasksSurviving < minAvailable ? `it falls below its --min-available of ${minAvailable}` : undefined;
+  const linked = new Set([service, ...partnersOf(tx, service)].map(({ id }) => id));
+  const tasks = tx.tasks.byNode(node.id).filter((task) => linked.has(task.serviceId) && isServing(task));
+  // The prediction follows the policy `empty`, which a reboot suspends.
+  const volume = tasks.flatMap(mountedBy).find((name) => !copyOn(tx, node, name).shared);
+  if (volume !== undefined) return `volume ${volume} has no replica that can take over`;
+  if (tasksAfter < Math.max(1, minAvailable)) return "no other node can take over";
+  const overlaps = linked.size === 1 && tasks.length > 0 && tasks.every((task) => canMoveBeforeShutdown(task, service));
+  return overlaps ? undefined : "it stops before it starts on another node";
+}
