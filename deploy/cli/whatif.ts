@@ -7,7 +7,7 @@ import { table } from "../client/describe/table.ts";
 import { impactSubject, outcomeName } from "../client/describe/whatif.ts";
 import { type Context, print } from "./context.ts";
 import { type Row, printList } from "./format/list.ts";
-import { FORMAT_HELP } from "./options.ts";
+import { FORMAT_HELP, collect } from "./options.ts";
 
 interface Options {
   readonly down?: readonly string[];
@@ -18,7 +18,7 @@ interface Options {
 export function addWhatIf(command: Command, context: Context): void {
   command
     .description("Predict what happens if nodes fail")
-    .option("--down <node...>", "Nodes that fail together, by name or constraint")
+    .option("--down <list>", "Node that fails, or a constraint that selects nodes", collect)
     .option("--each", "Try each node and each zone on its own")
     .option("--format <format>", FORMAT_HELP)
     .action(async ({ down = [], each = false, format = "table" }: Options) => {

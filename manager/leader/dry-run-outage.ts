@@ -2,11 +2,12 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { isDown } from "../../proto/model/node.ts";
-import type { NormalizedTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { disconnectDeadline } from "../../proto/model/service/disconnect.ts";
+import { isRollback } from "../../proto/model/service/update-plan.ts";
 import { isServing } from "../../proto/model/task/state.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { type DryRunOptions, Simulation, isUpdating } from "./dry-run.ts";
+import { type DryRunOptions, HORIZON_MS, Simulation, isUpdating } from "./dry-run.ts";
 
 /** They replace no lost task, and their timers would use up the rounds before a long delay has passed. */
 const SKIPPED_PASSES = ["jobs", "autoscale", "replicas", "stacks", "prune", "certificates", "alerts", "announce"];
@@ -17,7 +18,10 @@ export async function simulateOutage(
   canStart: (task: NormalizedTask) => boolean,
   signal: AbortSignal,
 ): Promise<ReadTx> {
-  const simulation = new Simulation(options, new Set(options.view.services.all().map(({ id }) => id)), {
+  const services = options.view.services.all().map(withHeldUpdate);
+  const value = { ...options.view.services, all: () => services };
+  const view = Object.create(options.view, { services: { value } }) as ReadTx;
+  const simulation = new Simulation({ ...options, view }, new Set(services.map(({ id }) => id)), {
     skippedPasses: SKIPPED_PASSES,
     isSilent: (nodeId) => isDown(options.view.nodes.get(nodeId)),
     canStart,
@@ -28,7 +32,12 @@ export async function simulateOutage(
   return simulation.view;
 }
 
-/** An update may take hours, so it is followed only while it keeps a task from running. */
+/** An update ends with its current batch. The others would take several rounds each, in every scenario. */
+function withHeldUpdate(service: NormalizedService): NormalizedService {
+  const key = isRollback(service.updateStatus) ? "rollback" : "update";
+  return { ...service, spec: { ...service.spec, [key]: { ...service.spec[key], delayMs: 2 * HORIZON_MS } } };
+}
+
 function awaitsTimer(view: ReadTx, task: NormalizedTask, now: UnixMs): boolean {
   const [service, node] = [view.services.get(task.serviceId), view.nodes.get(task.nodeId)];
   if (service === undefined) return false;

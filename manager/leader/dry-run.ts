@@ -45,6 +45,8 @@ interface Faults {
 const BATCH_SIZE = 2_000;
 /** Limit on simulation rounds. A service that has not converged by then is reported as it is. */
 const ROUNDS_MAX = 2_000;
+/** Timers that are more than ten years away never fire. */
+export const HORIZON_MS: number = 3_650 * 86_400_000;
 
 /** Returns the desired tasks after `service` replaces the stored one, with all updates done at once. */
 export async function simulateService(
@@ -200,7 +202,7 @@ export class Simulation {
       const { changed, next } = this.#transact((tx) => this.#runner.run(tx, this.#now));
       const stepped = this.#transact((tx) => this.#step(tx) || finishMoveJobs(tx, this.#faults?.isSilent));
       if (!changed && !stepped && (next === null || next > this.#now)) {
-        if (next === null || !this.#isInProgress()) break;
+        if (next === null || next - this.#now > HORIZON_MS || !this.#isInProgress()) break;
         this.#now = next;
       }
       await this.#options.clock.sleep(0, signal);

@@ -3,7 +3,7 @@
 import type { ActionStreams, ActionViews } from "./actions.ts";
 import type { AlertViews } from "./alerts.ts";
 import type { AuditStreams } from "./audit.ts";
-import type { NodeViews } from "./nodes.ts";
+import type { NodeStreams, NodeViews } from "./nodes.ts";
 import type { OverviewViews } from "./overview.ts";
 import type { PermissionViews } from "./permissions.ts";
 import type { ResourceStreams, ResourceViews } from "./resources.ts";
@@ -37,6 +37,7 @@ export type Views = ActionViews &
 
 export type Streams = ActionStreams &
   AuditStreams &
+  NodeStreams &
   ResourceStreams &
   StackFileStreams &
   TaskStreams &

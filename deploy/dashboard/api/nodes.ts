@@ -1,6 +1,6 @@
 // The views of the node pages.
 
-import type { AttentionItem, NoParams, Status, TaskRow, View } from "./common.ts";
+import type { AttentionItem, NoParams, Status, Stream, TaskRow, View } from "./common.ts";
 
 export interface NodeRow {
   readonly id: string;
@@ -73,6 +73,21 @@ export function roleText({ id, role }: NodeRow, health: NodeHealth | "unknown" |
 export interface NodeVolumes {
   readonly volumes: readonly { readonly name: string; readonly status: string; readonly users: readonly string[] }[];
   readonly omitted: number;
+}
+
+export interface NodeFailure {
+  /** The worst first. */
+  readonly impacts: readonly {
+    readonly status: Status;
+    readonly subject: string;
+    readonly detail: string;
+    readonly remedy: string;
+  }[];
+  readonly omitted: number;
+}
+
+export interface NodeStreams {
+  readonly nodeFailure: Stream<{ readonly id: string }, NodeFailure>;
 }
 
 export interface NodeViews {

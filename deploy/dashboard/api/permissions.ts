@@ -3,7 +3,7 @@
 import type { Action } from "./actions.ts";
 import type { NoParams, View } from "./common.ts";
 
-export type Need = Action["kind"] | "exec" | "logs" | "networkDoctor";
+export type Need = Action["kind"] | "exec" | "logs" | "networkDoctor" | "whatIf";
 
 export interface Permissions {
   /** The reason for each need that the role lacks. */

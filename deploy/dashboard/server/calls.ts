@@ -8,6 +8,7 @@ import { AUDIT_STREAMS } from "./views/audit.ts";
 import { NODE_VIEWS } from "./views/nodes.ts";
 import { OVERVIEW_VIEWS } from "./views/overview.ts";
 import { PERMISSION_VIEWS } from "./views/permissions.ts";
+import { nodeFailure } from "./views/nodes/whatif.ts";
 import { RESOURCE_STREAMS, RESOURCE_VIEWS } from "./views/resources.ts";
 import { ROUTE_VIEWS } from "./views/routes.ts";
 import { SERVICE_VIEWS } from "./views/services.ts";
@@ -42,6 +43,7 @@ export const STREAMS: StreamHandlers<Streams> = {
   ...ACTION_STREAMS,
   ...AUDIT_STREAMS,
   ...RESOURCE_STREAMS,
+  nodeFailure,
   ...STACK_FILE_STREAMS,
   ...TASK_STREAMS,
   ...TIMELINE_STREAMS,

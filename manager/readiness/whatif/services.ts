@@ -27,18 +27,22 @@ interface Cause {
 
 export function serviceImpacts(outage: Outage, service: NormalizedService): readonly Impact[] {
   const running = runningTasks(outage.before, service.id);
-  if (running.length === 0) return scheduleImpacts(outage, service);
   const tasksBefore = running.length;
   const tasksSurviving = runningTasks(outage.cut, service.id).length;
   const tasksAfter = runningTasks(outage.after, service.id).length;
   const expected = outage.hasQuorum ? runningTasks(outage.baseline, service.id).length : tasksBefore;
-  if (tasksSurviving === tasksBefore && tasksAfter >= Math.min(expected, tasksBefore)) return [];
+  // A service that is between two tasks, as in a move or a restart, has none to lose but may not come back.
+  if (tasksSurviving === tasksBefore && tasksAfter >= Math.min(expected, tasksBefore || 1))
+    return scheduleImpacts(outage, service);
   const subject = { objectId: service.id, name: service.spec.name };
   const counts = { ...subject, kind: "service", tasksBefore, tasksSurviving, tasksAfter };
   if (tasksAfter > 0 && tasksAfter >= expected) return [{ ...counts, ...recovery(outage, running) }];
   const { detail, remedy, lacksRoom } = causeOf(outage, service);
   const outcome = tasksAfter === 0 ? LOST : DEGRADED;
-  const left = `${tasksAfter} of ${count(Math.max(expected, tasksBefore), "task")} ${plural(tasksAfter, "runs", "run")}`;
+  const left =
+    tasksAfter === 0
+      ? "no task runs"
+      : `${tasksAfter} of ${count(Math.max(expected, tasksBefore), "task")} ${plural(tasksAfter, "runs", "run")}`;
   const impact = { ...counts, outcome, detail: `${left}: ${detail}`, remedy };
   if (lacksRoom !== true) return [impact];
   const room = `the other nodes have no room for the reservations of ${count(expected - tasksAfter, "task")}`;

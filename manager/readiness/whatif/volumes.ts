@@ -3,6 +3,7 @@
 import { humanDuration } from "../../../proto/base/units.ts";
 import { Impact, Impact_Outcome } from "../../../proto/gen/whatif.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { isMoveActive } from "../../../proto/model/volume/move.ts";
 import { isPrimary, isReplica, replicaAgeMs } from "../../../proto/model/volume/replica-health.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { lastBackupOf } from "../../volumes/backups/last-backup.ts";
@@ -61,6 +62,7 @@ function dataImpacts(
   const subject = { kind: "volume", objectId: copy.id, name: copy.name };
   const host = hostOf(cut, copy);
   const startsEmpty = writers.some((task) => isServing(task) && emptiedVolumes(outage, task).includes(copy.name));
+  if (!startsEmpty && returnsToSource(outage, copy)) return [];
   const effect = startsEmpty ? "data loss: a task starts without its data; " : "";
   const hasOthers = cut.volumes.byName(copy.name).some((each) => each.hasData && whyLost(cut, each) === undefined);
   if (!isHome(copy) && writers.some(({ slot }) => slot === 0 || hasOthers))
@@ -79,6 +81,15 @@ function dataImpacts(
   const remedy = `${prevention}${hasQuorum ? "after the failure" : "once there is a quorum"}, ${adviceFor(cut, copy, { startsEmpty })}`;
   const detail = `${effect}it is on ${host}; ${whatRemains(outage, copy)}`;
   return [Impact.create({ ...subject, outcome: LOST, detail, remedy })];
+}
+
+/** Whether the copy is the target of a move that the leader undoes. */
+function returnsToSource({ after, before }: Outage, { name, nodeId }: NormalizedVolumeCopy): boolean {
+  return before.volumeMoves
+    .all()
+    .filter((move) => isMoveActive(move) && move.targetNodeId === nodeId && move.volumes.includes(name))
+    .flatMap(({ sourceNodeId }) => after.volumes.get(copyId({ name, nodeId: sourceNodeId })) ?? [])
+    .some((source) => isHome(source) && whyLost(after, source) === undefined);
 }
 
 function whatRemains({ cut, now }: Outage, home: NormalizedVolumeCopy): string {

@@ -14,7 +14,7 @@ import type { ViewHandlers } from "../handlers.ts";
 
 const NEEDS = [
   ...Object.entries(HANDLERS).map(([kind, { writes }]) => [kind, writes] as const),
-  ...(["exec", "logs", "networkDoctor"] as const).map((call) => [call, [call]] as const),
+  ...(["exec", "logs", "networkDoctor", "whatIf"] as const).map((call) => [call, [call]] as const),
 ];
 
 export const PERMISSION_VIEWS: ViewHandlers<PermissionViews> = {

@@ -8,8 +8,13 @@ import { type Clock, systemClock } from "../../../../proto/base/clock.ts";
 import { StatsMessage } from "../../../../proto/gen/figures.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { CronSchedule, DisconnectPolicy_Action, Mount_Type, VolumePolicy } from "../../../../proto/gen/specs.ts";
+import { TunnelSupport, TunnelSupport_Implementation } from "../../../../proto/gen/tunnel.ts";
+import { BackupState } from "../../../../proto/gen/backups.ts";
+import { withMeta } from "../../../../proto/model/service/stack.ts";
+import { Impact_Outcome } from "../../../../proto/gen/whatif.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { EpochCluster, replicated } from "../../../support/clusters/epoch-cluster.ts";
+import { MoveCluster } from "../../../support/clusters/move-cluster.ts";
 import { JOB, NFS, VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
 import { whatIfDeps } from "../../../support/clusters/whatif.ts";
 
@@ -134,6 +139,32 @@ test("a slow update does not look like an outage", async () => {
   await check(cluster, "b", [/^recovers service web 6>4>6: 2 of 6 tasks restart elsewhere\./]);
 });
 
+test("the rest of an update is not simulated", async (t) => {
+  const cluster = new VolumeCluster();
+  cluster.start("web", [], { replicas: 30 });
+  cluster.forceUpdate("web");
+  const { clock } = whatIfDeps(cluster);
+  const rounds = t.mock.method(clock, "sleep");
+  await check(cluster, "b", [/^recovers service web 30>20>30/], { clock });
+  assert.ok(rounds.mock.callCount() < 30);
+});
+
+test("at every step of a volume move, the loss of either node is predicted", async () => {
+  for (const id of "ab")
+    for (let steps = 0, isOver = false; !isOver; steps += 1) {
+      const cluster = new MoveCluster();
+      cluster.start("db", [local("data")]);
+      cluster.move("data", "b");
+      for (let step = 0; step < steps; step += 1) isOver = !cluster.run() && !cluster.step();
+      const { impacts } = await predict(whatIfDeps(cluster), [id], signal);
+      cluster.lose(id);
+      cluster.settle();
+      const runs = cluster.running("db").some(({ nodeId }) => nodeId !== id);
+      const lost = impacts.filter(({ outcome }) => outcome === Impact_Outcome.LOST).map(({ name }) => name);
+      assert.deepEqual(lost, runs ? [] : ["db", "data"], `${id} after ${steps} steps`);
+    }
+});
+
 test("after a failed update, the prediction counts only tasks that can start", async () => {
   const cluster = new VolumeCluster();
   cluster.start("web", [], { replicas: 3 });
@@ -196,6 +227,44 @@ test("a task does not start without its image", async () => {
   };
   await check(cluster, "a", [/^recovers/], { images });
   await check(cluster, "ab", [/^lost service web 1>0>0/, /^lost image db:1/], { images });
+});
+
+test("without a replica, the last backup remains", async () => {
+  const cluster = new VolumeCluster();
+  cluster.start("db", [local("data")]);
+  const backup = {
+    id: "backup",
+    volume: "data",
+    destinationId: "disk",
+    snapshotId: "1",
+    succeededAtMs: cluster.nowMs - 3 * 3_600_000,
+  };
+  cluster.commit((tx) => tx.backupStates.create(withMeta(BackupState.create(backup))));
+  await check(cluster, "a", [/^lost service db/, /last backup is 3 hours old.*volume restore data/]);
+});
+
+test("the relay moves only to a designated node, and only with a quorum", async () => {
+  const cluster = new VolumeCluster();
+  for (const each of cluster.view.clusters.all())
+    cluster.commit((tx) => tx.clusters.update({ ...each, spec: { ...each.spec, encryptDataPath: true } }));
+  for (const id of "xy") {
+    cluster.addNode(id);
+    cluster.moveBehindNat(id);
+  }
+  for (const id of "abcxy")
+    cluster.changeNode(id, ({ description, spec, ...node }) => {
+      const tunnel = TunnelSupport.create({
+        ...description.tunnel,
+        implementation: TunnelSupport_Implementation.KERNEL,
+        publicKey: id,
+      });
+      return { ...node, spec: { ...spec, relay: id < "c" }, description: { ...description, tunnel } };
+    });
+  const relay = { isRelay: (id: string) => id === "b" };
+  await check(cluster, "a", [], relay);
+  await check(cluster, "b", [/^recovers relay.*host-a takes over/], relay);
+  await check(cluster, "ab", [/^lost relay.*host-x, host-y/], relay);
+  await check(cluster, "bc", [/^lost quorum/, /^lost relay/], { ...relay, ...managers() });
 });
 
 test("routes are lost with their last router", async () => {

@@ -11,6 +11,7 @@ import { Page } from "../../ui/layout.tsx";
 import { Loaded } from "../../ui/states.tsx";
 import { Notice } from "../../ui/status.tsx";
 import { Time } from "../../ui/time.tsx";
+import { FailureCard } from "./failure-card.tsx";
 import { CapacityCard, DetailsCard, TasksCard, VolumesCard } from "./node-cards.tsx";
 import { NodeBadges, useNodeHealth, withHealth } from "./node-state.tsx";
 
@@ -38,6 +39,7 @@ export function NodePage({ id }: { readonly id: string }): VNode {
               </div>
             </div>
             <TasksCard node={value} />
+            {!isPast && <FailureCard key={value.id} id={value.id} />}
             <h2>Usage</h2>
             <UsageCharts node={value.id} />
           </>
