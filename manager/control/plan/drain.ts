@@ -2,15 +2,18 @@
 
 import type { PlanDrainRequest, PlanServiceResponse } from "../../../proto/gen/control.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { Impact_Outcome } from "../../../proto/gen/whatif.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
 import { DRAINED_NODES_MAX } from "../../../proto/model/service/move-plan.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { quorumImpact } from "../../readiness/whatif/quorum.ts";
 import { slotKey } from "../../store/slot-name.ts";
 import type { Store } from "../../store/store.ts";
 import { drainWarnings } from "../../volumes/warnings.ts";
+import type { MemberInfo } from "../nodes/members.ts";
 import { findNode } from "../nodes/nodes.ts";
 import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
 import { strandedWarnings } from "../nodes/stranded.ts";
@@ -28,6 +31,7 @@ export interface DrainOutcome {
 
 export interface PlanDrainDeps extends NodeQueryDeps {
   readonly store: Store;
+  readonly members: () => readonly MemberInfo[];
   /** Simulates storing these nodes. */
   readonly playOutDrain?: (nodes: readonly NormalizedNode[], signal: AbortSignal) => Promise<DrainOutcome>;
 }
@@ -57,6 +61,7 @@ export async function planDrain(
     warnings.push(...strandedWarnings(view, new Map(drained.map((node) => [node.id, node])), deps.clock.now()));
   if (warningsOnly || playOutDrain === undefined)
     return { differences: [], tasks: [], warnings, ...(moveVolumes && { moves: { volumes: [] } }) };
+  warnings.unshift(...quorumWarnings(deps.members(), nodes));
   const present = nodes
     .flatMap(({ id }) => view.tasks.byNode(id))
     .filter(
@@ -73,4 +78,16 @@ export async function planDrain(
   const moves = planDrainMoves(view, nodes, outcome.moves);
   const volumes = await plannedVolumes(deps, moves, signal);
   return { differences, tasks, warnings, moves: { volumes } };
+}
+
+/** A drained manager still votes, but a drain usually precedes a shutdown. */
+function quorumWarnings(members: readonly MemberInfo[], nodes: readonly NormalizedNode[]): readonly string[] {
+  const managers = nodes.filter(({ id }) => members.some(({ nodeId }) => nodeId === id));
+  const impact = quorumImpact(
+    members,
+    managers.map(({ id }) => id),
+  );
+  if (impact === undefined) return [];
+  const effect = impact.outcome === Impact_Outcome.LOST ? "loses" : "keeps";
+  return [`if you also stop ${managers.map(nodeName).join(", ")}, the cluster ${effect} its quorum: ${impact.detail}`];
 }

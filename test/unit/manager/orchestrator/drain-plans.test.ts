@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createControl } from "../../../../manager/control/create-control.ts";
+import type { MemberInfo } from "../../../../manager/control/nodes/members.ts";
 import { emptyInput } from "../../../../manager/control/nodes/query-nodes.ts";
 import { simulateDrain } from "../../../../manager/leader/dry-run.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
@@ -91,20 +92,24 @@ function clusterOf({ shapes, late }: { shapes: readonly Shape[]; late: readonly 
 }
 
 /** The cluster settles after each call. */
-async function run(cluster: MoveCluster, words: readonly string[]): Promise<string> {
+async function run(
+  cluster: MoveCluster,
+  words: readonly string[],
+  members: readonly MemberInfo[] = [],
+): Promise<string> {
   const clock = { ...systemClock, now: () => cluster.nowMs, sleep: () => Promise.resolve() };
   const deps = { clock, random: seededRandom(cluster.view.version), logger: silentLogger };
   const control = createControl({
     ...deps,
     store: cluster.store,
-    members: () => [],
+    members: () => members,
     playOutDrain: (nodes, signal) => simulateDrain({ ...deps, view: cluster.view }, nodes, signal),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: emptyInput },
   });
   const { code, err, out } = await runCommand(words, { control: clientOf(control, () => cluster.settle()) });
   assert.equal(code, 0, err);
-  return out;
+  return err + out;
 }
 
 function hostsOf({ view }: MoveCluster): Map<string, string> {
@@ -282,4 +287,20 @@ test("a task is not evicted from a drained node to which its volume's move would
   for (const id of ["a", "b", "c"]) cluster.setAvailability(id, DRAIN);
   for (let round = 0; round < 5; round += 1) cluster.run();
   assert.deepEqual(cluster.wanted("s"), before);
+});
+
+test("a plan that includes managers says what stopping them would do to the quorum", async () => {
+  const cluster = new MoveCluster();
+  const drain = (words: string, unreachable = ""): Promise<string> => {
+    const voter = { addr: "", isLeader: false, isLearner: false };
+    const members = ["a", "b", "x"].map((nodeId) => ({ ...voter, nodeId, isReachable: nodeId !== unreachable }));
+    return run(cluster, `node drain ${words}`.split(" "), members);
+  };
+  assert.match(
+    await drain("--plan --force a b c"),
+    /stop host-a, host-b, the cluster loses its quorum: 1 of 3 managers/,
+  );
+  assert.match(await drain("--plan --move-volumes a"), /stop host-a, the cluster keeps its quorum: 2 of 3 managers/);
+  assert.match(await drain("--plan a", "b"), /loses its quorum: 1 of 3 managers/);
+  for (const words of ["--plan c", "a b"]) assert.doesNotMatch(await drain(words), /quorum/);
 });
