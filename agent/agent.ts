@@ -89,6 +89,8 @@ export interface AgentOptions {
   readonly api?: ServeApi | undefined;
   /** Serves `cp` and `port-forward`. */
   readonly enter?: TaskSupervisor["stream"];
+  /** Checks the host for `doctor --cluster`. */
+  readonly doctor?: (signal: AbortSignal) => ReturnType<TaskSupervisor["stream"]>;
   /** Receives the cluster's registry credentials. */
   readonly logins?: Pick<ClusterCredentials, "take">;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
@@ -144,8 +146,8 @@ export class Agent {
     const journal = new Journal({ dir: join(options.dir, "journal"), logger });
     const probe: ServeProbe | undefined = networks?.probe?.bind(networks);
     const receiveImage = options.images?.receive.bind(options.images);
-    const { api, enter, stats } = options;
-    const serves = { probe, receiveImage, api, enter, stats, volumes: options.volumes?.serve };
+    const { api, doctor, enter, stats } = options;
+    const serves = { probe, receiveImage, api, doctor, enter, stats, volumes: options.volumes?.serve };
     this.#worker = new TaskSupervisor({
       executor,
       journal,

@@ -53,6 +53,7 @@ export async function* serveStream(
     case "capsules":
     case "figures":
     case "volumes":
+    case "doctor":
     case "probe":
     case "run":
     case "image":

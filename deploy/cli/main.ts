@@ -104,7 +104,9 @@ async function run(words: readonly string[], signal: AbortSignal): Promise<void>
     const path = pathOf(line.command);
     // This overwrites the arguments in the process list, which every user of the host can read.
     if (SECRET_ARGUMENTS.has(path)) process.title = path;
-    const name = path.replace(/^tsswarm /, "");
+    // Unlike plain `doctor`, it works through any context.
+    const isClusterCheck = path === "tsswarm doctor" && line.argv.includes("--cluster");
+    const name = isClusterCheck ? "doctor --cluster" : path.replace(/^tsswarm /, "");
     await prepare(name);
     await program.parseAsync(line.argv, { from: "user" }).catch(async (error: unknown) => {
       if (!hasReason(error, "role-required")) throw error;

@@ -191,7 +191,7 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
   },
   {
     name: "doctor",
-    description: "Check that this host can run containers",
+    description: "Check that this host can run containers, or list the cluster's risks",
     load: async () => (await import("./doctor/doctor.ts")).addDoctor,
   },
   {

@@ -60,6 +60,13 @@ export class Alerts {
     return this.#sender.run(storedOutbox(this.#options.store), signal);
   }
 
+  /** Makes one unsigned request. Returns its error, which is empty on success. */
+  async heartbeat(endpoint: Pick<Webhook, "caPem" | "url">, signal: AbortSignal): Promise<string> {
+    const { clock, store } = this.#options;
+    const body = messageBody(store.view(), { event: "heartbeat", status: "firing", alerts: [], atMs: clock.now() });
+    return (await this.#sender.attempt({ ...endpoint, secret: "" }, { id: "", body }, signal)).error;
+  }
+
   /** Makes one delivery attempt, ahead of any queued messages. */
   async test(webhook: Webhook, signal: AbortSignal): Promise<TestWebhookResponse> {
     const { clock, random, store } = this.#options;

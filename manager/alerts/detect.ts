@@ -34,6 +34,7 @@ import { certificateTrouble, nextTrouble } from "../certificates/health.ts";
 import { deploymentOf } from "../control/stack/deployments.ts";
 import { maintenanceFailed, maintenanceRunning } from "../maintenance/alerts.ts";
 import { imageOutdated } from "../images/outdated/findings.ts";
+import { riskFound, storedCheck } from "../readiness/stored.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -49,7 +50,16 @@ const VOLUMES_NAMED_MAX = 5;
 export interface Check {
   readonly event: AlertEvent;
   /** Stacks and volumes are identified by name. */
-  readonly objectType: "cluster" | "node" | "service" | "stack" | "certificate" | "destination" | "backup" | "volume";
+  readonly objectType:
+    | "cluster"
+    | "node"
+    | "service"
+    | "stack"
+    | "certificate"
+    | "destination"
+    | "backup"
+    | "volume"
+    | "risk";
   readonly find: (view: ReadTx, id: string, now: UnixMs) => Finding;
   /** How often to recheck a condition that can clear with time alone. */
   readonly everyMs?: number;
@@ -65,6 +75,7 @@ export const CHECKS: readonly Check[] = [
   { event: "maintenance", objectType: "cluster", find: maintenanceRunning },
   { event: "maintenance-failed", objectType: "cluster", find: maintenanceFailed, everyMs: 600_000 },
   { event: "image-outdated", objectType: "service", find: imageOutdated },
+  { event: "risk", objectType: "risk", find: riskFound },
   {
     event: "crash-loop",
     objectType: "service",
@@ -163,6 +174,7 @@ export function allSubjects(view: ReadTx): Readonly<Record<Check["objectType"], 
   return {
     cluster: ids(view.clusters.all()),
     node: ids(view.nodes.all()),
+    risk: ids(storedCheck(view).risks),
     service: ids(view.services.all()),
     certificate: ids(view.certificates.all()),
     destination: ids(view.backupDestinations.all()),
@@ -190,6 +202,7 @@ export function affectedObjects({ kind, object, old }: StoreEvent): readonly Sub
   }
   if (kind === "imageCheck")
     return [...object.images, ...(old?.images ?? [])].map(({ serviceId }) => ({ type: "service", id: serviceId }));
+  if (kind === "clusterCheck") return [...object.risks, ...(old?.risks ?? [])].map(({ id }) => ({ type: "risk", id }));
   if (kind === "backupDestination") return [{ type: "destination", id: object.id }];
   if (kind === "deployment") return [{ type: "stack", id: object.stack }];
   if (kind === "task") return suggestsCrashLoop(object) ? [{ type: "service", id: object.serviceId }] : [];

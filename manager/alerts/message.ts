@@ -30,6 +30,7 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
   memory: { firing: "is nearly out of memory", resolved: "is no longer low on memory" },
   "volume-full": { firing: "is nearly full", resolved: "is no longer nearly full" },
   "image-outdated": { firing: "has an outdated image", resolved: "is no longer reported as outdated" },
+  risk: { firing: "was found", resolved: "is gone or accepted" },
   "update-failed": { firing: "failed to update", resolved: "no longer has a failed update" },
   certificate: { firing: "needs attention", resolved: "no longer needs attention" },
   "backup-damaged": { firing: "did not pass its check", resolved: "no longer has a failed check" },

@@ -77,11 +77,16 @@ export class Sender {
     for (const pause of this.#pauses) if (pause.webhookId === webhookId) pause.end();
   }
 
-  async attempt({ caPem, secret, url }: Webhook, message: Message, signal: AbortSignal): Promise<Attempt> {
+  async attempt(
+    { caPem, secret, url }: Pick<Webhook, "caPem" | "secret" | "url">,
+    message: Message,
+    signal: AbortSignal,
+  ): Promise<Attempt> {
     const { clock, post } = this.#options;
     if (url === "") return { result: "dropped", error: URL_LOST };
     const delivery = formatForReceiver({ url, body: message.body });
-    const request = { ...delivery, caPem, headers: signedHeaders({ ...message, ...delivery }, secret, clock.now()) };
+    const headers = secret === "" ? {} : signedHeaders({ ...message, ...delivery }, secret, clock.now());
+    const request = { ...delivery, caPem, headers };
     try {
       const deadline = { clock, ms: TIMEOUT_MS, what: "the request", parent: signal };
       const { status, retryAfterMs = 0 } = await withDeadline(deadline, (stop) => abortable(post(request, stop), stop));

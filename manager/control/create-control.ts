@@ -92,7 +92,7 @@ export interface ControlDeps
   readonly whatIf?: ClusterControl["whatIf"];
   readonly startReboot?: ClusterControl["startReboot"];
   readonly beforeDemotion?: BeforeDemotion;
-  readonly readiness?: Pick<ClusterControl, "checkCluster" | "acceptRisk">;
+  readonly readiness?: Pick<ClusterControl, "checkCluster" | "acceptRisk" | "setMonitoring">;
   /** Absent if no node reports its images. */
   readonly replicateFiles?: (request: ReplicateFilesRequest, signal: AbortSignal) => Promise<boolean>;
   /** This node's connection to the cluster's Redis. */
@@ -149,6 +149,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     listAlerts: (request, context) => defined(deps.checks, "the checks").listAlerts(request, context),
     checkCluster: (request, context) => defined(deps.readiness, "readiness").checkCluster(request, context),
     acceptRisk: (request, context) => defined(deps.readiness, "readiness").acceptRisk(request, context),
+    setMonitoring: (request, context) => defined(deps.readiness, "readiness").setMonitoring(request, context),
     setWebhook: (request, context) => setWebhook(deps, request, context),
     listWebhooks: asHandler((_request, context) => listWebhooks(store.view(), context)),
     testWebhook: ({ ref }, { signal }) => testWebhook(deps, ref, signal),

@@ -84,7 +84,12 @@ export async function testWebhook(
   signal: AbortSignal,
 ): Promise<TestWebhookResponse> {
   if (alerts === undefined) throw preconditionError("this manager does not send alerts");
-  return await alerts.test(findWebhook(store.view(), ref), signal);
+  const webhook = findWebhook(store.view(), ref);
+  const result = await alerts.test(webhook, signal);
+  // Otherwise the error of a dropped message would last until the next alert.
+  if (result.error === "" && webhook.error !== "")
+    await store.update((tx) => tx.webhooks.update({ ...findWebhook(tx, webhook.id), error: "" }));
+  return result;
 }
 
 /** Finds a webhook by ID, full URL or origin. */

@@ -221,6 +221,11 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     facts: { state: resolved ? "resolved" : announced ? "firing" : "pending" },
   }),
   imageCheck: () => ({ type: "image_check", about: {} }),
+  clusterCheck: ({ accepted, daily, heartbeatError, heartbeatOrigin, risks }) => ({
+    type: "cluster_check",
+    about: { reason: heartbeatError },
+    facts: { daily: String(daily), heartbeat: heartbeatOrigin, risks: risks.length, accepted: accepted.length },
+  }),
   webhookMessage: ({ webhookId }, find) => ({ type: "delivery", about: { name: find("webhook", webhookId)?.origin } }),
   registryCredential: ({ spec }) => ({ type: "login", about: { name: spec.registry } }),
 };

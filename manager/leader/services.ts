@@ -61,7 +61,11 @@ import { type Probe, membershipHandlers } from "../membership/handlers.ts";
 import { StatsRequest } from "../../proto/gen/figures.ts";
 import { stats } from "../control/stats/stats.ts";
 import { handleWhatIf } from "../readiness/whatif/handler.ts";
-import { type WhatIfDeps, predict } from "../readiness/whatif/predict.ts";
+import { type WhatIfDeps, predict, predictEach } from "../readiness/whatif/predict.ts";
+import type { CheckDeps } from "../readiness/check.ts";
+import { checkClusterDaily } from "../readiness/daily.ts";
+import { readinessHandlers } from "../readiness/handlers.ts";
+import { sendHeartbeats } from "../readiness/heartbeat.ts";
 import { simulateService, simulateDrain } from "./dry-run.ts";
 import { RoleManager } from "../membership/role-manager.ts";
 import type { Store } from "../store/store.ts";
@@ -108,6 +112,7 @@ export class LeaderServices {
   readonly #leader: ReconcileLoop;
   readonly #transfers: TransferDeps;
   readonly #imageChecks: DailyCheckDeps;
+  readonly #clusterChecks: CheckDeps;
   readonly #imageNamer: ImageNamer;
   readonly #imageCopier: ImageCopier;
   readonly #repositoryActivity = new RepositoryActivity();
@@ -184,6 +189,13 @@ export class LeaderServices {
       images: this.imageSources.locations,
       stats: (signal) => stats(this.#transfers, StatsRequest.create({ withServices: true }), { signal }),
     };
+    this.#clusterChecks = {
+      ...this.#transfers,
+      members: whatIf.members,
+      hasSession: (nodeId) => this.dispatcher.hasSession(nodeId),
+      examineNetwork: (signal) => this.control.networkDoctor({}, { caller: { kind: "local" }, signal }),
+      predictEach: (signal) => predictEach(whatIf, signal),
+    };
     this.#imageChecks = { ...options, managerTags: () => this.imageSources.locations.managerTags() };
     this.#runLeases = new RunLeases({ clock, store });
     const beforeDemotion: BeforeDemotion = (nodeId, signal) => awaitFileCopies(this.#transfers, nodeId, signal);
@@ -224,6 +236,7 @@ export class LeaderServices {
       managerTags: () => this.imageSources.locations.managerTags(),
       getQuotaUse,
       checks: checkHandlers({ ...this.#imageChecks, hasSession: (nodeId) => this.dispatcher.hasSession(nodeId) }),
+      readiness: readinessHandlers({ ...this.#clusterChecks, store: signing }),
       verifyImage: options.verifyImage,
       whyImageIsLost,
       userAuthority: new UserAuthority({ clock, random }),
@@ -307,6 +320,8 @@ export class LeaderServices {
       group.spawn((stop) => backups.run(stop));
     }
     if (redis !== undefined) group.spawn((stop) => shipEvents({ redis, history, store, clock, random, logger }, stop));
+    group.spawn((stop) => checkClusterDaily({ ...this.#clusterChecks, logger }, stop));
+    group.spawn((stop) => sendHeartbeats(this.#options, stop));
     group.spawn((stop) => checkImagesDaily(this.#imageChecks, stop));
     group.spawn(async (stop) => this.#options.alerts?.lead(stop));
     try {

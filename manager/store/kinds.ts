@@ -5,6 +5,7 @@ import {
   Attachment,
   Cluster,
   FileVersion,
+  type Meta,
   Network,
   Node,
   RegistryCredential,
@@ -64,9 +65,9 @@ import type { NormalizedStackVersion } from "../../proto/model/service/stack-ver
 import { Deployment, DeploymentStep, StackExpiry } from "../../proto/gen/stacks.ts";
 import { type NormalizedStep, type NormalizedDeployment, withMeta } from "../../proto/model/service/stack.ts";
 import { Alert, ImageCheck, Webhook, WebhookMessage } from "../../proto/gen/alerts.ts";
+import { ClusterCheck } from "../../proto/gen/readiness.ts";
 import type {
   NormalizedAlert,
-  NormalizedImageCheck,
   NormalizedWebhook,
   NormalizedWebhookMessage,
 } from "../../proto/model/monitoring/webhook.ts";
@@ -189,7 +190,8 @@ interface Types {
   readonly ssoProvider: { readonly object: NormalizedSsoProvider; readonly lookups: unknown };
   readonly signIn: { readonly object: NormalizedSignIn; readonly lookups: unknown };
   readonly webhook: { readonly object: NormalizedWebhook; readonly lookups: unknown };
-  readonly imageCheck: { readonly object: NormalizedImageCheck; readonly lookups: unknown };
+  readonly imageCheck: { readonly object: ImageCheck & { readonly meta: Meta }; readonly lookups: unknown };
+  readonly clusterCheck: { readonly object: ClusterCheck & { readonly meta: Meta }; readonly lookups: unknown };
   readonly alert: { readonly object: NormalizedAlert; readonly lookups: { readonly byObject: string } };
   readonly webhookMessage: {
     readonly object: NormalizedWebhookMessage;
@@ -463,6 +465,7 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
     secrets: { url: "never shown", secret: "never shown" },
   },
   imageCheck: { message: ImageCheck, normalize: withMeta, lookups: {}, secrets: {} },
+  clusterCheck: { message: ClusterCheck, normalize: withMeta, lookups: {}, secrets: { heartbeatUrl: "never shown" } },
   alert: { message: Alert, normalize: withMeta, lookups: { byObject: by(({ objectId }) => objectId) }, secrets: {} },
   webhookMessage: {
     message: WebhookMessage,

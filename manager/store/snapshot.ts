@@ -38,6 +38,7 @@ export function* savedObjects(snapshot: Uint8Array): Generator<KindAndObject, vo
 
 function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] {
   if (kind === "webhook") return rows.webhook.all().map((webhook) => ({ ...webhook, url: "", secret: "" }));
+  if (kind === "clusterCheck") return rows.clusterCheck.all().map((check) => ({ ...check, heartbeatUrl: "" }));
   if (kind === "backupDestination")
     return rows.backupDestination.all().map(({ repository, ...rest }) => ({
       ...rest,

@@ -1,6 +1,7 @@
 // Lists the features added to stored objects since the first release. The store checks every write
 // (manager/store/transaction.ts). A test compares this list with the .proto files, so that no new field is missed.
 
+import { CLUSTER_CHECK } from "./monitoring/risk.ts";
 import { MAINTENANCE_FEATURES } from "./maintenance/features.ts";
 import { AUTOLOCK_FEATURES } from "./autolock/features.ts";
 import { CA_FEATURES } from "./ca-rotation.ts";
@@ -430,6 +431,7 @@ export const FEATURES: readonly Feature[] = [
   WEBHOOKS,
   USAGE_ALERTS,
   IMAGE_CHECK,
+  CLUSTER_CHECK,
   JOIN_TOKENS,
   ...CA_FEATURES,
   USERS,

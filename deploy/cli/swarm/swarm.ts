@@ -151,6 +151,10 @@ export function addSwarm(command: Command, context: Context): void {
 
   const update = addAcmeUpdateFlags(addSettings(command.command("update").description("Update the swarm")));
   addSwitch(update, { flag: "--image-check", help: "Check daily for outdated images, and raise an alert for them" });
+  addSwitch(update, {
+    flag: "--cluster-check",
+    help: 'Run "doctor --cluster" daily, and raise an alert for new risks',
+  });
   addRedisFlags(addPoolUpdateFlags(addClusterRouteFlags(update)))
     .option(
       "--task-history-bytes <bytes>",
@@ -169,6 +173,10 @@ export function addSwarm(command: Command, context: Context): void {
     )
     .option("--reboot-window <string>", 'When to reboot nodes that need it, such as "Sun 03:00-05:00", or "none"')
     .option("--reboot-time-zone <string>", "IANA time zone of the reboot window (default UTC)")
+    .option(
+      "--heartbeat-url <url>",
+      'Post to this URL every minute while there is a quorum ("-" reads it from STDIN, "none" removes it)',
+    )
     .option("--webhook-rm <webhook>", "Remove a webhook by ID or URL", collect)
     .action((options: SwarmUpdateOptions) => {
       if (Object.keys(options).length > 0) return updateSwarm(context, options);

@@ -135,7 +135,9 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
       warnAll(context, warnings);
       applied.push(...flags.filter((flag) => flag.startsWith("--redis")));
     }
-    const settings = flags.filter((flag) => !/^--(redis|webhook|acme|dashboard)/.test(flag));
+    const settings = flags.filter(
+      (flag) => !/^--(redis|webhook|heartbeat-url|cluster-check|acme|dashboard)/.test(flag),
+    );
     if (settings.length > 0) await changeSettings(context, others);
     applied.push(...settings);
     await changeAcme(context, acme);
@@ -143,6 +145,8 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
     // After ACME, from which its certificate may come.
     if (dashboardRoute !== undefined) await changeSettings(context, { dashboardRoute });
     applied.push(...flags.filter((flag) => flag.startsWith("--dashboard")));
+    if (webhooks.monitoring !== undefined) await control.setMonitoring(webhooks.monitoring, { signal });
+    applied.push(...flags.filter((flag) => flag === "--heartbeat-url" || flag === "--cluster-check"));
     // Webhook changes print their own results.
     await changeWebhooks(context, webhooks);
   } catch (error) {

@@ -1,11 +1,19 @@
-// The --webhook flags of `swarm init` and `swarm update`. They are read and validated before anything changes.
+// The monitoring flags of `swarm init` and `swarm update`. They are read and validated before anything changes.
 
 import { X509Certificate, randomBytes } from "node:crypto";
 import type { Command } from "commander";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { capitalize } from "../../../proto/base/text.ts";
 import { asUtf8 } from "../../../proto/base/text-file.ts";
 import type { SetWebhookRequest } from "../../../proto/gen/alerts.ts";
-import { ALERT_EVENTS, CA_BYTES_MAX, SECRET_PREFIX, checkWebhook } from "../../../proto/model/monitoring/webhook.ts";
+import type { SetMonitoringRequest } from "../../../proto/gen/readiness.ts";
+import {
+  ALERT_EVENTS,
+  CA_BYTES_MAX,
+  SECRET_PREFIX,
+  checkEndpoint,
+  checkWebhook,
+} from "../../../proto/model/monitoring/webhook.ts";
 import { type Context, print } from "../context.ts";
 import { readContent } from "../secrets/content.ts";
 import { collect } from "../options.ts";
@@ -19,11 +27,14 @@ export interface WebhookOptions {
   readonly webhookSecretFile?: string;
   readonly webhookCa?: string;
   readonly webhookRm?: readonly string[];
+  readonly heartbeatUrl?: string;
+  readonly clusterCheck?: boolean;
 }
 
 export interface WebhookChanges {
   readonly set: readonly SetWebhookRequest[];
   readonly remove: readonly string[];
+  readonly monitoring: SetMonitoringRequest | undefined;
 }
 
 export function addWebhookFlags(command: Command): Command {
@@ -38,15 +49,16 @@ export function addWebhookFlags(command: Command): Command {
       "--webhook-secret-file <file>",
       "Read the webhook's signing secret from a file (default: generate one and show it once)",
     )
-    .option("--webhook-ca <file>", "Trust this private CA certificate for the webhook's server");
+    .option("--webhook-ca <file>", "Trust this private CA certificate for the webhook's or heartbeat's server");
 }
 
 /** Throws InvalidArgument. */
 export async function readWebhooks(context: Context, options: WebhookOptions & RedisOptions): Promise<WebhookChanges> {
   const { webhook: urls = [], webhookCa: caFile, webhookEvents, webhookSecretFile: secretFile } = options;
-  if (urls.length === 0 && (caFile ?? webhookEvents ?? secretFile) !== undefined)
+  const hasUnusedCa = caFile !== undefined && (options.heartbeatUrl ?? "none") === "none";
+  if (urls.length === 0 && (hasUnusedCa || (webhookEvents ?? secretFile) !== undefined))
     throw invalid("--webhook-events, --webhook-secret-file and --webhook-ca need --webhook URL");
-  const readers = [...urls, caFile, secretFile].filter((each) => each === "-").length;
+  const readers = [...urls, caFile, secretFile, options.heartbeatUrl].filter((each) => each === "-").length;
   if (readers + Number(options.redisUrlStdin === true) > 1)
     throw invalid("only one flag can read from STDIN: use a command for each");
   const events = (webhookEvents ?? []).flatMap((list) => list.split(",")).map((event) => event.trim());
@@ -60,7 +72,19 @@ export async function readWebhooks(context: Context, options: WebhookOptions & R
     checkWebhook(request);
     set.push(request);
   }
-  return { set, remove: options.webhookRm ?? [] };
+  return { set, remove: options.webhookRm ?? [], monitoring: await readMonitoring(context, options, caPem) };
+}
+
+async function readMonitoring(
+  context: Context,
+  { clusterCheck: daily, heartbeatUrl }: WebhookOptions,
+  caPem: string,
+): Promise<SetMonitoringRequest | undefined> {
+  if (heartbeatUrl === undefined) return daily === undefined ? undefined : { daily, heartbeatCaPem: "" };
+  if (heartbeatUrl === "none") return { daily, heartbeatUrl: "", heartbeatCaPem: "" };
+  const url = heartbeatUrl === "-" ? await readText(context, "-", { of: "heartbeat", what: "URL" }) : heartbeatUrl;
+  checkEndpoint({ url, caPem }, "heartbeat");
+  return { daily, heartbeatUrl: url, heartbeatCaPem: caPem };
 }
 
 export async function changeWebhooks(context: Context, { remove, set }: WebhookChanges): Promise<void> {
@@ -76,11 +100,15 @@ export async function changeWebhooks(context: Context, { remove, set }: WebhookC
   }
 }
 
-async function readText(context: Context, path: string, { what }: { readonly what: string }): Promise<string> {
+async function readText(
+  context: Context,
+  path: string,
+  { of = "webhook", what }: { readonly of?: string; readonly what: string },
+): Promise<string> {
   if (path === "-" && context.stdin.isTTY === true && what !== "CA")
-    return (await promptLine(context, `Webhook ${what}: `, { isHidden: true })).trim();
-  const bytes = await readContent(context, path, { what: `webhook ${what}`, bytesMax: CA_BYTES_MAX });
-  return linesOf(asUtf8(bytes), `the webhook ${what}`).join("\n").trim();
+    return (await promptLine(context, `${capitalize(of)} ${what}: `, { isHidden: true })).trim();
+  const bytes = await readContent(context, path, { what: `${of} ${what}`, bytesMax: CA_BYTES_MAX });
+  return linesOf(asUtf8(bytes), `the ${of} ${what}`).join("\n").trim();
 }
 
 async function readCa(context: Context, path: string): Promise<string> {

@@ -76,6 +76,12 @@ export class Gate {
         if (target !== undefined) await deps.audit.access(context.caller, { action: "upgrade", target, detail });
         return response;
       },
+      acceptRisk: async (request, context) => {
+        const response = await control.acceptRisk(request, context);
+        const action = request.undo ? "risk-unaccept" : "risk-accept";
+        for (const target of request.ids) await deps.audit.access(context.caller, { action, target, detail: "" });
+        return response;
+      },
       runService: async (request, context) => {
         // The command starts only after the client has this response.
         const response = await control.runService(request, context);

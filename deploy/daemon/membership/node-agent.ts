@@ -32,6 +32,7 @@ import type { Host } from "../maintenance/host.ts";
 import { openHost } from "../maintenance/open.ts";
 import type { RemoteApi } from "../remote/api.ts";
 import { serveRelayed } from "../remote/relayed.ts";
+import { runDoctor } from "../run-doctor.ts";
 import { watchRouterHealth } from "../router-health.ts";
 
 export interface NodeAgentOptions extends DaemonContext {
@@ -101,6 +102,7 @@ export class NodeAgent {
         };
       },
       api: api && ((open, input, signal) => serveRelayed(api, { open, input }, signal)),
+      doctor: (signal) => runDoctor(options.options, signal),
       enter: taskAccess({ ...components, worker: components.bridge.worker, clock }),
       stats: (open, signal) => this.#stats.serve(open, signal),
       executor: components.executor,

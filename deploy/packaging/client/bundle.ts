@@ -8,14 +8,15 @@ const STAND_INS = "deploy/packaging/client/stand-ins.ts";
 const REPLACED: Readonly<Record<string, string>> = {
   "deploy/client/transport/no-daemon.ts": STAND_INS,
   "deploy/cli/dashboard/lab.ts": STAND_INS,
-  "deploy/cli/doctor/doctor.ts": STAND_INS,
+  "deploy/cli/doctor/host.ts": STAND_INS,
   "deploy/cli/lab/lab.ts": STAND_INS,
   "deploy/cli/system/run-daemon.ts": STAND_INS,
   "deploy/lab/demo-image.ts": STAND_INS,
   // `cp` needs only the tar reader, which makes no system calls.
   "native/index.ts": "native/tar/tar-reader.ts",
 };
-const NODE_ONLY = /^(agent|manager|deploy\/(daemon|lab|cli\/(lab|doctor)))\/|^native\/(?!tar\/tar-)|\/koffi\//;
+const NODE_ONLY =
+  /^(agent|manager|deploy\/(daemon|lab|cli\/(lab|doctor(?!\/(doctor|cluster)\.ts))))\/|^native\/(?!tar\/tar-)|\/koffi\//;
 
 /** Defines require() for bundled CommonJS packages. */
 const REQUIRE =

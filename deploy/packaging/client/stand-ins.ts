@@ -13,6 +13,6 @@ function needsFullPackage(what: string): never {
 export const addLab = (): never => needsFullPackage("tsswarm lab");
 export const labSource = (): never => needsFullPackage("--lab");
 export const enclosingLab = (): undefined => undefined;
-export const addDoctor = (): never => needsFullPackage("tsswarm doctor");
+export const checkHost = (): never => needsFullPackage("tsswarm doctor");
 export const runDaemon = (): never => needsFullPackage("starting the daemon");
 export const demoImage = (): never => needsFullPackage("--demo");

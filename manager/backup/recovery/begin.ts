@@ -68,9 +68,9 @@ async function removeLostNodes(draft: Store, ownId: string): Promise<void> {
     await draft.update((tx) => tx.volumes.update({ ...copy, activation: undefined }));
 }
 
-/** Removes the real cluster's webhooks and Redis, and ends the runs of scheduled jobs. */
+/** Removes the real cluster's webhooks, heartbeat and Redis, and ends the runs of scheduled jobs. */
 async function silence(draft: Store): Promise<void> {
-  for (const table of ["webhookMessages", "alerts", "webhooks", "redisSettings"] as const)
+  for (const table of ["webhookMessages", "alerts", "webhooks", "clusterChecks", "redisSettings"] as const)
     await removeAll(draft, table);
   for (const service of draft.view().services.all()) {
     const { jobStatus, spec } = service;

@@ -34,7 +34,10 @@ export function listedAlerts(reader: Reader): Mask<ListAlertsResponse> {
   const alert = maskOf<ActiveAlert>()(["event", "objectType", "objectId", "objectName", "unknown"], {
     reason: (reason, listed) => (seesReason(reader, listed) ? reason : HIDDEN),
   });
-  return maskOf<ListAlertsResponse>()([], { alerts: each(alert) });
+  // Only admins may check the cluster, and a risk's ID can name a user.
+  return maskOf<ListAlertsResponse>()([], {
+    alerts: (all) => each(alert)(all.filter(({ event }) => event !== "risk")),
+  });
 }
 
 export function checkedImages({ user, view }: Reader): Mask<CheckImagesResponse> {

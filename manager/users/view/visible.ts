@@ -60,6 +60,7 @@ const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
   webhookMessage: ADMINS_ONLY,
   alert: ADMINS_ONLY,
   imageCheck: ADMINS_ONLY,
+  clusterCheck: ADMINS_ONLY,
   user: ADMINS_ONLY,
   userCa: ADMINS_ONLY,
   ssoProvider: ADMINS_ONLY,

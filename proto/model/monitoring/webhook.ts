@@ -1,12 +1,11 @@
 // Validates webhooks, for the CLI and managers. Errors never include a URL or a secret.
 
 import { SwarmError } from "../../base/errors.ts";
-import type { Alert, ImageCheck, SetWebhookRequest, Webhook, WebhookMessage } from "../../gen/alerts.ts";
+import type { Alert, SetWebhookRequest, Webhook, WebhookMessage } from "../../gen/alerts.ts";
 import type { Meta } from "../../gen/objects.ts";
 
 export type NormalizedWebhook = Webhook & { readonly meta: Meta };
 export type NormalizedAlert = Alert & { readonly meta: Meta };
-export type NormalizedImageCheck = ImageCheck & { readonly meta: Meta };
 export type NormalizedWebhookMessage = WebhookMessage & { readonly meta: Meta };
 
 export const ALERT_EVENTS = [
@@ -30,6 +29,7 @@ export const ALERT_EVENTS = [
   "memory",
   "volume-full",
   "image-outdated",
+  "risk",
 ] as const;
 export type AlertEvent = (typeof ALERT_EVENTS)[number];
 
@@ -48,21 +48,34 @@ export function signingKey(secret: string): Buffer {
 
 /** Returns the parsed URL. Throws InvalidArgument. */
 export function checkWebhook({ caPem, events, secret, url }: SetWebhookRequest): URL {
-  const parsed = /^https?:\/\/[^\s/]\S*$/i.test(url) ? URL.parse(url) : null;
-  if (parsed === null) throw invalid("URL", "it must be http://HOST/PATH or https://HOST/PATH, without spaces");
-  if (url.length > URL_LENGTH_MAX) throw invalid("URL", `it is longer than ${URL_LENGTH_MAX} characters`);
+  const parsed = checkEndpoint({ caPem, url }, "webhook");
   const unknown = events.find((event) => !["all", ...ALERT_EVENTS].includes(event));
   if (unknown !== undefined)
-    throw invalid(`event ${JSON.stringify(unknown.slice(0, 40))}`, `choose from all, ${ALERT_EVENTS.join(", ")}`);
+    throw invalid(
+      `webhook event ${JSON.stringify(unknown.slice(0, 40))}`,
+      `choose from all, ${ALERT_EVENTS.join(", ")}`,
+    );
   const key = signingKey(secret);
   if (secret !== SECRET_PREFIX + key.toString("base64") || key.length < 24 || key.length > 64)
-    throw invalid("secret", 'it must be 24 to 64 bytes, in the format of: echo "whsec_$(openssl rand -base64 32)"');
-  if (caPem.length > CA_BYTES_MAX) throw invalid("CA", `it is larger than ${CA_BYTES_MAX / 1_024} KiB`);
-  if (caPem.includes("PRIVATE KEY")) throw invalid("CA", "it contains a private key; provide only the certificate");
-  if (caPem !== "" && parsed.protocol !== "https:") throw invalid("CA", "it requires an https:// URL");
+    throw invalid(
+      "webhook secret",
+      'it must be 24 to 64 bytes, in the format of: echo "whsec_$(openssl rand -base64 32)"',
+    );
+  return parsed;
+}
+
+/** Returns the parsed URL. Throws InvalidArgument. */
+export function checkEndpoint({ caPem, url }: Pick<Webhook, "caPem" | "url">, of: "webhook" | "heartbeat"): URL {
+  const parsed = /^https?:\/\/[^\s/]\S*$/i.test(url) ? URL.parse(url) : null;
+  if (parsed === null) throw invalid(`${of} URL`, "it must be http://HOST/PATH or https://HOST/PATH, without spaces");
+  if (url.length > URL_LENGTH_MAX) throw invalid(`${of} URL`, `it is longer than ${URL_LENGTH_MAX} characters`);
+  if (caPem.length > CA_BYTES_MAX) throw invalid(`${of} CA`, `it is larger than ${CA_BYTES_MAX / 1_024} KiB`);
+  if (caPem.includes("PRIVATE KEY"))
+    throw invalid(`${of} CA`, "it contains a private key; provide only the certificate");
+  if (caPem !== "" && parsed.protocol !== "https:") throw invalid(`${of} CA`, "it requires an https:// URL");
   return parsed;
 }
 
 function invalid(what: string, advice: string): SwarmError {
-  return new SwarmError("InvalidArgument", `invalid webhook ${what}: ${advice}`);
+  return new SwarmError("InvalidArgument", `invalid ${what}: ${advice}`);
 }

@@ -32,6 +32,7 @@ export const CONTROL_PERMISSIONS: Permissions<ControlService> = {
   setWebhook: ["admin", "swarm update", "cluster"],
   checkCluster: ["admin", "doctor --cluster", "cluster"],
   acceptRisk: ["admin", "doctor --cluster", "cluster"],
+  setMonitoring: ["admin", "swarm update", "cluster"],
   listWebhooks: ["admin", "swarm webhook ls", "events"],
   testWebhook: ["admin", "swarm webhook test", "events"],
   retryCertificate: ["admin", "route retry", "routes"],

@@ -27,6 +27,7 @@ export interface WebhookPost {
 
 export interface WebhookReceiver {
   readonly url: string;
+  readonly posts: readonly WebhookPost[];
   /** Waits for an accepted post whose body matches. */
   untilPosted(text: RegExp): Promise<WebhookPost>;
 }
@@ -46,6 +47,7 @@ export async function startWebhookReceiver(lab: Lab): Promise<WebhookReceiver> {
   lines.on("line", (line) => posts.push(JSON.parse(line) as WebhookPost));
   return {
     url: "http://10.77.0.1:8080",
+    posts,
     untilPosted: (text) =>
       eventually(
         () => posts.find((post) => text.test(post.body)),

@@ -25,7 +25,7 @@ export function contextFor(
   const context = { ...stored, needsManager: stored.endpoints.length > 1 };
   if (command === "doctor")
     throw preconditionError(
-      'doctor checks only the host that it runs on: run it on the node, or check this host with "tsswarm --context default doctor"',
+      'doctor checks only the host that it runs on: run it on the node, add --cluster, or check this host with "tsswarm --context default doctor"',
     );
   if (target.node !== undefined) return context;
   if (NO_FAILOVER.test(command) || CHANGES_CONTAINER.test(command))

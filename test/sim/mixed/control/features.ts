@@ -7,6 +7,7 @@ import { autolock } from "./autolock.ts";
 import { autoscaling } from "./autoscaling.ts";
 import { caRotation } from "./ca-rotation.ts";
 import { certificates } from "./certificates.ts";
+import { dailyCheck } from "./daily-check.ts";
 import { deployer } from "./deployer.ts";
 import { dnsJob } from "./dns-job.ts";
 import type { Identity } from "./identity.ts";
@@ -29,6 +30,7 @@ export function controlFeatures(world: World, restored: RestoreDeps["restored"])
     autolock(world, identities),
     roles(world, identities),
     deployer(world),
+    dailyCheck(world),
     stateRestores(world, { identities, restored, routers }),
     dnsJob(world, dns),
   ];

@@ -164,6 +164,7 @@ const OWN_CALLS: Record<string, string> = {
   "deploying or removing a stack": "DeployStack",
   "service run": "RunService",
   "a webhook": "SetWebhook",
+  "--cluster-check, --heartbeat-url or accepting a risk": "SetMonitoring",
   "a temporary join token": "CreateJoinToken",
   "a user": "CreateUser",
   "a recovered cluster": "RecoverCluster",

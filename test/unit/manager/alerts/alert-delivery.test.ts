@@ -137,6 +137,18 @@ test("retries a message with backoff and drops it after a day", async (t) => {
   assert.ok(tried.length > 288 && tried.length < 600);
 });
 
+test("a successful test clears the error of a dropped message", async () => {
+  const deps = { store: memoryStore(new ManualClock()), random: seededRandom(1) };
+  await setWebhook(deps, hookAt("a"), LOCAL);
+  await deps.store.update((tx) => tx.webhooks.all().map((each) => tx.webhooks.update({ ...each, error: "HTTP 410" })));
+  await testWebhook(
+    { ...deps, alerts: { test: () => Promise.resolve({ error: "" }) } },
+    "https://a.example",
+    LOCAL.signal,
+  );
+  assert.equal(deps.store.view().webhooks.all()[0]?.error, "");
+});
+
 test("an unencrypted backup omits a webhook's URL and secret, and adding it again repairs it", async () => {
   const [clock, random] = [new ManualClock(), seededRandom(1)];
   const [store, restored] = [memoryStore(clock), memoryStore(clock)];

@@ -13,6 +13,7 @@ import { originOf } from "../../../../manager/volumes/origin.ts";
 import { VERSION } from "../../../../deploy/version.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
+import { changeCheck, storedCheck } from "../../../../manager/readiness/stored.ts";
 import { Webhook } from "../../../../proto/gen/alerts.ts";
 import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
 import { InfoResponse, RecoverRequest, VersionResponse } from "../../../../proto/gen/local.ts";
@@ -339,6 +340,7 @@ for (const isRehearsal of [true, false])
     save(cluster, "data");
     cluster.commit((tx) => {
       tx.webhooks.create(withMeta(Webhook.create({ id: "hook", url: "https://chat.test/" })));
+      changeCheck(tx, { heartbeatUrl: "https://monitor.test/" });
       tx.redisSettings.create(withMeta(RedisSetting.create({ id: "redis" })));
     });
     await exits(0, recover(cluster, isRehearsal ? `${START} --rehearse` : START));
@@ -349,6 +351,7 @@ for (const isRehearsal of [true, false])
     await exits(0, recover(cluster, ""));
     const { backupDestinations, redisSettings, webhooks } = cluster.view;
     const counts = [
+      Number(storedCheck(cluster.view).heartbeatUrl !== ""),
       ...[webhooks.count(), redisSettings.count(), cluster.backups.length - before],
       ...[cluster.running("report").length, cluster.running("files").length],
       backupDestinations.all().filter(({ repository }) => repository?.readOnly !== true).length,

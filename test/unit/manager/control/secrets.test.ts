@@ -24,6 +24,7 @@ import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { newUserKey } from "../../../support/manager/users.ts";
 import { SetSsoRequest, SignInRequest } from "../../../../proto/gen/sso.ts";
 import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
+import { openWorld } from "../readiness/world.ts";
 
 const OPERATOR: Caller = { kind: "local" };
 const WORKER: Caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.2:1" };
@@ -86,6 +87,9 @@ const REQUESTS: { readonly [Call in keyof ClusterControl]: Parameters<ClusterCon
     events: [],
     caPem: "",
   },
+  checkCluster: { acceptedOnly: false },
+  acceptRisk: { ids: ["no-daily-check"], undo: false },
+  setMonitoring: { heartbeatUrl: "https://h.example/secret-clusterCheck-heartbeatUrl", heartbeatCaPem: "" },
   listWebhooks: {},
   testWebhook: { ref: "webhook" },
   removeWebhook: { ref: "https://other.example/secret-webhook-url" },
@@ -241,6 +245,7 @@ for (const caller of [OPERATOR, WORKER]) {
       whatIf: (request, { signal }) =>
         handleWhatIf(whatIfDeps({ view: store.view(), nowMs: clock.now() }), request, signal),
       checks: checkHandlers({ store, clock }),
+      readiness: (await openWorld({ store, clock })).handlers,
       members: () => [],
       playOut: () => Promise.resolve([]),
       rotateTokens: (rootCa) => rootCa,

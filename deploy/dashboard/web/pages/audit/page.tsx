@@ -27,6 +27,8 @@ const ACTIONS = [
   "expiry",
   "volume-rm",
   "backup-rm",
+  "risk-accept",
+  "risk-unaccept",
   "list",
 ];
 

@@ -1,0 +1,79 @@
+// Finds missing backups and monitoring in the stored state. Backups that fail have alerts instead.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import type { Risk } from "../../proto/gen/readiness.ts";
+import { URL_LOST } from "../../proto/model/monitoring/webhook.ts";
+import { backupSummaries } from "../../proto/model/volume/backup-summary.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { isHomeInUse } from "../volumes/copies.ts";
+import { unprotected } from "./risk.ts";
+import { heartbeatProblem, storedCheck } from "./stored.ts";
+
+export function* backupRisks(view: ReadTx, now: UnixMs): Generator<Risk> {
+  const states = view.backupStates.all();
+  const ofCluster = states.filter(({ succeededAtMs, volume }) => volume === "" && succeededAtMs > 0);
+  const destinations = ofCluster.flatMap(({ destinationId }) => view.backupDestinations.get(destinationId) ?? []);
+  if (!ofCluster.some(({ dueAtMs }) => dueAtMs > 0))
+    yield unprotected("no-state-backup", {
+      detail: `the cluster's state has no backup${ofCluster.length > 0 ? " schedule" : " in a destination"}`,
+      remedy: backupRemedy(view, "--cluster-state"),
+    });
+  else if (destinations.every(({ checkedAtMs = 0 }) => checkedAtMs === 0))
+    yield unprotected("untested-state-backup", {
+      detail: "the backups of the cluster's state were never checked",
+      remedy: `run "tsswarm volume destination check ${destinations[0]?.name ?? "DESTINATION"}", and rehearse a recovery`,
+    });
+  const copies = view.volumes.all().filter((copy) => isHomeInUse(view, copy));
+  const inUse = new Set(copies.map(({ name }) => name));
+  for (const { status, volume } of backupSummaries({ copies, states, tests: view.restoreTests.all() }, now)) {
+    if (!inUse.has(volume)) continue;
+    if (status === "no backup" || status === "not scheduled")
+      yield unprotected(`no-backup/${volume}`, {
+        detail: `volume ${volume} has no backup${status === "no backup" ? "" : " schedule"}`,
+        remedy: backupRemedy(view, volume),
+      });
+    if (status === "not tested")
+      yield unprotected(`untested-backup/${volume}`, {
+        detail: `no backup of volume ${volume} has passed a restore test`,
+        remedy: `run "tsswarm volume restore ${volume} --test"`,
+      });
+  }
+}
+
+export function* monitoringRisks(view: ReadTx): Generator<Risk> {
+  const { daily, heartbeatOrigin } = storedCheck(view);
+  const heartbeatError = heartbeatProblem(storedCheck(view));
+  if (view.webhooks.count() === 0)
+    yield unprotected("no-webhook", {
+      detail: "alerts are not sent anywhere",
+      remedy: 'run "tsswarm swarm update --webhook URL"',
+    });
+  for (const { error, origin, url } of view.webhooks.all())
+    if (url === "" || error !== "")
+      yield unprotected(`webhook-failing/${URL.parse(origin)?.host ?? origin}`, {
+        detail: `alerts do not reach ${origin}: ${url === "" ? URL_LOST : error}`,
+        remedy: 'repair the receiver and run "tsswarm swarm webhook test", or replace the webhook',
+      });
+  if (heartbeatOrigin === "")
+    yield unprotected("no-heartbeat", {
+      detail: "nobody is notified if the whole cluster is down",
+      remedy: 'get a URL from a heartbeat monitor, and run "tsswarm swarm update --heartbeat-url URL"',
+    });
+  else if (heartbeatError !== "")
+    yield unprotected("heartbeat-failing", {
+      detail: `the heartbeat does not reach ${heartbeatOrigin}: ${heartbeatError}`,
+      remedy: 'let every manager reach the monitor, or run "tsswarm swarm update --heartbeat-url URL" again',
+    });
+  if (!daily)
+    yield unprotected("no-daily-check", {
+      detail: "new risks raise no alert",
+      remedy: 'run "tsswarm swarm update --cluster-check"',
+    });
+}
+
+function backupRemedy(view: ReadTx, subject: string): string {
+  const destinations = view.backupDestinations.count();
+  const command = `tsswarm volume backup ${subject}${destinations > 1 ? " --to NAME" : ""}`;
+  const first = destinations === 0 ? 'set up "tsswarm volume destination add", then ' : "";
+  return `${first}run "${command}" once as it is, and once with "--schedule @daily"`;
+}
