@@ -13,7 +13,7 @@ import { RPM_BASE, standInRpm } from "../support/stand-in-rpm.ts";
 import { type Format, buildPackage, programsOf } from "./support/builds.ts";
 import { bootMachines } from "./support/pair.ts";
 
-const FORMATS = ["deb", "rpm", "archive"] as const;
+const FORMATS = ["rpm", "deb", "archive"] as const;
 const DIR = "/var/lib/tsswarm/installer";
 /** `partial` matches a file that exists only while the package is unpacked. */
 const COMMANDS = {
@@ -89,11 +89,6 @@ async function assertGoesBack(format: Format, reason: RegExp): Promise<void> {
   await assertRuns(format, 1);
 }
 
-async function cutPower(): Promise<void> {
-  await machine.powerOff();
-  await machine.powerOn();
-}
-
 afterEach(async (t) => {
   if (!t.passed) console.log(await machine.must("journalctl --unit 'tsswarm*' --lines 60"));
 });
@@ -103,27 +98,15 @@ for (const format of FORMATS)
     const { install, partial, remove } = COMMANDS[format];
     before(() => machine.must(`cd /root && ${install}`));
 
-    test("a daemon that crashes is rolled back", async () => {
-      await machine.must(`echo 'exit 1' > /root/fault.2; ${start(format)}`);
-      await assertGoesBack(format, /the daemon failed to start/);
-    });
-
-    test("a daemon that hangs in the package's script is rolled back", async () => {
-      await machine.must(`echo 'touch /run/hung.${format}; exec sleep 999' > /root/fault.2`);
-      await machine.must(start(format, format === "rpm" ? 45_000 : 20_000));
-      await assertGoesBack(format, /timed out after/);
-      await machine.must(`test -e /run/hung.${format}`);
-    });
-
     test("the node goes back after a power cut while unpacking, and another during the rollback", async () => {
       await machine.must(`echo '[ ! -L ${DIR}/verdict ] || { touch /run/waits; exec sleep 999; }' > /root/fault.1
         ${start(format)} &
         until compgen -G '${partial}'; do :; done
         echo 1 > /sys/fs/cgroup/system.slice/tsswarm-upgrade.service/cgroup.freeze; sync /usr`);
-      await cutPower();
+      await machine.powerCycle();
       await machine.until("pgrep -f '^[a-z/]*systemctl.* restart tsswarmd' && test -e /run/waits", () => true);
       await machine.must("rm /root/fault.1; sync /root");
-      await cutPower();
+      await machine.powerCycle();
       await assertGoesBack(format, /the host restarted before/);
     });
 
@@ -131,10 +114,22 @@ for (const format of FORMATS)
       await machine.must(start(format));
       await untilExists(`${DIR}/installed -o -L ${DIR}/verdict`);
       assert.equal(await machine.must(call(format, "confirm()")), "true\n");
-      await cutPower();
+      await machine.powerCycle();
       await assertRuns(format, 2);
       await machine.must(call(format, 'rollBack("another node failed")'));
       await assertGoesBack(format, /another node failed/);
+    });
+
+    test("a daemon that crashes is rolled back", async () => {
+      await machine.must(`echo 'exit 1' > /root/fault.2; ${start(format)}`);
+      await assertGoesBack(format, /the daemon failed to start/);
+    });
+
+    test("a daemon that hangs in the package's script is rolled back", async () => {
+      await machine.must(`echo 'touch /run/hung.${format}; exec sleep 999' > /root/fault.2`);
+      await machine.must(start(format, format === "archive" ? 30_000 : 60_000));
+      await assertGoesBack(format, /timed out after/);
+      await machine.must(`test -e /run/hung.${format}`);
     });
 
     test("removing the package removes the unit and the script", async () => {

@@ -82,10 +82,20 @@ export class Machine {
     await ended;
   }
 
-  /** Runs `reboot` in the VM and waits until it accepts commands again. QEMU exits at the reset, and is started again. */
+  async powerCycle(): Promise<void> {
+    await this.powerOff();
+    await this.powerOn();
+  }
+
+  /** Runs `reboot` in the VM and waits until it accepts commands again. */
   async reboot(): Promise<void> {
     // The shutdown may end the shell before it responds.
     await this.run("reboot").catch(() => undefined);
+    await this.untilRebooted();
+  }
+
+  /** QEMU exits at the reset, and is started again. */
+  async untilRebooted(): Promise<void> {
     await eventually(
       () => this.#qemu?.exitCode ?? undefined,
       () => `${this.name} shuts down:\n${this.console()}`,
@@ -135,8 +145,8 @@ export class Machine {
   }
 
   /** The same for a bash script that calls `tsswarm`. */
-  tsswarmScript(script: string): Promise<string> {
-    return this.#onHost(["bash", "-c", `PATH=${dirname(COMMAND)}:$PATH; ${script}`]);
+  tsswarmScript(script: string, timeoutMs = PATIENCE_MS): Promise<string> {
+    return this.#onHost(["bash", "-c", `PATH=${dirname(COMMAND)}:$PATH; ${script}`], timeoutMs);
   }
 
   /** Lets the host's CLI also run standalone containers and builds, until the VM reboots. */
@@ -171,8 +181,8 @@ export class Machine {
     this.#proxies.push(proxy.listen(socket));
   }
 
-  async #onHost(words: readonly string[]): Promise<string> {
-    const ran = await runProgram(words, { env: { TSSWARM_HOST: `unix://${this.#socket}` }, timeoutMs: PATIENCE_MS });
+  async #onHost(words: readonly string[], timeoutMs = PATIENCE_MS): Promise<string> {
+    const ran = await runProgram(words, { env: { TSSWARM_HOST: `unix://${this.#socket}` }, timeoutMs });
     if (ran.code !== 0) throw new Error(`${this.name}: ${words.join(" ")} failed: ${ran.stdout}${ran.stderr}`);
     return ran.stdout;
   }

@@ -63,7 +63,7 @@ export async function bootPair(name: SystemName = "debian-12"): Promise<Pair> {
 }
 
 /** Each machine reads its clock at boot only to the second, which `network doctor` reports. */
-export async function synchronizeClocks({ first, second }: Pair): Promise<void> {
+export async function synchronizeClocks({ first, second }: Pick<Pair, "first" | "second">): Promise<void> {
   const aheadMs = async (machine: Machine): Promise<number> => {
     const samples: number[] = [];
     for (let count = 0; count < CLOCK_SAMPLES; count++)
@@ -93,7 +93,7 @@ export async function initCluster(machine: Machine): Promise<void> {
 }
 
 /** Makes the first machine a manager and the second its worker. */
-export async function formCluster({ first, second }: Pair): Promise<void> {
+export async function formCluster({ first, second }: Pick<Pair, "first" | "second">): Promise<void> {
   await initCluster(first);
   const token = await first.tsswarm("swarm", "join-token", "-q", "worker");
   await second.until(`tsswarm swarm join --token ${token.trim()} ${first.address}:2377 || ${IN_SWARM}`, () => true);

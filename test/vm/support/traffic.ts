@@ -9,6 +9,7 @@ const RESULT = "\\nresult: %{exitcode} %{http_code} %{errormsg}\\n";
 
 export interface Route {
   readonly url: string;
+  readonly host?: string;
   readonly perSecond: number;
 }
 
@@ -43,9 +44,10 @@ export class Traffic {
     return traffic;
   }
 
-  async #send(wire: Wire, { url, perSecond }: Route): Promise<void> {
+  async #send(wire: Wire, { url, host, perSecond }: Route): Promise<void> {
     const count = perSecond + 1;
     const flags = ["-s", "--max-time", `${TIMEOUT_S}`, "--rate", `${perSecond}/s`, "-H", "Connection: close"];
+    if (host !== undefined) flags.push("-H", `Host: ${host}`);
     const words = ["curl", ...flags, "-w", RESULT, ...Array.from({ length: count }, () => url)];
     while (!this.#isStopped) {
       const { stdout, stderr } = await wire.run(words, { timeoutMs: (count + 1) * TIMEOUT_S * 1000 });

@@ -1,0 +1,119 @@
+// A cluster for upgrades and rolling reboots: a manager and perhaps a worker, with a web service and PostgreSQL.
+
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { cpSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { afterEach } from "node:test";
+import { VERSION } from "../../../deploy/version.ts";
+import { eventually } from "../../cluster/support/timeouts.ts";
+import { DATA_DIR, IMAGE_CHANGES, postgresArchive } from "../../stateful/support/postgres-image.ts";
+import { buildPackage } from "./builds.ts";
+import { type Machine, PATIENCE_MS } from "./machine.ts";
+import { bootMachines, formCluster, initCluster, synchronizeClocks } from "./pair.ts";
+import { Rows } from "./rows.ts";
+import type { SystemName } from "./systems.ts";
+import { isRunning, untilTasks } from "./tasks.ts";
+import { Traffic } from "./traffic.ts";
+import { DEMO } from "./web-service.ts";
+
+const INSTALL = { deb: "dpkg -i /mnt/1.deb", archive: "tar -C /root -xf /mnt/1.archive && /root/tsswarm-*/install.sh" };
+const LEFTOVERS = "/var/lib/tsswarm/installer* /etc/systemd/system/{,*/}tsswarm-upgrade* /usr/local/lib/tsswarm.*";
+
+interface Options {
+  readonly system?: SystemName;
+  /** One per machine. The first is the manager. */
+  readonly formats: readonly (keyof typeof INSTALL)[];
+  readonly volumeOptions?: string;
+}
+
+/** Call it at the top of a test file. The machines have revision 1, and the last one runs the database. */
+export async function bootCluster({ system = "debian-12", formats, volumeOptions = "" }: Options) {
+  const distinct = [...new Set(formats)];
+  const { folder, machines, net } = await bootMachines(system, formats.length, (dir) => {
+    for (const format of distinct) buildPackage(dir, { format, revision: 1 });
+    cpSync(dir, dirname(dir), { recursive: true });
+  });
+  const [manager = assert.fail(), last = manager] = machines;
+  const rows = new Rows(net);
+  afterEach(async (t) => {
+    if (t.passed) return;
+    for (const machine of machines) console.log(await machine.must("journalctl --unit 'tsswarm*' --lines 80"));
+  });
+
+  if (last !== manager) await synchronizeClocks({ first: manager, second: last });
+  await Promise.all(
+    machines.map(async (machine, index) => {
+      await machine.must(`mount /dev/vdb /mnt && ${INSTALL[formats[index] ?? "deb"]}`);
+      await machine.tsswarm("image", "load", "--demo");
+    }),
+  );
+  writeFileSync(join(folder, "postgres.tar"), postgresArchive());
+  const changes = IMAGE_CHANGES.map((change) => `--change=${change}`);
+  await manager.tsswarm("import", ...changes, join(folder, "postgres.tar"), "tsswarm/postgres:1");
+  await (last === manager ? initCluster(manager) : formCluster({ first: manager, second: last }));
+  await manager.tsswarmScript(`set -e
+    tsswarm service create -d --name web --replicas 2 -p 8080:80 --route web.test:80 \\
+      --health-cmd 'wget -qO- http://127.0.0.1/health' --health-interval 15s ${DEMO}
+    tsswarm node update --label-add db=yes ${last.name}
+    tsswarm service create -d --name db -p 5432:5432 --constraint node.labels.db==yes --stop-grace-period 2m \\
+      --mount src=data,dst=${DATA_DIR}${volumeOptions} tsswarm/postgres:1`);
+  await untilTasks(manager, "web", (tasks) => tasks.filter(isRunning).length === 2);
+  await rows.stored(manager);
+  // The image does not sync a new database.
+  await last.must("sync");
+
+  return {
+    manager,
+    last,
+    rows,
+    previous: distinct.map((format) => `--previous ${folder}/1.${format}`).join(" "),
+
+    /** Returns the packages' paths as arguments. `script` runs in the installation's directory. */
+    build(revision: number, script = ""): string {
+      const patch = (cwd: string): unknown => execFileSync("sh", ["-ec", script], { cwd });
+      return distinct.map((format) => buildPackage(folder, { format, revision, patch })).join(" ");
+    },
+
+    /** Returns the command's output, which ends with its exit status. */
+    async run(command: string): Promise<string> {
+      const script = `cd ${folder}; tsswarm ${command} > output 2>&1; echo "exit $?" >> output; cat output`;
+      const output = (await manager.tsswarmScript(script, 3 * PATIENCE_MS)).trim();
+      console.log(output);
+      return output;
+    },
+
+    /** No request to the published port or the route of these machines may fail. */
+    async underTraffic(entries: readonly [Machine, ...Machine[]], work: () => Promise<unknown>): Promise<void> {
+      const routes = entries.flatMap(({ address }) => [
+        { url: `http://${address}:8080/`, perSecond: 1 },
+        { url: `http://${address}/`, host: "web.test", perSecond: 1 },
+      ]);
+      const { answers, failures } = await Traffic.during(net, routes, () => rows.during(entries[0], work));
+      console.log(`${answers.length} requests were answered; ${rows.acknowledged.length} rows so far`);
+      assert.deepEqual(failures, []);
+    },
+
+    async untilStatus(wanted: RegExp): Promise<void> {
+      let status = "";
+      await eventually(
+        async () => {
+          status = await manager.tsswarm("system", "upgrade", "--status").catch(String);
+          return wanted.test(status) || undefined;
+        },
+        () => `${wanted} in ${status}`,
+        { boundMs: PATIENCE_MS, stepMs: 2000 },
+      );
+    },
+
+    /** Every machine has this revision and nothing of the upgrade, and the database has every row. */
+    async assertSettledAt(revision: number): Promise<void> {
+      for (const machine of machines) {
+        await machine.until(`shopt -s nullglob; echo ${LEFTOVERS}`, (found) => found === "\n");
+        const installed = "shopt -s nullglob; dpkg --audit; cat /usr/{,local/}lib/tsswarm/package-version*";
+        assert.equal(await machine.must(installed), `${VERSION}-${revision}\n`);
+      }
+      await rows.assertNoneLost(manager);
+    },
+  };
+}
