@@ -67,9 +67,9 @@ function isJobProgress({ action, kind, object, old }: StoreEvent): boolean {
   return old?.status.state === object.status.state && old.status.error === object.status.error;
 }
 
-function isMaintenanceProgress({ kind, object, old }: StoreEvent): boolean {
-  if (kind !== "cluster" || old === undefined || equalValues(object.maintenance, old.maintenance)) return false;
-  return equalValues(object, { ...old, maintenance: object.maintenance, meta: object.meta });
+function isMaintenanceProgress(change: StoreEvent): boolean {
+  const fields = change.kind === "cluster" && change.old !== undefined ? changedFields(change, "all") : [];
+  return fields.length > 0 && fields.every((field) => field.startsWith("maintenance."));
 }
 
 function isCountdown({ action, kind, object, old }: StoreEvent): boolean {

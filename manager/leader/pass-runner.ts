@@ -24,6 +24,7 @@ export interface PassRunnerOptions {
   readonly logger: Logger;
   /** If true, exceptions from passes propagate. */
   readonly strict: boolean;
+  readonly onFailure?: (passName: string) => void;
 }
 
 export interface RunResult {
@@ -109,6 +110,7 @@ export class PassRunner {
     } catch (error) {
       if (strict) throw error;
       this.#failures += 1;
+      this.#options.onFailure?.(pass.name);
       this.#retries.set(pass.name, now + FAILED_RETRY_MS);
       logger.error(`pass ${pass.name} failed; its changes in this run were discarded`, {
         error: errorText(error),

@@ -141,6 +141,8 @@ export class ReconcileLoop {
   readonly #options: ReconcileLoopOptions;
   readonly #wake: Notifier = new Notifier();
   readonly #runTimes: DurationHistogram = new DurationHistogram();
+  /** The names of the passes that have thrown in this term. */
+  readonly failedPasses: Set<string> = new Set();
   #failures = 0;
 
   constructor(options: ReconcileLoopOptions) {
@@ -178,7 +180,7 @@ export class ReconcileLoop {
         () => random.float(),
         { ...this.#options, canaries, openRequests },
       );
-      const runner = new PassRunner({ passes, logger, strict });
+      const runner = new PassRunner({ passes, logger, strict, onFailure: (name) => this.failedPasses.add(name) });
       runner.showAll(store.view());
       const unsubscribe = store.subscribe((commit) => {
         runner.observe(commit.events);

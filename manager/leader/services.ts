@@ -250,7 +250,13 @@ export class LeaderServices {
       log,
       logger: logger.child("maintenance"),
       sessionIdOf: (nodeId) => this.dispatcher.sessionIdOf(nodeId),
-      routeProblems: (nodeId) => routeProblems(deps, nodeId),
+      problems: (nodeId) => [
+        ...routeProblems(deps, nodeId),
+        ...[...this.#leader.failedPasses].map((name) => ({
+          key: `pass/${name}`,
+          text: `the leader's pass "${name}" failed; see its log`,
+        })),
+      ],
       examineNetwork: (signal) => this.control.networkDoctor({}, { caller: { kind: "local" }, signal }),
       drivers: [upgradeDriver(store), rebootDriver(reboots)],
     });

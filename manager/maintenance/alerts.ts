@@ -27,17 +27,25 @@ export function maintenanceFailed(view: ReadTx, _id: string, now: UnixMs): Findi
   const maintenance = maintenanceOf(view);
   if (maintenance === undefined) return "well";
   const { error, reboot, sinceMs, state, steps } = maintenance;
-  const isRevertible = revertibleUpgrade(view) !== undefined;
-  if (now - sinceMs > FAILURE_SHOWN_MS && !isRevertible) return "well";
+  const remedy = state === State.STOPPED ? remedyOf(view, maintenance) : "";
+  if (now - sinceMs > FAILURE_SHOWN_MS && remedy === "") return "well";
   const skipped = reboot && steps.find((step) => step.state === Step.SKIPPED);
   const outcomes: Partial<Record<State, string | undefined>> = {
     [State.ROLLING_BACK]: `is rolling back: ${error}`,
     [State.ROLLED_BACK]: `was rolled back: ${error}`,
-    [State.STOPPED]: `stopped: ${error}${isRevertible ? '; repair or remove the failed nodes, then run "tsswarm system upgrade --rollback"' : ""}`,
+    [State.STOPPED]: `stopped: ${error}${remedy}`,
     [State.COMPLETED]: skipped && `skipped node ${skipped.nodeName}: ${skipped.message}`,
   };
   const outcome = outcomes[state];
   return outcome === undefined ? "well" : finding(view, maintenance, outcome, state);
+}
+
+function remedyOf(view: ReadTx, { steps }: Maintenance): string {
+  if (revertibleUpgrade(view) !== undefined)
+    return '; repair or remove the failed nodes, then run "tsswarm system upgrade --rollback"';
+  const isSuspended =
+    theCluster(view).spec.rebootWindow !== undefined && steps.some(({ state }) => state === Step.FAILED);
+  return isSuspended ? '; the reboot window is suspended until you run "tsswarm node reboot --all"' : "";
 }
 
 function finding(view: ReadTx, { id, upgrade }: Maintenance, text: string, stage: number): Finding {

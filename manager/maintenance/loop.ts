@@ -20,7 +20,7 @@ const REPEAT_MS = 5_000;
 /** Called after each change to the cluster or a node, and periodically. */
 export type Driver = (update: <T>(decide: (run: Run) => T) => Promise<T>, signal: AbortSignal) => Promise<void>;
 
-export interface MaintenanceLoopDeps extends Pick<Leader, "routeProblems"> {
+export interface MaintenanceLoopDeps extends Pick<Leader, "problems"> {
   readonly store: Store;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -44,11 +44,11 @@ export class MaintenanceLoop {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    const { clock, drivers, log, routeProblems, sessionIdOf, store } = this.#deps;
+    const { clock, drivers, log, problems, sessionIdOf, store } = this.#deps;
     const startedMs = clock.monotonicMs();
     const leader: Leader = {
       hasSession: (nodeId) => sessionIdOf(nodeId) !== undefined,
-      routeProblems,
+      problems,
       members: () => log.members(),
       ageMs: () => clock.monotonicMs() - startedMs,
       networkProblems: (step) => this.#networkProblems(step),

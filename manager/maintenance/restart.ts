@@ -46,7 +46,7 @@ export function beginRestart(
   if (blocker !== undefined) return blocker;
   const network = leader.networkProblems(step);
   if (network === undefined) return CHECKING_NETWORK;
-  const problemKeys = [...network, ...leader.routeProblems(step.nodeId)].map(({ key }) => key);
+  const problemKeys = [...network, ...leader.problems(step.nodeId)].map(({ key }) => key);
   setStep(tx, step, Step.RESTARTING);
   patchStep(tx, step, { baseline: { atMs: tx.atMs, tasks, problemKeys } });
   setOrder(tx, step.nodeId, order);
@@ -73,7 +73,7 @@ export function healthProblem(run: Run, step: MaintenanceStep): string | undefin
   if (progressOf(tx, tx.nodes.get(step.nodeId)) !== Progress.VERIFIED) return "it has not started a test container";
   const member = leader.members().find(({ nodeId }) => nodeId === step.nodeId);
   if (member !== undefined && !(member.reachable && member.isCaughtUp)) return "its manager has not caught up";
-  return firstNew(step, leader.routeProblems(step.nodeId));
+  return firstNew(step, leader.problems(step.nodeId));
 }
 
 function firstNew({ baseline }: MaintenanceStep, problems: readonly Problem[]): string | undefined {

@@ -29,7 +29,8 @@ export interface Leader {
   members(): readonly MemberView[];
   ageMs(): number;
   hasSession(nodeId: string): boolean;
-  routeProblems(nodeId: string): readonly Problem[];
+  /** Those of the node's routes, and the passes that have failed under this leader. */
+  problems(nodeId: string): readonly Problem[];
   /** Returns undefined while `network doctor` runs. */
   networkProblems(step: MaintenanceStep): readonly Problem[] | undefined;
   /** Records a check, and returns for how long all checks of this step have passed. */

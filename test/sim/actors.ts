@@ -24,7 +24,8 @@ export function startClients(cluster: SimCluster): void {
 }
 
 export function startAgents(cluster: SimCluster): void {
-  for (const nodeId of WORKERS) {
+  const managers = cluster.workload.managersHaveAgents === true ? cluster.machines.map(({ name }) => name) : [];
+  for (const nodeId of [...WORKERS, ...managers]) {
     const random = cluster.fork();
     const agent = new SimAgent({
       nodeId,

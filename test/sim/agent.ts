@@ -116,11 +116,18 @@ export class SimAgent {
   }
 
   /** Simulates a hung host, a lost link or a dead daemon. A long outage gets the node marked down. */
-  leave(ms: number, { hostAnswers = false }: { readonly hostAnswers?: boolean } = {}): void {
+  leave(
+    ms: number,
+    {
+      endsSession = false,
+      hostAnswers = false,
+    }: { readonly endsSession?: boolean; readonly hostAnswers?: boolean } = {},
+  ): void {
     this.#hostAnswers = hostAnswers;
     this.#awayUntilMs = this.#options.nowMs() + ms;
     // Volume jobs continue meanwhile, and must not learn that they were cancelled.
-    if (this.#options.volumeJobs !== undefined && this.#session !== undefined) this.#session.isOver = true;
+    if ((endsSession || this.#options.volumeJobs !== undefined) && this.#session !== undefined)
+      this.#session.isOver = true;
   }
 
   /** The jobs start again with the next session. */

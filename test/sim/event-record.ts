@@ -8,6 +8,7 @@ import type { Store } from "../../manager/store/store.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
 import { type StoreChange, StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
+import { Cluster } from "../../proto/gen/objects.ts";
 import { VolumeCopy } from "../../proto/gen/volumes.ts";
 import { taskStateName } from "../../proto/model/task/state.ts";
 import { expiryStatusOf } from "../../proto/model/service/expiry.ts";
@@ -73,7 +74,7 @@ export class EventRecord {
     if (lines.length > 0) this.#entries.set(index, { atMs, author, lines: lines.join("; ") });
   }
 
-  /** Issuers, the credentials of services and the progress of jobs, replicas and expiries cause no events. */
+  /** Issuers, the credentials of services and the progress of jobs, replicas, expiries and upgrades are left out. */
   #isSilent({ action, object }: StoreChange): boolean {
     if (object?.$case === "registryCredential") {
       const { deploymentId, id, serviceId } = object.value;
@@ -82,6 +83,10 @@ export class EventRecord {
     }
     let outline: string;
     if (object?.$case === "volumeJob") outline = `${object.value.status?.state} ${object.value.status?.error}`;
+    else if (object?.$case === "cluster" && object.value.maintenance !== undefined)
+      outline = Cluster.encode({ ...object.value, meta: undefined, maintenance: undefined })
+        .finish()
+        .join();
     else if (object?.$case === "expiration") outline = `${object.value.renewals} ${expiryStatusOf(object.value)}`;
     else if (object?.$case === "volume") {
       const { disk } = object.value;
@@ -102,13 +107,13 @@ export class EventRecord {
     const { fromMs } = history.reach();
     const reader = new EventReader({ history, index: version, changedAtMs });
     const all = await Array.fromAsync(reader.past({ sinceMs: 0, untilMs: Infinity }, new AbortController().signal));
-    const events = all.filter((told) => "index" in told);
+    const events = all.filter((told) => "index" in told).filter(({ type }) => type !== "maintenance");
     const stray = events.find(({ index }, at) => !this.#entries.has(index) || index < (events[at - 1]?.index ?? 0));
     if (stray !== undefined) return `an event without a change, or out of order: ${JSON.stringify(stray)}`;
     const byIndex = Map.groupBy(events, ({ index }) => index);
     const lacked = [...this.#entries.keys()].filter((index) => index <= version && !byIndex.has(index));
     this.gapShare = Math.max(this.gapShare, lacked.length / Math.max(1, this.#entries.size));
-    let gapsLeft = all.length - events.length;
+    let gapsLeft = all.filter((told) => !("index" in told)).length;
     let isInGap: boolean | undefined;
     for (const [index, { atMs, author, lines }] of this.#entries) {
       if (index > version) break;

@@ -6,6 +6,7 @@
 // - `--scale` checks how costs grow with thousands of nodes. It has its own options (scale/run.ts).
 // - `--stacks` deploys stacks, `--volumes` runs, backs up and restores stateful services, and `--updates` interleaves
 //   updates with other operations, all under the same faults. `--mixed` runs all features together.
+// - `--upgrades` upgrades the cluster with bad packages, power cuts and killed leaders.
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -142,6 +143,7 @@ async function main(): Promise<boolean> {
       volumes: { type: "boolean", default: false },
       mixed: { type: "boolean", default: false },
       updates: { type: "boolean", default: false },
+      upgrades: { type: "boolean", default: false },
     },
   });
   const [workload, other] = WORKLOADS.filter((name) => values[name]);

@@ -18,9 +18,10 @@ import type { Users } from "./users.ts";
 import { Releases } from "./releases.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { updatesWorkload } from "./updates/workload.ts";
+import { upgradesWorkload } from "./upgrades/workload.ts";
 
 /** The workloads other than the default. Each is a flag of `npm run sim`. */
-export const WORKLOADS = ["stacks", "volumes", "updates", "mixed"] as const;
+export const WORKLOADS = ["stacks", "volumes", "updates", "upgrades", "mixed"] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
 
 export interface Workload {
@@ -32,6 +33,7 @@ export interface Workload {
   readonly calmMs?: number;
   /** A fixed group size with few snapshots, for workloads that are not about replication. Defaults to a random size. */
   readonly managers?: number;
+  readonly managersHaveAgents?: boolean;
   /** The least number of entries between snapshots in such a group. Each restart replays them. */
   readonly snapshotEvery?: number;
   /** Good tasks skip the states before READY, which saves commits. */
@@ -92,6 +94,8 @@ export function createWorkload(name: WorkloadName | undefined, deps: WorkloadDep
       return deps.seed % 3 === 1 ? backupsWorkload(deps) : volumesWorkload(deps);
     case "updates":
       return updatesWorkload(deps);
+    case "upgrades":
+      return upgradesWorkload(deps);
     case "mixed":
       return mixedWorkload(deps);
   }

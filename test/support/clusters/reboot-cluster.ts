@@ -63,7 +63,7 @@ export class RebootCluster extends EpochCluster {
       members: () => this.#members(),
       ageMs: () => Infinity,
       hasSession: () => true,
-      routeProblems: () => [],
+      problems: () => [],
       networkProblems: () => [],
       healthyForMs: () => Infinity,
       handOver: (id) => (this.managers = [...new Set([id, ...this.managers])]).length > 0,
