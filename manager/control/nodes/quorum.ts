@@ -2,7 +2,7 @@
 
 import { count, plural } from "../../../proto/base/text.ts";
 import { Impact, Impact_Outcome } from "../../../proto/gen/whatif.ts";
-import type { MemberInfo } from "../../control/nodes/members.ts";
+import type { MemberInfo } from "./members.ts";
 
 /** Undefined unless a working voter fails. Managers that are down or locked are unreachable, and do not count. */
 export function quorumImpact(members: readonly MemberInfo[], nodeIds: readonly string[]): Impact | undefined {
