@@ -34,6 +34,7 @@ import { certificateTrouble, nextTrouble } from "../certificates/health.ts";
 import { deploymentOf } from "../control/stack/deployments.ts";
 import { maintenanceFailed, maintenanceRunning } from "../maintenance/alerts.ts";
 import { imageOutdated } from "../images/outdated/findings.ts";
+import { managerMissing, managerReplaced } from "../membership/replacement/alerts.ts";
 import { riskFound, storedCheck } from "../readiness/stored.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
@@ -120,6 +121,8 @@ export const CHECKS: readonly Check[] = [
       return atMs > now ? atMs : undefined;
     },
   },
+  { event: "manager-missing", objectType: "cluster", find: managerMissing },
+  { event: "manager-replacement", objectType: "cluster", find: managerReplaced, everyMs: 600_000 },
   { event: "volume-conflict", objectType: "volume", find: volumeConflict },
   {
     event: "replica",

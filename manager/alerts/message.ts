@@ -26,6 +26,8 @@ const LINES_MAX = 10;
 const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status"], string>>>> = {
   "crash-loop": { firing: "is in a crash loop", resolved: "is no longer in a crash loop" },
   "node-down": { firing: "is down", resolved: "is no longer down" },
+  "manager-missing": { firing: "is missing a manager", resolved: "is no longer waiting for a manager" },
+  "manager-replacement": { firing: "ran a manager replacement", resolved: "has no recent manager replacement" },
   disk: { firing: "is nearly out of disk space", resolved: "is no longer low on disk space" },
   memory: { firing: "is nearly out of memory", resolved: "is no longer low on memory" },
   "volume-full": { firing: "is nearly full", resolved: "is no longer nearly full" },

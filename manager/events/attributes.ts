@@ -5,6 +5,7 @@ import { shortList } from "../../proto/base/text.ts";
 import { ContainerStatus_Health, NodeStatus_State, UpdateStatus_State } from "../../proto/gen/objects.ts";
 import { VolumeRestore_Phase } from "../../proto/gen/backups.ts";
 import { RootRotation_Phase } from "../../proto/gen/ca-rotation.ts";
+import { ManagerReplacement_State } from "../../proto/gen/managers.ts";
 import { backupErrorOf } from "../../proto/model/volume/backup-health.ts";
 import { VolumeJobStatus_State } from "../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../proto/gen/volume-moves.ts";
@@ -46,10 +47,11 @@ export interface Outline {
 export type Find = <K extends Kind>(kind: K, id: string) => Objects[K] | undefined;
 
 export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) => Outline } = {
-  cluster: ({ rootCa: { caDigest, rotation }, spec }) => ({
+  cluster: ({ managers, rootCa: { caDigest, rotation }, spec }) => ({
     type: "cluster",
     about: { name: spec.name },
     facts: {
+      replacement: managers?.replacement && enumValueName(ManagerReplacement_State, managers.replacement.state),
       root: caDigest,
       rotation: rotation === undefined ? "none" : enumValueName(RootRotation_Phase, rotation.phase),
     },

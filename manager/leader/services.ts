@@ -67,6 +67,7 @@ import { checkClusterDaily } from "../readiness/daily.ts";
 import { readinessHandlers } from "../readiness/handlers.ts";
 import { sendHeartbeats } from "../readiness/heartbeat.ts";
 import { simulateService, simulateDrain } from "./dry-run.ts";
+import { ManagerReplacer } from "../membership/replacement/replacer.ts";
 import { RoleManager } from "../membership/role-manager.ts";
 import type { Store } from "../store/store.ts";
 import { authorizeControl } from "../users/authorize-control.ts";
@@ -299,6 +300,7 @@ export class LeaderServices {
     group.spawn((stop) => this.#runLeases.run(stop));
     group.spawn((stop) => this.#maintenance.run(stop));
     group.spawn((stop) => roles.run(stop));
+    group.spawn((stop) => new ManagerReplacer({ store, log, clock, logger: logger.child("roles") }).run(stop));
     group.spawn((stop) => driveRotations({ store, clock, random, logger: logger.child("ca") }, stop));
     group.spawn((stop) => this.#imageCopier.run(stop));
     group.spawn((stop) => this.#imageNamer.run(stop));

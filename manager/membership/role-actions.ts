@@ -1,6 +1,7 @@
 // Computes the next steps that bring each node to the role in its spec, from the stored nodes and the Raft members.
 // Pure: role-manager.ts executes them. Roles follow SwarmKit's role manager (manager/role_manager.go).
 
+import { type ManagerReplacement, ManagerReplacement_State } from "../../proto/gen/managers.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { MemberView } from "./group-log.ts";
@@ -33,50 +34,66 @@ export interface RoleView {
   readonly members: readonly MemberView[];
   /** Nodes with a join in progress, whose membership the join handler is changing. */
   readonly joining: ReadonlySet<string>;
+  readonly replacement?: ManagerReplacement | undefined;
 }
 
 /** Returns all actions that are possible now, with at most one membership change, which comes last. */
 export function roleActions(view: RoleView): readonly RoleAction[] {
   const nodes = view.nodes.filter((node) => !view.joining.has(node.id));
   const members = view.members.filter((member) => !view.joining.has(member.nodeId));
-  const memberOf = new Map(members.map((member) => [member.nodeId, member]));
   const known = new Set(nodes.map((node) => node.id));
-  const isAlone = view.members.length === 1;
-  const actions: RoleAction[] = nodes.flatMap(
-    (node) => roleAction(node, { member: memberOf.get(node.id), isAlone }) ?? [],
-  );
+  const actions: RoleAction[] = nodes.flatMap((node) => roleAction(node, view) ?? []);
   for (const { nodeId, raftId, isSelf } of members)
     if (!known.has(nodeId) && !isSelf) actions.push({ kind: "removeMember", nodeId, raftId });
   const [change] = actions.filter(isMembershipChange).sort((a, b) => ORDER[a.kind] - ORDER[b.kind]);
   return [...actions.filter((action) => !isMembershipChange(action)), ...(change === undefined ? [] : [change])];
 }
 
-/** Add voters before removing any, and remove the leader last. */
+/** Add voters before removing any, unless `mayVote` objects, and remove the leader last. */
 const ORDER = { promote: 0, removeMember: 1, handOver: 2 } as const;
 
 function isMembershipChange(action: RoleAction): action is RoleAction & { readonly kind: keyof typeof ORDER } {
   return action.kind in ORDER;
 }
 
-/** Returns one node's next action. `isAlone` is true if the Raft group has one member. */
-export function roleAction(
-  node: NormalizedNode,
-  { isAlone, member }: { readonly member: MemberView | undefined; readonly isAlone: boolean },
-): RoleAction | undefined {
+/** Returns one node's next action. */
+export function roleAction(node: NormalizedNode, view: RoleView): RoleAction | undefined {
   const { id: nodeId, managerStatus, role, spec } = node;
+  const member = view.members.find((each) => each.nodeId === nodeId);
   if (spec.role === NodeRole.MANAGER) {
     if (role !== NodeRole.MANAGER) return { kind: "makeManager", nodeId };
     // A node that is joining or leaving has no manager status, so one that has a status was dropped without a demotion.
     if (member === undefined) return managerStatus && { kind: "makeWorker", nodeId, lost: true };
     const { addr, isCaughtUp, isLearner, raftId, reachable } = member;
-    if (isLearner) return isCaughtUp && reachable ? { kind: "promote", nodeId, raftId } : undefined;
+    if (isLearner && !(isCaughtUp && reachable)) return undefined;
+    if (isLearner && mayVote(nodeId, view)) return { kind: "promote", nodeId, raftId };
+    // A learner that waits for its vote already serves as a manager.
     return managerStatus?.addr === addr ? undefined : { kind: "noteAddress", nodeId, addr };
   }
-  if (member?.isSelf === true) return { kind: isAlone ? "stay" : "handOver", nodeId };
+  if (member?.isSelf === true) return { kind: view.members.length === 1 ? "stay" : "handOver", nodeId };
   if (member !== undefined)
     return managerStatus === undefined
       ? { kind: "removeMember", nodeId, raftId: member.raftId }
       : { kind: "forgetAddress", nodeId };
   if (role === NodeRole.MANAGER || managerStatus !== undefined) return { kind: "makeWorker", nodeId, lost: false };
   return undefined;
+}
+
+/**
+ * Whether a learner that has caught up may become a voter now. Beside a dead one of three voters, it would raise the
+ * quorum to three, and its own failure would stop the cluster. It therefore waits until that voter returns or is removed.
+ */
+function mayVote(nodeId: string, { members, nodes, replacement }: RoleView): boolean {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const running = replacement?.state === ManagerReplacement_State.RUNNING ? replacement : undefined;
+  const isReplacing = voters.length === 1 || voters.some((voter) => voter.nodeId === running?.oldNodeId);
+  const heldId = isReplacing ? running?.newNodeId : undefined;
+  const stays = (member: MemberView): boolean =>
+    nodes.some(({ id, spec }) => id === member.nodeId && spec.role === NodeRole.MANAGER);
+  const silent = voters.filter(({ reachable }) => !reachable);
+  if (nodeId === heldId || !silent.every(stays)) return false;
+  if (silent.length === 0 || voters.length - silent.length > (voters.length + 1) / 2) return true;
+  // Two more voters let the cluster survive another failure.
+  const ready = members.filter((each) => each.isLearner && each.isCaughtUp && each.reachable && stays(each));
+  return ready.filter((each) => each.nodeId !== heldId).length > 1;
 }

@@ -11,8 +11,9 @@ import { NodeRole } from "../../proto/gen/specs.ts";
 import { targetRoot } from "../../proto/model/ca-rotation.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import type { GroupLog } from "./group-log.ts";
-import { type RoleAction, roleAction, roleActions } from "./role-actions.ts";
+import { type RoleAction, type RoleView, roleAction, roleActions } from "./role-actions.ts";
 import type { Store } from "../store/store.ts";
+import type { ReadTx } from "../store/tx.ts";
 import { WorkerLoop } from "../store/worker-loop.ts";
 
 export interface RoleManagerOptions {
@@ -39,11 +40,11 @@ export class RoleManager {
 
   /** Runs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { log, random } = this.#options;
+    const { log, random, store } = this.#options;
     const backoff = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: RETRY_MAX_MS, random });
     const loop = new WorkerLoop(this.#options);
     const step = async (): Promise<void> => {
-      const actions = this.#actions();
+      const actions = roleActions(this.#viewOf(store.view()));
       if (actions.length === 0) loop.wakeWithin(this.#hasLearners() ? LEARNER_POLL_MS : Infinity);
       else if (await this.#actAll(actions, signal)) {
         backoff.reset();
@@ -54,9 +55,10 @@ export class RoleManager {
     await loop.run(signal, { kinds: ["node"], step }).finally(unsubscribe);
   }
 
-  #actions(): readonly RoleAction[] {
-    const { joining, log, store } = this.#options;
-    return roleActions({ nodes: store.view().nodes.all(), members: log.members(), joining });
+  #viewOf({ clusters, nodes }: ReadTx): RoleView {
+    const { joining, log } = this.#options;
+    const replacement = clusters.all()[0]?.managers?.replacement;
+    return { nodes: nodes.all(), members: log.members(), joining, replacement };
   }
 
   #hasLearners(): boolean {
@@ -131,14 +133,12 @@ export class RoleManager {
 
   /** Applies the change to the current version of the node, if the action is still needed. */
   async #write(action: RoleAction, change: (node: NormalizedNode) => NormalizedNode): Promise<void> {
-    const { joining, log, store } = this.#options;
+    const { joining, store } = this.#options;
     const { kind, nodeId } = action;
     await store.update((tx) => {
       const node = tx.nodes.get(nodeId);
       if (node === undefined || joining.has(nodeId)) return;
-      const members = log.members();
-      const member = members.find((each) => each.nodeId === nodeId);
-      if (roleAction(node, { member, isAlone: members.length === 1 })?.kind === kind) tx.nodes.update(change(node));
+      if (roleAction(node, this.#viewOf(tx))?.kind === kind) tx.nodes.update(change(node));
     });
   }
 }

@@ -17,6 +17,7 @@ const WARNINGS: ReadonlySet<string> = new Set<AlertEvent>([
   "backup-unscheduled",
   "update-failed",
   "move-failed",
+  "manager-replacement",
   "maintenance-failed",
 ]);
 

@@ -13,6 +13,7 @@ import { ROUTE_FEATURES } from "./routes/features.ts";
 import { NEWER_VALUES } from "./service/newer-values.ts";
 import { HOST_GATEWAY } from "./task/host-name.ts";
 import { LEVEL } from "./levels.ts";
+import { MANAGER_POLICY } from "./manager-policy.ts";
 import { RECOVERY } from "./recovery.ts";
 import { STACK_VERSIONS } from "./service/stack-versions.ts";
 import { STACK_EXPIRY } from "./service/expiry.ts";
@@ -433,6 +434,7 @@ export const FEATURES: readonly Feature[] = [
   IMAGE_CHECK,
   CLUSTER_CHECK,
   JOIN_TOKENS,
+  MANAGER_POLICY,
   ...CA_FEATURES,
   USERS,
   ...USER_FEATURES,

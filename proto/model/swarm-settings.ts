@@ -3,7 +3,10 @@
 
 import { type ClusterSpec, RaftSettings } from "../gen/specs.ts";
 
-type Settings = Pick<ClusterSpec, "autolock" | "imageCheck" | "labels" | "raft" | "rebootTimeZone" | "rebootWindow">;
+type Settings = Pick<
+  ClusterSpec,
+  "autolock" | "imageCheck" | "labels" | "managers" | "raft" | "rebootTimeZone" | "rebootWindow"
+>;
 
 /** The values that managers use, whatever is stored. */
 export const RAFT_DEFAULTS: { readonly [K in keyof RaftSettings]-?: number } = {
@@ -19,6 +22,7 @@ export const RAFT_FIELDS: readonly (keyof RaftSettings)[] = Object.keys(RAFT_DEF
 /** An absent setting keeps its value from `before`. */
 export function storedSettings(after: Settings, before: Settings = {}): Settings {
   const labels = after.labels ?? before.labels;
+  const managers = after.managers ?? before.managers;
   const raft = after.raft ?? before.raft;
   const changed = RAFT_FIELDS.filter((field) => (raft?.[field] ?? RAFT_DEFAULTS[field]) !== RAFT_DEFAULTS[field]);
   return {
@@ -27,6 +31,7 @@ export function storedSettings(after: Settings, before: Settings = {}): Settings
     labels: Object.keys(labels?.values ?? {}).length > 0 ? labels : undefined,
     rebootWindow: (after.rebootWindow ?? before.rebootWindow) || undefined,
     rebootTimeZone: (after.rebootTimeZone ?? before.rebootTimeZone) || undefined,
+    managers: managers?.count === 0 ? undefined : managers,
     raft:
       changed.length > 0
         ? { ...RaftSettings.create(), ...Object.fromEntries(changed.map((field) => [field, raft?.[field]])) }

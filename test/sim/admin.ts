@@ -15,6 +15,8 @@ export interface AdminOptions {
   readonly machines: readonly Machine[];
   readonly random: Random;
   readonly clusterId: string;
+  /** Follows the stored roles instead of setting them. */
+  readonly storesRoles: boolean;
   readonly trace: (line: string) => void;
   /** Fires after about `ms`. Returns a function that cancels it. */
   readonly after: (ms: number, action: () => void) => () => void;
@@ -36,6 +38,8 @@ export async function createMachines(store: Store, machines: readonly Machine[])
 }
 
 export class Admin {
+  /** These machines do not join. */
+  readonly poweredOff: Set<Machine> = new Set();
   readonly #options: AdminOptions;
   /** Machines that should be members. The others have left or are leaving. */
   readonly #wanted = new Set<Machine>();
@@ -138,8 +142,9 @@ export class Admin {
       if (!members.some((member) => member.raftId === raftId)) this.#removed.add(raftId);
     for (const machine of machines) {
       const node = leader.store.view().nodes.get(machine.name);
+      if (this.#options.storesRoles) this.#wanted[node?.spec.role === NodeRole.MANAGER ? "add" : "delete"](machine);
       const role = this.#wanted.has(machine) ? NodeRole.MANAGER : NodeRole.WORKER;
-      if (node === undefined) continue;
+      if (node === undefined || this.poweredOff.has(machine)) continue;
       if (node.spec.role !== role) {
         trace(`admin: ${machine.name} is to be a ${role === NodeRole.MANAGER ? "manager" : "worker"}`);
         await leader.store.update((tx) => {
@@ -168,7 +173,7 @@ export class Admin {
       { addr, raftId: 0, program: THIS_RELEASE },
       { caller, signal },
     );
-    if (joined === undefined || machine.isUp) return;
+    if (joined === undefined || machine.isUp || this.poweredOff.has(machine)) return;
     trace(`admin: ${name} joins as ${joined.raftId}`);
     this.#joined.add(joined.raftId);
     machine.raftId = joined.raftId;

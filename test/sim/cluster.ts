@@ -75,7 +75,14 @@ export class SimCluster {
     this.registers = new Registers({ count: 3, random: this.fork(), trace });
     this.machines.push(...newMachines(this, { hasBallast, isDefaultWorkload: options.workload === undefined }));
     const after = (ms: number, action: () => void): (() => void) => this.scheduler.after(ms, action);
-    this.admin = new Admin({ machines: this.machines, random: this.fork(), clusterId: this.id, trace, after });
+    this.admin = new Admin({
+      machines: this.machines,
+      random: this.fork(),
+      clusterId: this.id,
+      trace,
+      after,
+      storesRoles: this.workload.storesRoles === true,
+    });
   }
 
   /** Runs simulated time until the condition holds. Returns false after `ms` or on a violation. */
@@ -94,6 +101,7 @@ export class SimCluster {
 
   #look(): void {
     for (const { running } of this.machines) if (running !== undefined) this.checks.look(running);
+    this.workload.afterEvent?.();
   }
 
   /** Whether every desired member is a running voter under its own id and has caught up with the leader. */

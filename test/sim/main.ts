@@ -7,6 +7,7 @@
 // - `--stacks` deploys stacks, `--volumes` runs, backs up and restores stateful services, and `--updates` interleaves
 //   updates with other operations, all under the same faults. `--mixed` runs all features together.
 // - `--upgrades` upgrades the cluster with bad packages, power cuts and killed leaders.
+// - `--managers` replaces a dead manager, with a fault at one step.
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -141,6 +142,7 @@ async function main(): Promise<boolean> {
       regressions: { type: "boolean", default: false },
       stacks: { type: "boolean", default: false },
       volumes: { type: "boolean", default: false },
+      managers: { type: "boolean", default: false },
       mixed: { type: "boolean", default: false },
       updates: { type: "boolean", default: false },
       upgrades: { type: "boolean", default: false },

@@ -12,6 +12,7 @@ import type { NodeJobs } from "./backups/node-jobs.ts";
 import { backupsWorkload } from "./backups/workload.ts";
 import { Hosts } from "./hosts.ts";
 import type { Machine, ManagerHooks, Running } from "./machine.ts";
+import { managersWorkload } from "./managers/workload.ts";
 import { mixedWorkload } from "./mixed/workload.ts";
 import { Operators } from "./operators.ts";
 import type { Users } from "./users.ts";
@@ -21,7 +22,7 @@ import { updatesWorkload } from "./updates/workload.ts";
 import { upgradesWorkload } from "./upgrades/workload.ts";
 
 /** The workloads other than the default. Each is a flag of `npm run sim`. */
-export const WORKLOADS = ["stacks", "volumes", "updates", "upgrades", "mixed"] as const;
+export const WORKLOADS = ["stacks", "volumes", "updates", "upgrades", "managers", "mixed"] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
 
 export interface Workload {
@@ -34,6 +35,9 @@ export interface Workload {
   /** A fixed group size with few snapshots, for workloads that are not about replication. Defaults to a random size. */
   readonly managers?: number;
   readonly managersHaveAgents?: boolean;
+  /** The stored roles decide which machines are managers. */
+  readonly storesRoles?: boolean;
+  readonly afterEvent?: () => void;
   /** The least number of entries between snapshots in such a group. Each restart replays them. */
   readonly snapshotEvery?: number;
   /** Good tasks skip the states before READY, which saves commits. */
@@ -96,6 +100,8 @@ export function createWorkload(name: WorkloadName | undefined, deps: WorkloadDep
       return updatesWorkload(deps);
     case "upgrades":
       return upgradesWorkload(deps);
+    case "managers":
+      return managersWorkload(deps);
     case "mixed":
       return mixedWorkload(deps);
   }

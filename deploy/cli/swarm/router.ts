@@ -14,8 +14,9 @@ import { retry } from "../../client/follow.ts";
 import { untilApplied } from "../../client/operations/route/wait.ts";
 import { fetchRouting } from "../../client/queries/routes.ts";
 import { type Context, warn } from "../context.ts";
-import { addSwitch, collect, parseIntegerFlag, validatedBy } from "../options.ts";
+import { addSwitch, parseIntegerFlag, validatedBy } from "../options.ts";
 import { printing } from "../progress.ts";
+import { changedList, constraintKey, each } from "./list-flags.ts";
 
 export interface RouterOptions {
   readonly routerConstraintAdd?: readonly string[];
@@ -92,7 +93,7 @@ export function changedRouter(stored: RouterConfig | undefined, options: RouterO
       noun: "router constraint",
       add: options.routerConstraintAdd,
       remove: options.routerConstraintRm,
-      keyOf: (text) => text.trim().replace(/\s*([=!]=)\s*/, "$1"),
+      keyOf: constraintKey,
     }),
     trustedProxies: changedList(before.trustedProxies, {
       noun: "trusted proxy",
@@ -129,26 +130,6 @@ function changedRedirects(before: RouterConfig, options: RouterOptions): RouterC
       throw invalid(`there is no redirect ${ref}: \`tsswarm info\` lists the current ones`);
   for (const route of add.map(parseRoute)) routes.set(routeName(route), route);
   return { routes: [...routes.values()] };
-}
-
-interface ListChange {
-  readonly noun: string;
-  readonly add: readonly string[] | undefined;
-  readonly remove: readonly string[] | undefined;
-  readonly keyOf: (text: string) => string;
-}
-
-function changedList(before: readonly string[], { add = [], keyOf, noun, remove = [] }: ListChange): readonly string[] {
-  const items = new Map(before.map((text) => [keyOf(text), text]));
-  for (const text of remove)
-    if (!items.delete(keyOf(text)))
-      throw invalid(`there is no ${noun} ${text}: \`tsswarm info\` lists the current ones`);
-  for (const text of add) items.set(keyOf(text), text);
-  return [...items.values()];
-}
-
-function each(check: (text: string) => unknown): typeof collect {
-  return (value, previous) => collect(validatedBy(check)(value), previous);
 }
 
 function dashboardOf(text: string): RouteConfig | undefined {

@@ -25,6 +25,7 @@ import { addRedisFlags } from "./redis.ts";
 import { type SwarmUpdateOptions, addSettings, changeSettings, changedCluster, updateSwarm } from "./update.ts";
 import { addWebhookCommands } from "./webhook.ts";
 import { changeWebhooks, readWebhooks } from "./webhook-flags.ts";
+import { addManagerFlags } from "./managers.ts";
 import { addClusterRouteFlags, routerFlagsOf } from "./router.ts";
 
 const AVAILABILITY: Readonly<Record<string, NodeSpec_Availability>> = {
@@ -155,7 +156,7 @@ export function addSwarm(command: Command, context: Context): void {
     flag: "--cluster-check",
     help: 'Run "doctor --cluster" daily, and raise an alert for new risks',
   });
-  addRedisFlags(addPoolUpdateFlags(addClusterRouteFlags(update)))
+  addRedisFlags(addPoolUpdateFlags(addClusterRouteFlags(addManagerFlags(update))))
     .option(
       "--task-history-bytes <bytes>",
       "Maximum size of the task history per service (default 1MiB)",

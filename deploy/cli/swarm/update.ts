@@ -18,6 +18,7 @@ import { reportAutolock } from "./autolock.ts";
 import { type DefaultLogOptions, addDefaultLogFlags, defaultLogOf, warnOfDefaultLogFlags } from "./default-log.ts";
 import { type EncryptionOptions, addEncryptionFlags, encryptionOf, untilEncryptionApplied } from "./encryption.ts";
 import { reportIsolation } from "./isolation.ts";
+import { type ManagerOptions, changedManagers } from "./managers.ts";
 import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
 import { type RaftOptions, addRaftFlags, changedRaft, checkRaftFlags } from "./raft-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
@@ -62,6 +63,7 @@ export interface SwarmUpdateOptions
   extends
     RaftOptions,
     RouterOptions,
+    ManagerOptions,
     AcmeOptions,
     WebhookOptions,
     RedisOptions,
@@ -164,7 +166,10 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
 }
 
 export async function changeSettings(context: Context, options: SwarmUpdateOptions): Promise<void> {
-  const changed = ({ spec = ClusterSpec.create() }: Cluster): ClusterSpec => changedCluster(spec, options);
+  const changed = ({ spec = ClusterSpec.create() }: Cluster): ClusterSpec => ({
+    ...changedCluster(spec, options),
+    managers: changedManagers(spec.managers, options),
+  });
   const { before } = await changeCluster(context, (cluster) => ({ spec: changed(cluster) }));
   if (hasPoolFlags(options))
     print(

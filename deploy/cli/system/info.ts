@@ -11,8 +11,8 @@ import { type Section, pretty } from "../../client/describe/pretty.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 import { redisJson, redisSection } from "./redis.ts";
 import { reachJson, reachSection } from "../history/coverage.ts";
-import { settingsJson, settingsSections } from "./settings.ts";
-import { clusterSettings } from "../../client/queries/cluster-settings.ts";
+import { managersSections, settingsJson, settingsSections } from "./settings.ts";
+import { optionalCluster } from "../../client/queries/cluster-settings.ts";
 
 export function addInfo(command: Command, context: Context): void {
   command
@@ -24,8 +24,12 @@ export function addInfo(command: Command, context: Context): void {
         local.info({}, { signal: context.signal }),
         format === undefined ? {} : system.dockerInfo(),
       ]);
-      const settings = info.isManager ? await clusterSettings(context) : undefined;
-      const json = (): object => infoJson(info, docker, settings);
+      const cluster = info.isManager ? await optionalCluster(context) : undefined;
+      const settings =
+        cluster?.spec === undefined
+          ? []
+          : [...settingsSections(cluster.spec), ...managersSections(cluster, context.clock.now())];
+      const json = (): object => infoJson(info, docker, cluster?.spec);
       if (format === undefined) print(context, pretty(sections(info, settings)));
       else print(context, format === "json" ? JSON.stringify(json()) : compileTemplate(format)(json()), format);
       if (info.error !== "") warn(context, `ERROR: ${info.error}`);
@@ -76,7 +80,7 @@ function merged(base: object, over: object): object {
   return result;
 }
 
-function sections(info: InfoResponse, settings: ClusterSpec | undefined): readonly Section[] {
+function sections(info: InfoResponse, settings: readonly Section[]): readonly Section[] {
   const { description } = info;
   const cluster: readonly Section[] =
     info.state === InfoResponse_LocalNodeState.INACTIVE
@@ -91,7 +95,7 @@ function sections(info: InfoResponse, settings: ClusterSpec | undefined): readon
               ["ClusterID", info.clusterId],
               ["Managers", info.managerCount === 0 ? "" : String(info.managerCount)],
               ["Nodes", info.nodeCount === 0 ? "" : String(info.nodeCount)],
-              ...(settings === undefined ? [] : settingsSections(settings)),
+              ...settings,
               ["Redis", info.redis === undefined ? "" : redisSection(info.redis)],
               ["Node Address", info.advertiseAddr],
               ["Raft", raftSection(info)],

@@ -1,10 +1,13 @@
 // Formats the cluster's settings for `tsswarm info` on managers. It uses Docker's labels where they exist, and defaults
 // for unset values.
 
+import type { UnixMs } from "../../../proto/base/clock.ts";
 import { NS_PER_MS, printBytes, printDuration } from "../../../proto/base/units.ts";
+import type { Cluster } from "../../../proto/gen/objects.ts";
 import type { AcmeConfig, RouterConfig } from "../../../proto/gen/route-specs.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { replaceAfterMsOf } from "../../../proto/model/manager-policy.ts";
 import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
 import { effectivePools } from "../../../proto/model/network/pools.ts";
 import { directoryUrl } from "../../../proto/model/routes/certificates.ts";
@@ -13,6 +16,7 @@ import { redirectsOf } from "../../../proto/model/routes/routes.ts";
 import { printRoute } from "../../../proto/model/routes/text.ts";
 import { volumePolicyOf } from "../../../proto/model/volume/storage.ts";
 import { swarmSettingsJson } from "../../docker/json/swarm/swarm-settings.ts";
+import { describeManagers } from "../../client/describe/managers.ts";
 import type { Section } from "../../client/describe/pretty.ts";
 
 type Setting =
@@ -89,9 +93,28 @@ export function settingsJson(spec: ClusterSpec): Record<string, unknown> {
     },
     Dispatcher: { HeartbeatPeriod: settings.heartbeatPeriodMs * NS_PER_MS },
     CAConfig: { NodeCertExpiry: settings.nodeCertExpiryMs * NS_PER_MS },
+    ...(spec.managers && {
+      ManagerReplacement: {
+        Managers: spec.managers.count,
+        Constraints: spec.managers.constraints,
+        ReplaceAfter: replaceAfterMsOf(spec.managers) * NS_PER_MS,
+      },
+    }),
     ...routerJson(spec.router),
     ...(spec.acme !== undefined && { ACME: acmeJson(spec.acme) }),
   };
+}
+
+export function managersSections(cluster: Cluster, now: UnixMs): readonly Section[] {
+  const policy = cluster.spec?.managers;
+  if (policy === undefined) return [];
+  const lines: readonly Section[] = [
+    ["Desired Managers", String(policy.count)],
+    ["Constraints", policy.constraints],
+    ["Replace After", printDuration(replaceAfterMsOf(policy))],
+    ["Status", describeManagers(cluster, now)?.text ?? ""],
+  ];
+  return [["Manager Replacement", lines]];
 }
 
 function acmeSection(acme: AcmeConfig): Section {

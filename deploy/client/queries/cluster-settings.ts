@@ -1,6 +1,7 @@
 // Reads the cluster's settings for output that can do without them.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import type { Cluster } from "../../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import type { OperationClient } from "../operation.ts";
 
@@ -11,9 +12,16 @@ const WAIT_MS = 2_000;
 export async function clusterSettings(
   client: Pick<OperationClient, "control" | "signal">,
 ): Promise<ClusterSpec | undefined> {
+  return (await optionalCluster(client))?.spec;
+}
+
+/** Returns undefined if no leader responds. */
+export async function optionalCluster(
+  client: Pick<OperationClient, "control" | "signal">,
+): Promise<Cluster | undefined> {
   try {
     const control = await client.control();
-    return (await control.getCluster({}, { signal: client.signal, timeoutMs: WAIT_MS })).spec;
+    return await control.getCluster({}, { signal: client.signal, timeoutMs: WAIT_MS });
   } catch (error) {
     // InvalidArgument: with --at, the history of an older daemon does not answer this call.
     if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "NotLeader", "FailedPrecondition", "InvalidArgument"))

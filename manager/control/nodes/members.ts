@@ -20,7 +20,7 @@ export interface MemberInfo {
 /** Returns the node with its current leadership and reachability, for display. */
 export function withManagerStatus(node: NormalizedNode, members: readonly MemberInfo[]): Node {
   const member = members.find(({ nodeId }) => nodeId === node.id);
-  if (member?.isLearner === true) return node;
+  if (member?.isLearner === true && node.managerStatus === undefined) return node;
   if (member === undefined) {
     if (node.managerStatus === undefined) return node;
     const { addr } = node.managerStatus;
@@ -45,6 +45,21 @@ export function demotionProblem(
   if (left.length - silent.length > left.length / 2) return undefined;
   const names = staying.filter((each) => silent.some(({ nodeId }) => nodeId === each.id)).map(nodeName);
   return `can't remove member from the raft: this would result in a loss of quorum (of the ${left.length} remaining managers, ${names.sort().join(", ")} cannot be reached); start or demote ${plural(names.length, "that one", "those")} first`;
+}
+
+/** `node` has its new spec. See `mayVote` in manager/membership/role-actions.ts. */
+export function promotionWarnings(
+  node: NormalizedNode,
+  group: { readonly nodes: readonly NormalizedNode[]; readonly members: readonly MemberInfo[] },
+): readonly string[] {
+  if (node.spec.role !== NodeRole.MANAGER || node.role === NodeRole.MANAGER) return [];
+  const silentIds = group.members.filter((each) => !each.isLearner && !each.isReachable).map(({ nodeId }) => nodeId);
+  return group.nodes
+    .filter(({ id, spec }) => silentIds.includes(id) && spec.role === NodeRole.MANAGER)
+    .map(
+      (silent) =>
+        `manager ${nodeName(silent)} cannot be reached, so ${nodeName(node)} may not count toward the quorum until you start or demote it`,
+    );
 }
 
 /** Resolves once the other managers have what this node stores outside the Raft log. Throws FailedPrecondition. */

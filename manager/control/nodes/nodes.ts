@@ -25,7 +25,7 @@ import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { restartDrainMoves } from "../../volumes/moves/start.ts";
 import { lostHomes } from "../../volumes/remedies/lost-homes.ts";
-import { type MemberInfo, demotionProblem, withManagerStatus } from "./members.ts";
+import { type MemberInfo, demotionProblem, promotionWarnings, withManagerStatus } from "./members.ts";
 import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { type ImageServers, imageServerWarnings } from "../images/servers.ts";
@@ -149,11 +149,14 @@ export async function updateNode(
 }
 
 export function planNodeUpdate(
-  { clock, store }: NodeDeps & { readonly clock: Clock },
+  { clock, members, store }: NodeDeps & { readonly clock: Clock },
   request: UpdateNodeRequest,
 ): PlanNodeUpdateResponse {
   const node = { ...findNode(store.view(), request.id), spec: validSpecOf(request) };
-  return { warnings: [...strandedWarnings(store.view(), new Map([[node.id, node]]), clock.now())] };
+  const stranded = strandedWarnings(store.view(), new Map([[node.id, node]]), clock.now());
+  return {
+    warnings: [...stranded, ...promotionWarnings(node, { nodes: store.view().nodes.all(), members: members() })],
+  };
 }
 
 function validSpecOf({ spec }: UpdateNodeRequest): NodeSpec {

@@ -3,6 +3,7 @@
 import { printDuration } from "../../../proto/base/units.ts";
 import { parseRebootWindow } from "../../../proto/model/maintenance/reboot-window.ts";
 import { zoneOffset } from "../../../proto/model/service/cron-next.ts";
+import type { ManagerPolicy } from "../../../proto/gen/managers.ts";
 import {
   type ClusterSpec,
   type NodeSpec,
@@ -13,8 +14,10 @@ import {
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { tunnelPortOf } from "../../../proto/model/network/encryption.ts";
 import { checkAcme } from "../../../proto/model/routes/acme.ts";
+import { parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { RAFT_FIELDS } from "../../../proto/model/swarm-settings.ts";
 import { checkDefaultLog } from "./log.ts";
+import { checkConstraints } from "./placement.ts";
 import { checkPools } from "./pools.ts";
 import { checkRouter } from "./routes.ts";
 import { checkEnum, checkNumber, fieldError } from "./fields.ts";
@@ -56,6 +59,7 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   for (const field of RAFT_FIELDS)
     checkNumber({ path: `raft.${field}`, value: spec.raft?.[field] ?? 0 }, { min: 0, max: Number.MAX_SAFE_INTEGER });
   checkRouter(spec.router);
+  if (spec.managers !== undefined && spec.managers.count !== 0) checkManagerPolicy(spec.managers);
   if (spec.acme !== undefined) checkAcme(spec.acme);
   checkPools({ path: "address_pools", value: spec.addressPools });
   if (spec.dataPathPort !== 0)
@@ -65,6 +69,27 @@ export function validateClusterSpec(spec: ClusterSpec): void {
   const isTunnelSet = spec.encryptDataPath === true || spec.tunnelPort !== undefined;
   if (isTunnelSet && tunnelPortOf(spec) === (spec.dataPathPort || DEFAULTS.dataPathPort))
     throw fieldError("tunnel_port", `port ${tunnelPortOf(spec)} is the data path port: choose another --tunnel-port`);
+}
+
+/** A promoted node gets every secret, so it must not be able to qualify by what it reports about itself. */
+function checkManagerPolicy({ constraints, count, replaceAfterMs }: ManagerPolicy): void {
+  if (![3, 5, 7].includes(count))
+    throw fieldError("managers.count", `--managers must be 3, 5, 7 or 0 (off), not ${count}`);
+  checkDuration("manager_replace_after", replaceAfterMs, { min: 1_000, max: TEN_YEARS_MS });
+  const path = "managers.constraints";
+  checkConstraints({ path, value: constraints });
+  const parsed = constraints.map(parseConstraint);
+  for (const { subject, text } of parsed)
+    if (subject.kind !== "nodeLabel" && (subject.kind !== "attribute" || subject.name !== "node.id"))
+      throw fieldError(
+        path,
+        `invalid manager constraint ${JSON.stringify(text)}: use node.labels.NAME or node.id, which a node cannot set for itself`,
+      );
+  if (!parsed.some(({ equal }) => equal))
+    throw fieldError(
+      path,
+      "--managers needs a constraint with ==, because a manager gets every secret: add --manager-constraint-add node.labels.trusted==true",
+    );
 }
 
 /** Checks a duration and prints it as one in errors. `never` is the value that disables the setting. */

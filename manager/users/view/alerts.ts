@@ -18,6 +18,8 @@ import { type Reader, owns, visibleObject } from "./visible.ts";
 /** Their reasons consist of names, numbers and fixed text. */
 const PUBLIC_REASONS: ReadonlySet<string> = new Set<AlertEvent>([
   "node-down",
+  "manager-missing",
+  "manager-replacement",
   "disk",
   "memory",
   "volume-full",

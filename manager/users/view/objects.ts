@@ -2,6 +2,7 @@
 
 import type { Autolock } from "../../../proto/gen/autolock.ts";
 import type { NodeCertificate, RootRotation } from "../../../proto/gen/ca-rotation.ts";
+import type { ManagerPolicyStatus, ManagerReplacement, ManagerVacancy } from "../../../proto/gen/managers.ts";
 import type * as Objects from "../../../proto/gen/objects.ts";
 import type { TunnelSupport } from "../../../proto/gen/tunnel.ts";
 import type { Deployment, DeploymentStep, StackExpiry } from "../../../proto/gen/stacks.ts";
@@ -16,6 +17,23 @@ export const meta: Mask<Objects.Meta> = maskOf<Objects.Meta>()(["version", "crea
 export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "needsLevel", "tunnelKeyGeneration"], {
   meta,
   spec: clusterSpec,
+  managers: maskOf<ManagerPolicyStatus>()(["eligibleNodeIds"], {
+    vacancy: maskOf<ManagerVacancy>()(["nodeId", "nodeName", "sinceAtMs", "problem"], {}),
+    replacement: maskOf<ManagerReplacement>()(
+      [
+        "state",
+        "oldNodeId",
+        "oldNodeName",
+        "newNodeId",
+        "newNodeName",
+        "startedAtMs",
+        "promotedByUser",
+        "reason",
+        "warnings",
+      ],
+      {},
+    ),
+  }),
   autolock: maskOf<Autolock>()(["generation"], { key: () => "" }),
   rootCa: maskOf<Objects.RootCa>()(["caCertPem", "caDigest", "forceRotate"], {
     rotation: maskOf<RootRotation>()(["phase", "caCertPem", "caDigest", "endorsement"], {

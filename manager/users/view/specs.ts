@@ -9,6 +9,7 @@ import type {
   RestoreTestSpec,
 } from "../../../proto/gen/backup-specs.ts";
 import type { RouteList } from "../../../proto/gen/route-specs.ts";
+import type { ManagerPolicy } from "../../../proto/gen/managers.ts";
 import type * as Specs from "../../../proto/gen/specs.ts";
 import { containerSpec, logConfig } from "./container.ts";
 import { type Mask, each, hiddenList, maskOf, omitted } from "./mask.ts";
@@ -141,6 +142,7 @@ export const clusterSpec: Mask<Specs.ClusterSpec> = maskOf<Specs.ClusterSpec>()(
     defaultLog: logConfig,
     router: routerConfig,
     acme: acmeConfig,
+    managers: maskOf<ManagerPolicy>()(["count", "constraints", "replaceAfterMs"], {}),
     labels: maskOf<Specs.SwarmLabels>()(["values"], {}),
     raft: maskOf<Specs.RaftSettings>()(
       ["snapshotInterval", "keepOldSnapshots", "logEntriesForSlowFollowers", "electionTick", "heartbeatTick"],

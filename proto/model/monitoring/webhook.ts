@@ -24,6 +24,8 @@ export const ALERT_EVENTS = [
   "volume-conflict",
   "move-failed",
   "restore-test-failed",
+  "manager-missing",
+  "manager-replacement",
   "maintenance",
   "maintenance-failed",
   "memory",

@@ -36,7 +36,7 @@ function alertRow(snapshot: Snapshot, alert: ActiveAlert): AlertRow {
     type,
     name,
     // Destinations and the backups of the cluster's state have no page of their own.
-    to: (object.name === "" ? undefined : pageOf(object)) ?? "/volumes",
+    to: (object.name === "" ? undefined : pageOf(object)) ?? (type === "cluster" ? "/nodes" : "/volumes"),
     stacks: [...new Set(stacksOf(snapshot, object))].filter((stack) => stack !== undefined),
     reason,
   };

@@ -94,6 +94,7 @@ const REQUESTS: Record<string, Call[]> = {
   "a time zone for backups": schedule({ timeZone: "Europe/Paris" }),
   "a pre-backup command": schedule({ preCommand: {} }),
   "--reboot-window": cluster({ rebootWindow: "Sun 03:00-05:00" }),
+  "--managers": cluster({ managers: { count: 3, constraints: ["node.labels.trusted==true"] } }),
   "--image-check": cluster({ imageCheck: true }),
   "--network-isolation": cluster({ networkIsolation: true }),
   "encrypting traffic between nodes": [

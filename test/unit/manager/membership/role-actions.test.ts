@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberView } from "../../../../manager/membership/group-log.ts";
 import { roleActions } from "../../../../manager/membership/role-actions.ts";
+import { ManagerReplacement } from "../../../../proto/gen/managers.ts";
 import { Node } from "../../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec } from "../../../../proto/gen/specs.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
@@ -122,4 +123,23 @@ test("membership changes are made one at a time, with new voters first and the l
   const promoted = [self, member("a", 2), member("b", 3)];
   const kinds = roleActions({ nodes, members: promoted, joining: none }).map(({ kind }) => kind);
   assert.deepEqual(kinds, ["noteAddress", "makeManager", "removeMember"]);
+});
+
+test("a learner does not vote while its failure would cost the quorum, or before a dead voter that is leaving", () => {
+  // Beside the leader: v is a voter, d a dead one, x a dead and demoted one, and l a learner.
+  const change = (group: string, replacement?: ManagerReplacement): string | undefined => {
+    const ids = group.split(" ");
+    const nodes = ids.map((id) => node(id, { wants: id === "x" ? WORKER : MANAGER, is: MANAGER }));
+    const members = ids.map((id, at) =>
+      member(id, at + 2, { isLearner: id.startsWith("l"), reachable: /[vl]/.test(id) }),
+    );
+    const actions = roleActions({ nodes: [me, ...nodes], members: [self, ...members], joining: none, replacement });
+    return actions.find(({ kind }) => kind !== "noteAddress")?.kind;
+  };
+  for (const group of ["v d l", "v1 v2 d1 d2 l"]) assert.equal(change(group), undefined, group);
+  for (const group of ["v x l", "v1 v2 v3 x l"]) assert.equal(change(group), "removeMember", group);
+  for (const group of ["v l", "v d l l2", "v1 v2 d l", "v1 v2 v3 d l"]) assert.equal(change(group), "promote", group);
+  const running = ManagerReplacement.create({ oldNodeId: "d", newNodeId: "l" });
+  for (const group of ["l", "v d l l2", "v1 v2 v3 d l"]) assert.equal(change(group, running), undefined, group);
+  assert.equal(change("v l", running), "promote");
 });
