@@ -175,6 +175,7 @@ export const PARTS: readonly Part[] = [
       "dashboard/users.test.ts": "users, alerts and the audit log",
       "dashboard/log-search.test.ts": "logs are searched on the nodes",
       "dashboard/new-cluster.test.ts": "next steps and URLs",
+      "dashboard/readiness.test.ts": "risks, predictions and an upgrade",
       "dashboard/journey.test.ts": "a deployer signs in, edits a stack and restores PostgreSQL",
     },
   }),

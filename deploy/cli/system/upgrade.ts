@@ -3,6 +3,7 @@
 import { type Command, Option } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
+import { MaintenanceStep_State } from "../../../proto/gen/maintenance.ts";
 import { type StepProgress, endMaintenance, followMaintenance } from "../../client/operations/maintenance/follow.ts";
 import {
   type UpgradeProgress,
@@ -81,7 +82,8 @@ async function upgrade(context: Context, files: readonly string[], flags: Flags)
 
   const request = { ...flags, files, times: { monitorMs, timeoutMs, finishAfterMs }, backup: backupOf(context, flags) };
   const started = await startUpgrade(context, request, onProgress);
-  const order = `${started.steps.map(({ nodeName }) => nodeName).join(", ")} to ${started.upgrade?.version ?? ""}`;
+  const steps = started.steps.filter(({ state }) => state !== MaintenanceStep_State.SKIPPED);
+  const order = `${steps.map(({ nodeName }) => nodeName).join(", ")} to ${started.upgrade?.version ?? ""}`;
   if (flags.plan === true) return print(context, `Would upgrade ${order}, in this order.`);
   print(context, `Upgrading ${order}. This continues if you disconnect: see "tsswarm system upgrade --status".`);
   if (detach !== true) printSummary(context, await followMaintenance(context, started, onProgress));

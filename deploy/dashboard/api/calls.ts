@@ -6,6 +6,7 @@ import type { AuditStreams } from "./audit.ts";
 import type { NodeStreams, NodeViews } from "./nodes.ts";
 import type { OverviewViews } from "./overview.ts";
 import type { PermissionViews } from "./permissions.ts";
+import type { ReadinessStreams, ReadinessViews } from "./readiness.ts";
 import type { ResourceStreams, ResourceViews } from "./resources.ts";
 import type { RouteViews } from "./routes.ts";
 import type { ServiceViews } from "./services.ts";
@@ -23,6 +24,7 @@ export type Views = ActionViews &
   NodeViews &
   OverviewViews &
   PermissionViews &
+  ReadinessViews &
   ResourceViews &
   RouteViews &
   ServiceViews &
@@ -38,6 +40,7 @@ export type Views = ActionViews &
 export type Streams = ActionStreams &
   AuditStreams &
   NodeStreams &
+  ReadinessStreams &
   ResourceStreams &
   StackFileStreams &
   TaskStreams &

@@ -9,6 +9,7 @@ import { NODE_VIEWS } from "./views/nodes.ts";
 import { OVERVIEW_VIEWS } from "./views/overview.ts";
 import { PERMISSION_VIEWS } from "./views/permissions.ts";
 import { nodeFailure } from "./views/nodes/whatif.ts";
+import { READINESS_STREAMS, READINESS_VIEWS } from "./views/readiness.ts";
 import { RESOURCE_STREAMS, RESOURCE_VIEWS } from "./views/resources.ts";
 import { ROUTE_VIEWS } from "./views/routes.ts";
 import { SERVICE_VIEWS } from "./views/services.ts";
@@ -27,6 +28,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
   ...NODE_VIEWS,
   ...OVERVIEW_VIEWS,
   ...PERMISSION_VIEWS,
+  ...READINESS_VIEWS,
   ...RESOURCE_VIEWS,
   ...ROUTE_VIEWS,
   ...SERVICE_VIEWS,
@@ -42,6 +44,7 @@ export const VIEWS: ViewHandlers<Omit<Views, "status">> = {
 export const STREAMS: StreamHandlers<Streams> = {
   ...ACTION_STREAMS,
   ...AUDIT_STREAMS,
+  ...READINESS_STREAMS,
   ...RESOURCE_STREAMS,
   nodeFailure,
   ...STACK_FILE_STREAMS,

@@ -23,20 +23,21 @@ export async function getMaintenance(client: OperationClient): Promise<Maintenan
 }
 
 /** Reports the steps that differ from `started`. Throws FailedPrecondition unless it ends in an `expected` state. */
-export function followMaintenance(
+export async function followMaintenance(
   client: OperationClient,
   started: Pick<Maintenance, "id"> & Partial<Maintenance> & { readonly expected?: readonly State[] },
   onProgress: OnProgress<StepProgress>,
 ): Promise<Maintenance> {
   const { expected = [State.UPGRADED, State.COMPLETED], id, steps = [], upgrade } = started;
   const reported = new Map(steps.map((step) => [step.nodeId, step]));
+  const control = await client.control();
   const options = {
-    read: () => getMaintenance(client),
+    read: () => control.getMaintenance({}, { signal: client.signal }),
     everyMs: POLL_MS,
     outageMs: OUTAGE_MS + 2 * (upgrade?.times?.timeoutMs ?? 0),
     outageError: lostContact("see --status once they are back"),
   };
-  return poll(client, options, (current) => {
+  return poll(client, options, ({ maintenance: current, warnings }) => {
     if (current?.id !== id)
       throw preconditionError('the managers no longer have the result: see "tsswarm events" and "tsswarm node ls"');
     for (const step of current.steps) {
@@ -46,6 +47,7 @@ export function followMaintenance(
       onProgress({ kind: "step", node: step.nodeName, state: stepState(current, step), message: step.message });
     }
     if (isMaintenanceActive(current)) return undefined;
+    reportLabeled(onProgress, warnings);
     if (!expected.includes(current.state)) throw preconditionError(maintenanceSummary(current));
     return current;
   });
@@ -67,8 +69,7 @@ export async function endMaintenance(
   if (current?.[kind] === undefined) throw preconditionError(`no ${kind} is in progress`);
   const control = await client.control();
   const request = { id: current.id, finish: how === "finish" };
-  const { maintenance = current, warnings } = await control.endMaintenance(request, { signal: client.signal });
-  reportLabeled(onProgress, warnings);
+  const { maintenance = current } = await control.endMaintenance(request, { signal: client.signal });
   const ends = { finish: [State.COMPLETED], rollback: [State.ROLLED_BACK], cancel: [State.STOPPED, State.COMPLETED] };
   return detach ? maintenance : followMaintenance(client, { ...current, expected: ends[how] }, onProgress);
 }

@@ -24,6 +24,7 @@ const StacksPage = lazy(async () => (await import("../pages/stacks/pages.tsx")).
 const TaskPage = lazy(async () => (await import("../pages/task/page.tsx")).TaskPage);
 const TimelinePage = lazy(async () => (await import("../pages/timeline/page.tsx")).TimelinePage);
 const AlertsPage = lazy(async () => (await import("../pages/alerts/page.tsx")).AlertsPage);
+const ReadinessPage = lazy(async () => (await import("../pages/readiness/page.tsx")).ReadinessPage);
 const AuditPage = lazy(async () => (await import("../pages/audit/page.tsx")).AuditPage);
 const UsersPage = lazy(async () => (await import("../pages/users/list-page.tsx")).UsersPage);
 const UserPage = lazy(async () => (await import("../pages/users/user-page.tsx")).UserPage);
@@ -56,6 +57,8 @@ export function pageAt(path: string): VNode {
       return <TimelinePage />;
     case "alerts":
       return <AlertsPage />;
+    case "readiness":
+      return <ReadinessPage />;
     case "audit":
       return <AuditPage />;
     case "users":

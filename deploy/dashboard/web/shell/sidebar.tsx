@@ -20,6 +20,7 @@ const SECTIONS: readonly (readonly [label: string, icon: IconName, ...paths: str
   ["Volumes", "volume", "volumes"],
   ["Secrets", "secret", "secrets"],
   ["Alerts", "alert", "alerts"],
+  ["Readiness", "ok", "readiness"],
   ["Timeline", "timeline", "timeline"],
   ["Users", "user", "users"],
   ["Audit log", "audit", "audit"],

@@ -11,7 +11,8 @@ type Attributes = Readonly<Record<string, string>>;
 export const ROUTINE_TYPES: ReadonlySet<string> = new Set(
   "task container step revision version attachment delivery volume_job".split(" "),
 );
-const ROUTINE_ACTIONS = /^(connect|disconnect|mount|unmount|removing|deploying|prune|pending)$/;
+const ROUTINE_ACTIONS =
+  /^(connect|disconnect|mount|unmount|removing|deploying|prune|pending|node_(prepar|verify|confirm)\w+)$/;
 const FIELDS_MAX = 4;
 
 /** Keyed by "TYPE ACTION", or by the action alone. */
@@ -61,7 +62,8 @@ export function summaryOf(event: EventMessage): readonly Phrase[] {
   const { name = "", node, operation, "node.id": nodeId } = attributes;
   const isGone = /^(remove|removing|destroy)$/.test(action) && type !== "stack";
   const subject = objectPhrases({ type, id: Actor.ID, name, isGone: isGone || operation === "remove" });
-  const verb = PREDICATES.get(`${type} ${action}`) ?? PREDICATES.get(action) ?? action.replaceAll("_", " ");
+  const verb =
+    PREDICATES.get(`${type} ${action}`) ?? PREDICATES.get(action) ?? action.replace(/^node_/, "").replaceAll("_", " ");
   const predicate = type === "stack" ? `${operation === "remove" ? "removal" : "deploy"} ${verb}` : verb;
   const hasNode = node !== undefined && nodeId !== undefined && type !== "leader";
   const details = detailsOf(action, attributes);
@@ -103,9 +105,9 @@ export function toneOf({ Action: action, Actor, Type: type }: EventMessage): Ton
   const has = (pattern: RegExp): boolean => states.some((state) => pattern.test(state));
   // A task's container also exits with an error when it is stopped, and its failure is an event of the task.
   const hasCrashed = action === "die" && attributes["exitCode"] !== "0" && !("com.docker.swarm.task.id" in attributes);
-  if (hasCrashed || has(/^(failed|rejected|orphaned|oom|down|missing|firing|(health_status: )?unhealthy)$/))
+  if (hasCrashed || has(/^((node_)?failed|rejected|orphaned|oom|down|missing|firing|(health_status: )?unhealthy)$/))
     return "error";
-  if (has(/^(paused|rollback_\w+|stale|volume_warning|nearly_full|disconnected)$/)) return "warning";
+  if (has(/^(paused|rollback_\w+|roll(ing|ed)_back|stale|volume_warning|nearly_full|disconnected)$/)) return "warning";
   if (has(/^(completed?|running|resolved)$/) || (type === "node" && has(/^ready$/))) return "ok";
   return has(/^(started|resumed|elected)$/) ? "busy" : "neutral";
 }

@@ -15,6 +15,7 @@ const NOUNS = new Map([
   ["update", "update of"],
   ["autoscale", "service"],
   ["leader", "node"],
+  ["maintenance", "cluster"],
   ["volume_copy", "copy of volume"],
   ["volume_move", "move of volume"],
   ["volume_job", "job for volume"],
@@ -72,6 +73,10 @@ export function pageOf(object: Omit<Named, "isGone">): string | undefined {
     case "volume_move":
     case "backup":
       return `/volumes?q=${name}`;
+    case "cluster":
+    case "maintenance":
+    case "risk":
+      return "/readiness";
     default:
       return undefined;
   }

@@ -24,6 +24,8 @@ const ACTIONS = [
   "attach",
   "cp",
   "port-forward",
+  "upgrade",
+  "reboot",
   "expiry",
   "volume-rm",
   "backup-rm",

@@ -25,6 +25,7 @@ const TYPES = Object.entries({
   task: "Tasks",
   node: "Nodes",
   leader: "Elections",
+  maintenance: "Upgrades and reboots",
   network: "Networks",
   volume_copy: "Volume copies",
   volume_move: "Volume moves",
