@@ -60,6 +60,7 @@ test("the nodes that need it reboot under traffic, and the database keeps its ro
     await Promise.all(all.map((each) => each.check()));
   }
   assert.deepEqual([hosts.reboots.toSorted(), hosts.reboots.at(-1)], [["m1", "m2", "m3"], "m1"]);
+  assert.match(await lab.run("audit"), /reboot +all nodes/);
   const [db] = await lab.untilRunning("db", 1);
   const acknowledged = linesOf(`${lab.scratch}/acknowledged`);
   assert.ok(acknowledged.length > 10);

@@ -6,6 +6,7 @@
 // - `--scale` checks how costs grow with thousands of nodes. It has its own options (scale/run.ts).
 // - `--stacks` deploys stacks, `--volumes` runs, backs up and restores stateful services, and `--updates` interleaves
 //   updates with other operations, all under the same faults. `--mixed` runs all features together.
+// - `--reboots` reboots every node in turn.
 // - `--upgrades` upgrades the cluster with bad packages, power cuts and killed leaders.
 // - `--managers` replaces a dead manager, with a fault at one step.
 
@@ -145,6 +146,7 @@ async function main(): Promise<boolean> {
       managers: { type: "boolean", default: false },
       mixed: { type: "boolean", default: false },
       updates: { type: "boolean", default: false },
+      reboots: { type: "boolean", default: false },
       upgrades: { type: "boolean", default: false },
     },
   });

@@ -19,10 +19,11 @@ import type { Users } from "./users.ts";
 import { Releases } from "./releases.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { updatesWorkload } from "./updates/workload.ts";
+import { rebootsWorkload } from "./reboots.ts";
 import { upgradesWorkload } from "./upgrades/workload.ts";
 
 /** The workloads other than the default. Each is a flag of `npm run sim`. */
-export const WORKLOADS = ["stacks", "volumes", "updates", "upgrades", "managers", "mixed"] as const;
+export const WORKLOADS = ["stacks", "volumes", "updates", "upgrades", "reboots", "managers", "mixed"] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
 
 export interface Workload {
@@ -98,6 +99,8 @@ export function createWorkload(name: WorkloadName | undefined, deps: WorkloadDep
       return deps.seed % 3 === 1 ? backupsWorkload(deps) : volumesWorkload(deps);
     case "updates":
       return updatesWorkload(deps);
+    case "reboots":
+      return rebootsWorkload(deps);
     case "upgrades":
       return upgradesWorkload(deps);
     case "managers":

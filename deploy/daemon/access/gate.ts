@@ -69,11 +69,19 @@ export class Gate {
         }
         return control.startUpgrade(request, context);
       },
+      startReboot: async (request, context) => {
+        const response = await control.startReboot(request, context);
+        const target = request.all ? "all nodes" : request.nodeRefs.join(", ");
+        const detail = request.allowDowntime ? "downtime allowed" : "";
+        if (!request.plan) await deps.audit.access(context.caller, { action: "reboot", target, detail });
+        return response;
+      },
       endMaintenance: async (request, context) => {
         const response = await control.endMaintenance(request, context);
         const target = response.maintenance?.upgrade?.version;
         const detail = request.finish ? "finish" : "rollback";
         if (target !== undefined) await deps.audit.access(context.caller, { action: "upgrade", target, detail });
+        else await deps.audit.access(context.caller, { action: "reboot", target: "", detail: "cancel" });
         return response;
       },
       acceptRisk: async (request, context) => {

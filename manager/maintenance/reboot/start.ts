@@ -126,5 +126,7 @@ function stepsFor(tx: ReadTx, nodes: readonly NormalizedNode[], { leaderId }: Re
   return nodes
     .map((node) => ({ nodeId: node.id, nodeName: nodeName(node), message: whyUnable(node) ?? "", rank: rankOf(node) }))
     .sort((a, b) => a.rank - b.rank || (a.nodeName < b.nodeName ? -1 : 1))
-    .map((step) => MaintenanceStep.create({ ...step, state: step.message === "" ? Step.PENDING : Step.SKIPPED }));
+    .map(({ rank: _rank, ...step }) =>
+      MaintenanceStep.create({ ...step, state: step.message === "" ? Step.PENDING : Step.SKIPPED }),
+    );
 }

@@ -151,6 +151,7 @@ function responses(
     restoreVolumes: () => ({ volumes: [{ restore: job.restore, skipped: "", error: "", warnings: [] }] }),
     maintainBackupDestination: () => ({ isDone }),
     watchBackup: () => job,
+    startReboot: () => ({ ...MaintenanceResponse.create({ maintenance: { reboot: {} } }), effects: [] }),
     getMaintenance: () =>
       MaintenanceResponse.create({
         maintenance: { upgrade: {}, state: isDone ? maintained : Maintenance_State.RUNNING },

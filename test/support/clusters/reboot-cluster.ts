@@ -8,14 +8,13 @@ import type { MemberView } from "../../../manager/membership/group-log.ts";
 import { managerMembers } from "../../../manager/membership/member-info.ts";
 import { predict } from "../../../manager/readiness/whatif/predict.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
-import { because } from "../../../proto/base/reason.ts";
+import { HOST_SHUTDOWN } from "../../../proto/model/task/status.ts";
 import { HostReport, HostReport_Progress, StartRebootRequest } from "../../../proto/gen/maintenance.ts";
 import type { ClusterSpec, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { isMaintenanceActive } from "../../../proto/model/maintenance/state.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
 import { stepState } from "../../../deploy/client/describe/maintenance.ts";
 import { EpochCluster } from "./epoch-cluster.ts";
-import { FakeCluster } from "./fake-cluster.ts";
 import { whatIfDeps } from "./whatif.ts";
 
 const { signal } = new AbortController();
@@ -112,7 +111,9 @@ export class RebootCluster extends EpochCluster {
 
   #stopTasks(id: string): void {
     for (const task of this.view.tasks.byNode(id).filter(isServing))
-      FakeCluster.prototype.report.call(this, task, TaskState.SHUTDOWN, "the host shut down", because("host-shutdown"));
+      this.commit((tx) =>
+        tx.tasks.update({ ...task, status: { ...task.status, ...HOST_SHUTDOWN, state: TaskState.SHUTDOWN } }),
+      );
   }
 
   #setShuttingDown(id: string, shuttingDown: boolean): void {

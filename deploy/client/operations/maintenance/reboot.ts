@@ -30,7 +30,7 @@ export async function rebootNodes(
   onProgress: OnProgress<RebootPlan | StepProgress>,
 ): Promise<Maintenance> {
   const nodeRefs = await Promise.all((options.nodeRefs ?? []).map((ref) => nodeRef(client, ref)));
-  const request = StartRebootRequest.create({ ...options, nodeRefs });
+  const request = { ...StartRebootRequest.create(), ...options, nodeRefs };
   const control = await client.control();
   const response = await control.startReboot(request, { signal: client.signal, timeoutMs: PLAN_TIMEOUT_MS });
   const maintenance = defined(response.maintenance, "the reboot");

@@ -56,6 +56,7 @@ const ROWS: readonly Row[] = [
   ["system restore -", "fails", "system", "cli/system/restore"],
   ["system restore --apply", "fails"],
   ["system recover", "fails", "cli/system/recover/command"],
+  ["node reboot --all", "detaches"],
   ["system upgrade --rollback", "fails", "maintenance/follow"],
 ];
 
