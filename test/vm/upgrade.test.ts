@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bootCluster } from "./support/maintenance.ts";
+import { LINK_NODE, bootCluster } from "./support/maintenance.ts";
 import { tasksOf } from "./support/tasks.ts";
 
 const cluster = await bootCluster({ formats: ["archive", "deb"] });
@@ -23,18 +23,28 @@ async function upgrade(flags: string, expected: RegExp): Promise<void> {
   assert.deepEqual(await tasks(), before);
 }
 
-test("both nodes are upgraded, and finish by themselves", async () => {
-  await upgrade(`${cluster.build(2)} ${cluster.previous} --backup backup --finish-after 5s`, /exit 0$/);
-  await cluster.assertSettledAt(2);
+const broken = (revision: number, patch: string): string =>
+  `${cluster.build(revision, `${LINK_NODE}; ${patch}`)} --no-backup --force`;
+
+test("a package that cannot start containers is rolled back", async () => {
+  const flags = `${broken(2, "cp /bin/false dist/build/tsswarm-shim")} ${cluster.previous}`;
+  await upgrade(flags, /was rolled back: node n2: a test container failed.*\nexit 1$/);
+  await cluster.assertSettledAt(1);
 });
 
-for (const [fault, patch, reason] of [
-  ["cannot start containers", "cp /bin/false dist/build/tsswarm-shim", /n2: a test container failed/],
-  ["cannot lead", `sed -i 's/"this manager is now the leader"/process.exit(1)/' dist/*.js`, /n1: /],
-  ["crashes", "echo 'throw new Error()' > dist/tsswarmd.js", /n2: .*the daemon failed to start/],
-] as const)
-  test(`a package that ${fault} is rolled back`, async () => {
-    const expected = new RegExp(`was rolled back: node ${reason.source}.*\nexit 1$`);
-    await upgrade(`${cluster.build(3, patch)} --no-backup --force --timeout 4m`, expected);
-    await cluster.assertSettledAt(2);
-  });
+test("a package that crashes is rolled back", async () => {
+  const flags = broken(3, "echo 'throw new Error()' > dist/tsswarmd.js");
+  await upgrade(flags, /was rolled back: node n2: .*the daemon failed to start.*\nexit 1$/);
+  await cluster.assertSettledAt(1);
+});
+
+test("both nodes are upgraded to complete packages, and finish by themselves", async () => {
+  await upgrade(`${cluster.build(4)} --backup backup --timeout 10m --finish-after 5s`, /exit 0$/);
+  await cluster.assertSettledAt(4);
+});
+
+test("the only manager goes back from a package that cannot lead, and the confirmed worker follows", async () => {
+  const flags = broken(5, `sed -i 's/"this manager is now the leader"/process.exit(1)/' dist/*.js`);
+  await upgrade(`${flags} --timeout 4m`, /n2: done.*was rolled back: node n1: .*\nexit 1$/s);
+  await cluster.assertSettledAt(4);
+});

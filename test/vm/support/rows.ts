@@ -50,7 +50,9 @@ export class Rows {
 
   async assertNoneLost(machine: Machine): Promise<void> {
     assert.notEqual(this.acknowledged.length, 0);
-    assert.deepEqual([...new Set(this.acknowledged).difference(await this.stored(machine))], []);
+    const stored = await this.stored(machine);
+    const lost = this.acknowledged.filter((id) => !stored.has(id));
+    assert.deepEqual(lost, []);
   }
 
   #query({ address }: Machine, sql: string): Promise<Ran> {

@@ -51,7 +51,7 @@ async function upgrade(t: TestContext, { next = "", previous = "", timeoutMs = 6
         async () => wanted.test(await status()) || undefined,
         () => `${wanted}`,
       ),
-    run() {
+    run: () => {
       const env = { ...process.env, HOST: dir };
       const script = spawn("sh", [path("state/installer/run.sh")], { env, stdio: "ignore" });
       t.after(() => script.kill());
