@@ -33,6 +33,7 @@ const REMEDIES: Readonly<Record<string, (name: string) => string>> = {
   "backup-overdue": () => 'start it with "tsswarm volume backup", which says what prevents it',
   "restore-test-failed": (name) => `correct the cause, and repeat "tsswarm volume restore ${name} --test"`,
   replica: () => "start the replica's node, or add a node with btrfs and free space",
+  "maintenance-failed": () => "correct the cause, and repeat the upgrade or reboot",
   "move-failed": () => 'correct the cause, and repeat "tsswarm volume move"',
 } satisfies Partial<Record<AlertEvent, (name: string) => string>>;
 

@@ -109,10 +109,10 @@ test("only a leader with a quorum sends the heartbeat, and its failure is a risk
   await group.clock.advance(5_000);
   assert.equal(sentAtMs.length, 1);
   group.heal();
-  await group.until(
-    "a heartbeat succeeds",
-    () => storedCheck(group.managerOf(m1.name).store.view()).heartbeatError === "",
-  );
+  await group.until("the heartbeat resumes", () => sentAtMs.length === 2);
+  await group.clock.advance(1_000);
+  const settings = await group.settle(group.leader().control.checkCluster({ acceptedOnly: true }, LOCAL));
+  assert.partialDeepStrictEqual(settings, { heartbeatOrigin: "https://monitor.test", heartbeatError: "" });
 });
 
 test("the heartbeat is sent once a minute until it is removed", async () => {
