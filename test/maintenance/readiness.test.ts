@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { untilPasses } from "../support/time/until-passes.ts";
 import { startWebhookReceiver } from "../cluster/support/webhook-receiver.ts";
@@ -25,7 +26,6 @@ test("a new cluster has only warnings, and passes once they are accepted, also t
   let ids: string[] = [];
   await untilPasses(async () => {
     const risks = await openRisks("m2");
-    console.log(risks); // DEBUG
     assert.deepEqual(
       risks.filter(({ severity }) => severity !== "warning"),
       [],
@@ -34,15 +34,15 @@ test("a new cluster has only warnings, and passes once they are accepted, also t
     ids = risks.map(({ id }) => id);
   });
   assert.deepEqual(
-    ids.filter((id) => !/^(host\/|memory\/|reboot-required)/.test(id)),
+    ids.filter((id) => !/^(host\/|reboot-required)/.test(id)),
     ["even-managers", "no-daily-check", "no-state-backup", "no-webhook", "whatif/quorum"],
   );
-  const env = { TSSWARM_CONTEXT_DATA: await lab.run("user", "create", "ada", "--role", "admin"), TSSWARM_HOST: "" };
-  const accepted = await lab.tsswarm("w1", ["doctor", "--cluster", ...ids.flatMap((id) => ["--accept", id])], { env });
+  const env = { TSSWARM_CONTEXT_DATA: await lab.run("user", "create", "ada", "--role", "admin") };
+  const remotely = ["env", "-u", "TSSWARM_HOST", `${BIN_DIR}/tsswarm`, "doctor", "--cluster"];
+  const accepted = await lab.on("w1", [...remotely, ...ids.flatMap((id) => ["--accept", id])], { env });
   assert.equal(accepted.code, 0, accepted.stderr);
   assert.match(await lab.run("doctor", "--cluster"), /^No risks found, apart from \d+ accepted/);
   const [audit, events] = await Promise.all([lab.run("audit"), lab.run("events", "--since", "1h", "--until", "0s")]);
-  console.log(audit, events); // DEBUG
   assert.match(audit, /ada .*risk-accept .*no-webhook/);
   assert.match(events, /cluster_check create/);
   assert.doesNotMatch(audit + events, /hush/);
