@@ -91,7 +91,7 @@ export async function copyState({ clock, view }: DryRunOptions, { rows }: Tables
 
 /** The outcome of a traffic canary cannot be simulated, so it does not count. */
 export function isUpdating(service: NormalizedService | undefined): boolean {
-  return isUpdateInProgress(service?.updateStatus) && pendingCanary(service?.updateStatus) === undefined;
+  return isUpdateInProgress(service?.updateStatus) && pendingCanary(service.updateStatus) === undefined;
 }
 
 export class Simulation {
