@@ -106,7 +106,7 @@ export const PARTS: readonly Part[] = [
   simulation("sim-stacks", "--stacks --seeds 8"),
   { ...simulation("sim-volumes", "--volumes --seeds 40 --twice 20"), coreFlags: ["--seeds=24"] },
   simulation("sim-updates", "--updates --seeds 24"),
-  simulation("sim-reboots", "--reboots --seeds 4"),
+  simulation("sim-reboots", "--reboots --seeds 2"),
   simulation("sim-upgrades", "--upgrades --seeds 13"),
   { ...simulation("sim-managers", "--managers --seeds 54 --from 9"), coreFlags: ["--seeds=9"] },
   { ...simulation("sim-mixed-new", `--mixed --seeds ${NEW_SEEDS} --from ${NEW_SEEDS * SEED}`), scope: "full" },

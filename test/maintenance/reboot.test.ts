@@ -13,14 +13,14 @@ const ON_MANAGERS = "--constraint=node.role==manager";
 const WRITER =
   'trap "exit 0" TERM; while read row < /proc/sys/kernel/random/uuid; do echo $row >> /data/rows && echo $row >> /out/acknowledged; sleep 0.1; done';
 
-const linesOf = (path) => readFileSync(path, "utf8").trim().split("\n");
+const linesOf = (path: string) => readFileSync(path, "utf8").trim().split("\n");
 
 test("the window is validated, survives other updates and can be removed", async () => {
   await assert.rejects(lab.run("swarm", "update", "--reboot-window=soon"), /invalid reboot window/);
   await assert.rejects(lab.run("swarm", "update", "--reboot-time-zone=Mars"), /invalid time zone/);
   await lab.run("swarm", "update", "--reboot-window=Sun 03:00-05:00");
   await lab.run("swarm", "update", "--reboot-time-zone=Europe/Berlin");
-  assert.match(await lab.run("info"), /Reboot Window: Sun 03:00-05:00 Europe\/Berlin/);
+  assert.match(await lab.run("info"), /Reboot Window: +Sun 03:00-05:00 Europe\/Berlin/);
   await lab.run("swarm", "update", "--reboot-window=none");
   assert.doesNotMatch(await lab.run("info"), /Reboot Window/);
   assert.match(await lab.run("node", "reboot", "--all"), /^No node needs a reboot/);
@@ -41,7 +41,7 @@ test("the nodes that need it reboot under traffic, and the database keeps its ro
   let plan = "";
   const isReady = async () => {
     plan = await lab.run("node", "reboot", "--all", "--plan");
-    return (plan.includes("short pause of db") && plan.match(/quorum/g).length === 3) || undefined;
+    return (plan.includes("short pause of db") && plan.match(/quorum/g)?.length === 3) || undefined;
   };
   await eventually(isReady, () => plan, { stepMs: 1_000 });
   const all = [8080, 8081].map((port) => Traffic.fromNode(lab, { node: "w1", url: `http://127.0.0.1:${port}/` }));
@@ -54,7 +54,7 @@ test("the nodes that need it reboot under traffic, and the database keeps its ro
       const last = status; //DEBUG
       status = (await lab.tsswarm("m1", ["node", "reboot", "--status"])).stdout;
       if (last !== status) console.log(new Date(), status); //DEBUG
-      return status.match(/ done/g)?.length >= count || undefined;
+      return (status.match(/ done/g)?.length ?? 0) >= count || undefined;
     };
     await eventually(isDone, () => status, { stepMs: 1_000 });
     await Promise.all(all.map((each) => each.check()));
@@ -65,7 +65,7 @@ test("the nodes that need it reboot under traffic, and the database keeps its ro
   const acknowledged = linesOf(`${lab.scratch}/acknowledged`);
   assert.ok(acknowledged.length > 10);
   assert.deepEqual(
-    linesOf(`/proc/${db.status.container.pid}/root/data/rows`).slice(0, acknowledged.length),
+    linesOf(`/proc/${db?.status.container?.pid}/root/data/rows`).slice(0, acknowledged.length),
     acknowledged,
   );
   assert.match(await lab.run("volume", "ls", "--cluster", "--format={{.Status}}"), /^replica$/m);

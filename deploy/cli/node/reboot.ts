@@ -29,9 +29,9 @@ export async function reboot(context: Context, nodeRefs: readonly string[], opti
   if (format !== undefined) throw invalid("--format needs --status");
   const monitorMs = monitor === undefined ? 0 : parseDuration(monitor);
   if (monitor !== undefined && monitorMs <= 0) throw invalid("invalid --monitor: it must be longer than 0");
-  let hasStarted = false;
+  let events = 0;
   const show = printing<RebootPlan | StepProgress>(context, (event) => {
-    hasStarted = true;
+    events += 1;
     if (event.kind === "step") printStep(context, event);
     else print(context, planText(event));
   });
@@ -41,7 +41,7 @@ export async function reboot(context: Context, nodeRefs: readonly string[], opti
       : await rebootNodes(context, { ...options, nodeRefs, monitorMs }, show);
     if (!plan && result.steps.length > 0) printSummary(context, result);
   } catch (error) {
-    if (!hasStarted) throw error;
+    if (events === 0) throw error;
     leaveInBackground(context, error, "Use `tsswarm node reboot --status` to check progress.");
   }
 }

@@ -31,6 +31,9 @@ const BUSY_MS = 15 * 60_000;
 const SWITCH_MS = 60 * 60_000;
 const DOWNTIME_MS = 60_000;
 
+/** A step's next state. */
+type Next = readonly [state: Step, message?: string | undefined];
+
 export interface RebootRun extends Run, Pick<RebootDeps, "leaderId" | "random"> {
   /** Returns undefined until there is a prediction for the current state. */
   readonly scenarioOf: (nodeId: string) => Scenario | undefined;
@@ -45,12 +48,25 @@ export function advanceReboot(run: RebootRun): void {
     steps.find(({ state }) => state > Step.PENDING && state < Step.DONE) ??
     pending.find(({ nodeId }) => nodeId !== run.leaderId) ??
     pending[0];
-  if (step === undefined) return setState(tx, State.COMPLETED, "");
+  if (step === undefined) setState(tx, State.COMPLETED, "");
+  else if (error === "" || step.state >= Step.RESTARTING) advanceStep(run, step);
+  else {
+    setStep(tx, step, Step.PENDING);
+    setState(tx, State.STOPPED);
+  }
+}
+
+function advanceStep(run: RebootRun, step: MaintenanceStep): void {
+  const { tx } = run;
   const node = tx.nodes.get(step.nodeId);
-  if (step.state >= Step.RESTARTING) return node ? verify(run, step, node) : fail(tx, step, "it was removed");
-  if (error === "") return node ? prepare(run, step, node) : setStep(tx, step, Step.SKIPPED, "it was removed");
-  setStep(tx, step, Step.PENDING);
-  setState(tx, State.STOPPED);
+  const isOrdered = step.state >= Step.RESTARTING;
+  const removed: Next = [isOrdered ? Step.FAILED : Step.SKIPPED, "it was removed"];
+  const [state, message = ""] = node === undefined ? removed : (isOrdered ? verify : prepare)(run, step, node);
+  setStep(tx, step, state, message);
+  // Also after a failure, so that a node that was only cut off does not reboot later.
+  if (isOrdered && state >= Step.DONE) setOrder(tx, step.nodeId, undefined);
+  if (state === Step.DONE) setAwaited(tx, "");
+  if (state === Step.FAILED) setState(tx, State.STOPPED, `${step.nodeName}: ${message}`);
 }
 
 /** Stops waiting for the node of a stopped reboot once it and its services are back. */
@@ -60,19 +76,21 @@ export function releaseNode(tx: WriteTx): void {
   if (node === undefined || (!isAway(node) && whyNotRecovered(tx, services) === undefined)) setAwaited(tx, "");
 }
 
-function prepare(run: RebootRun, step: MaintenanceStep, node: NormalizedNode): void {
+function prepare(run: RebootRun, step: MaintenanceStep, node: NormalizedNode): Next {
   const { tx } = run;
   const { downtimeKeys, scheduled } = rebootOf(tx);
   const isSwitching = step.state === Step.PREPARING;
-  const wait = (reason: string, limitMs = BUSY_MS): void =>
-    setStep(tx, step, isStalled(run, isSwitching ? SWITCH_MS : limitMs) ? Step.SKIPPED : step.state, reason);
+  const wait = (reason: string, limitMs = BUSY_MS): Next => [
+    isStalled(run, isSwitching ? SWITCH_MS : limitMs) ? Step.SKIPPED : step.state,
+    reason,
+  ];
   const moves = tx.volumeMoves.bySource(node.id).filter(({ meta }) => isSwitching && meta.createdAtMs >= step.sinceMs);
   const failed = moves.find(hasMoveFailed);
   if (failed !== undefined)
-    return fail(tx, step, `the switch of ${volumesText(failed.volumes)} failed: ${failed.error}`);
+    return [Step.FAILED, `the switch of ${volumesText(failed.volumes)} failed: ${failed.error}`];
   const unable = scheduled && openWindow(tx) === undefined ? "the reboot window has closed" : whyUnable(node);
-  if (unable !== undefined) return setStep(tx, step, Step.SKIPPED, unable);
-  if (scheduled && node.host?.rebootRequired === false) return setStep(tx, step, Step.DONE, "it no longer needs it");
+  if (unable !== undefined) return [Step.SKIPPED, unable];
+  if (scheduled && node.host?.rebootRequired === false) return [Step.DONE, "it no longer needs it"];
   const busy =
     moves.flatMap((move) => whyNotSwitched(tx, move) ?? [])[0] ?? whyBusy(tx, node) ?? restartBlocker(run, node.id);
   if (busy !== undefined) return wait(busy);
@@ -84,14 +102,14 @@ function prepare(run: RebootRun, step: MaintenanceStep, node: NormalizedNode): v
   if (outage !== undefined) return wait(`it would cause downtime (${outage.text})`, DOWNTIME_MS);
   const [next] = switchesOn(tx, node);
   const waiting = next === undefined ? order(run, step, node) : beginSwitch(run, step, next);
-  if (waiting !== undefined) wait(waiting);
+  return waiting === undefined ? [next === undefined ? Step.RESTARTING : Step.PREPARING] : wait(waiting);
 }
 
 /** Returns what it waits for, if anything. */
 function beginSwitch({ random, tx }: RebootRun, step: MaintenanceStep, { group, target }: Switch): string | undefined {
   try {
     const request = { name: group.volumes[0] ?? "", fromRef: step.nodeId, nodeRef: target.id };
-    setStep(tx, step, Step.PREPARING, whyNotSwitched(tx, startMove(tx, request, newId(random))));
+    startMove(tx, request, newId(random));
     return undefined;
   } catch (error) {
     if (isSwarmError(error, "FailedPrecondition")) return error.message;
@@ -119,27 +137,17 @@ function order(run: RebootRun, step: MaintenanceStep, { host, id }: NormalizedNo
   return waiting;
 }
 
-function verify(run: RebootRun, step: MaintenanceStep, node: NormalizedNode): void {
+function verify(run: RebootRun, step: MaintenanceStep, node: NormalizedNode): Next {
   const { tx } = run;
   const { monitorMs, services } = rebootOf(tx);
   const { host, hostOrder } = node;
-  if (progressOf(tx, node) === Progress.FAILED) return fail(tx, step, host?.error ?? "");
+  if (progressOf(tx, node) === Progress.FAILED) return [Step.FAILED, host?.error ?? ""];
   const hasBooted = host !== undefined && host.bootId !== hostOrder?.bootId;
   const lack = hasBooted ? judge(run, step, monitorMs, whyNotRecovered(tx, services)) : "it has not booted";
   const deadline = (step.baseline?.atMs ?? 0) + RETURN_MINUTES * 60_000 + (hasBooted ? monitorMs : 0);
-  if (lack === undefined) {
-    setStep(tx, step, Step.DONE);
-    setOrder(tx, node.id, undefined);
-    setAwaited(tx, "");
-  } else if (tx.atMs >= deadline && isStalled(run, 0)) fail(tx, step, `${lack} after ${RETURN_MINUTES} minutes`);
-  else if (hasBooted) setStep(tx, step, Step.VERIFYING, lack);
-}
-
-/** Withdraws the order, so that a node that was only cut off does not reboot later. */
-function fail(tx: WriteTx, step: MaintenanceStep, reason: string): void {
-  setStep(tx, step, Step.FAILED, reason);
-  setOrder(tx, step.nodeId, undefined);
-  setState(tx, State.STOPPED, `${step.nodeName}: ${reason}`);
+  if (lack === undefined) return [Step.DONE];
+  if (tx.atMs >= deadline && isStalled(run, 0)) return [Step.FAILED, `${lack} after ${RETURN_MINUTES} minutes`];
+  return hasBooted ? [Step.VERIFYING, lack] : [step.state];
 }
 
 function rebootOf(tx: ReadTx): Reboot {

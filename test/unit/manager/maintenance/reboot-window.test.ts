@@ -9,7 +9,7 @@ import { RebootCluster } from "../../../support/clusters/reboot-cluster.ts";
 import { local } from "../../../support/clusters/volume-cluster.ts";
 
 /** March 1 is a Sunday. */
-const at = (time) => Date.parse(`2026-${time}Z`);
+const at = (time: string) => Date.parse(`2026-${time}Z`);
 
 function scheduled() {
   const cluster = new RebootCluster();
@@ -17,7 +17,7 @@ function scheduled() {
   return cluster;
 }
 
-async function rebootsAt(cluster, time) {
+async function rebootsAt(cluster: RebootCluster, time: string) {
   cluster.nowMs = at(time);
   await cluster.finish();
   return cluster.reboots.splice(0).join("");
@@ -31,7 +31,7 @@ test("a window follows the wall clock, also past midnight", () => {
     ["wed,fri-mon 23:00-1:00", "", "03-04T00:30", "03-04T23:00", "03-05T01:00"],
     ["01:00-04:00", "Europe/Berlin", "03-29T01:30", "03-29T00:00", "03-29T02:00"],
     ["Sun 02:00-03:00", "Europe/Berlin", "03-29T01:00", "04-05T00:00", "04-05T01:00"],
-  ])
+  ] as const)
     assert.deepEqual(rebootWindowAt({ rebootWindow, rebootTimeZone }, at(now)), {
       opensAtMs: at(opens),
       closesAtMs: at(closes),
@@ -45,7 +45,7 @@ test("nodes reboot only in the window, once, and without downtime", async () => 
   cluster.start("db", [local("data")]);
   assert.equal(await rebootsAt(cluster, "03-01T02:59"), "");
   assert.equal(await rebootsAt(cluster, "03-01T03:05"), "bc");
-  assert.match(cluster.steps()[0], /^a skipped it would cause downtime/);
+  assert.match(cluster.steps().join(), /^a skipped it would cause downtime/);
   assert.equal(await rebootsAt(cluster, "03-01T04:00"), "");
   cluster.setHost("a", { rebootRequired: false });
   assert.equal(await rebootsAt(cluster, "03-08T04:57"), "b");

@@ -28,7 +28,7 @@ test("the leader goes last, a lone task is handed over, and availability stays",
 });
 
 test("downtime is listed and needs consent", async () => {
-  for (const [expected, setUp] of [
+  const cases: readonly (readonly [RegExp, (cluster: RebootCluster) => unknown])[] = [
     [/db: volume data has no replica/, (cluster) => cluster.start("db", [local("data")])],
     [/web: no other node/, (cluster) => cluster.start("web", [], ON_A)],
     [/--min-available of 3/, (cluster) => cluster.start("web", [], { replicas: 3, minAvailable: 3 })],
@@ -36,7 +36,8 @@ test("downtime is listed and needs consent", async () => {
     [/quorum: 0 of 1/, (cluster) => (cluster.managers = ["a"])],
     [/quorum: 1 of 2/, (cluster) => (cluster.managers = ["a", "b"])],
     [/routes: 0 of 1/, (cluster) => (cluster.routers = ["a"])],
-  ]) {
+  ];
+  for (const [expected, setUp] of cases) {
     const cluster = new RebootCluster(VolumePolicy.EMPTY);
     setUp(cluster);
     const { version } = cluster.view;
@@ -55,7 +56,7 @@ test("downtime that was not listed is not allowed, even if it arises during the 
   await cluster.request({ nodeRefs: ["a"], allowDowntime: true });
   cluster.afterPrediction = () => cluster.view.services.get("new") ?? cluster.start("new", [], ON_A);
   await cluster.finish();
-  assert.match(cluster.steps()[0], /^a skipped it would cause downtime \(service new/);
+  assert.match(cluster.steps().join(), /^a skipped it would cause downtime \(service new/);
   assert.deepEqual(cluster.reboots, []);
 });
 
@@ -106,7 +107,7 @@ test("a node that stays away stops the reboot, is not pruned, and no task starts
       ["data", { onDisconnect }],
       ["data", { replicas: 2 }],
       ["data{{.Task.Slot}}", { replicas: 2 }],
-    ]) {
+    ] as const) {
       const cluster = Object.assign(new RebootCluster(VolumePolicy.EMPTY), { isGraceful });
       cluster.exempt.add("db");
       cluster.configure({ nodePruneAfterMs: 60_000 });
@@ -118,13 +119,13 @@ test("a node that stays away stops the reboot, is not pruned, and no task starts
       await cluster.finish();
       assert.deepEqual(cluster.steps(), ["a failed it has not booted after 15 minutes", "b pending", "c pending"]);
       await cluster.tick(3 * 86_400_000);
-      assert.equal(cluster.view.nodes.get("a").hostOrder, undefined);
+      assert.equal(cluster.view.nodes.get("a")?.hostOrder, undefined);
       await assert.rejects(cluster.request(), /host-a has not returned/);
       cluster.boot("a");
       await cluster.tick();
       await cluster.tick();
       assert.deepEqual(state(), before);
-      assert.equal(current(cluster.view).reboot.awaitedNodeId, "");
+      assert.equal(current(cluster.view).reboot?.awaitedNodeId, "");
     }
 });
 

@@ -31,6 +31,6 @@ test("contradictory flags are rejected before any call", async () => {
     ["--cancel --plan", /cannot be used with|conflict/],
     ["--all --format json", /needs --status/],
     ["--all --monitor 0s", /longer than 0/],
-  ])
+  ] as const)
     assert.match((await runCommand(["node", "reboot", ...flags.split(" ")], {})).err, expected);
 });
