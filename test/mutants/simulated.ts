@@ -1,7 +1,7 @@
 // `npm run mutants:driver`: applies each driver mutant to a copy of the manager, runs the simulator on it, and reports
 // which seed caught it. Fails if a mutant survives. `-- WORD` selects mutants by description. `-- --core` uses the
-// core's mutants instead, which the Raft tests must also catch on their own, and `-- --mixed` those of the mixed
-// workload.
+// core's mutants instead, which the Raft tests must also catch on their own, and `-- --mixed` or `-- --whatif`
+// those of that workload.
 
 import { spawnSync } from "node:child_process";
 import { cpSync, globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
@@ -15,6 +15,7 @@ import { CONTROL_MUTANTS } from "./control-mutants.ts";
 import { DRIVER_MUTANTS } from "./driver-mutants.ts";
 import { MIXED_MUTANTS } from "./mixed-mutants.ts";
 import { MUTANTS, type Mutant } from "./mutants.ts";
+import { WHATIF_MUTANTS } from "./whatif-mutants.ts";
 
 const ROOT = resolve(import.meta.dirname, "../..");
 /** The files that the simulator needs. */
@@ -69,9 +70,9 @@ function simulateIn(folder: string, seeds: string): Verdict {
 }
 
 /** Only a violation counts, and only with a seed that passes without the mutant. */
-function simulateMixedIn(folder: string, { seed = 1 }: Mutant): Verdict {
+function simulateWorkloadIn(folder: string, { seed = 1 }: Mutant): Verdict {
   const run = (tree: string, ...args: readonly string[]): ReturnType<typeof runIn> =>
-    runIn(tree, ["test/sim/main.ts", "--mixed", ...args]);
+    runIn(tree, ["test/sim/main.ts", `--${workload}`, ...args]);
   const failure = /^seed (\d+) FAILED: .*$/m;
   const [line, found = ""] =
     failure.exec(run(folder, String(seed)).output) ?? failure.exec(run(folder, "--seeds", values.seeds).output) ?? [];
@@ -99,7 +100,9 @@ function simulate(
     for (const path of COPIED) cpSync(join(options.sound, path), join(folder, path), { recursive: true });
     linkPackages(folder);
     if (mutant !== null) applyMutant(mutant, join(folder, options.below));
-    return values.mixed && mutant !== null ? simulateMixedIn(folder, mutant) : simulateIn(folder, options.seeds);
+    return workload !== undefined && mutant !== null
+      ? simulateWorkloadIn(folder, mutant)
+      : simulateIn(folder, options.seeds);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
@@ -121,11 +124,14 @@ const { values, positionals } = parseArgs({
   options: {
     core: { type: "boolean", default: false },
     mixed: { type: "boolean", default: false },
+    whatif: { type: "boolean", default: false },
     seeds: { type: "string", default: "300" },
   },
 });
 wholeNumber("--seeds", values.seeds, 1);
-const list = values.core ? MUTANTS : values.mixed ? [...MIXED_MUTANTS, ...CONTROL_MUTANTS] : DRIVER_MUTANTS;
+const workload = (["mixed", "whatif"] as const).find((name) => values[name]);
+const lists = { driver: DRIVER_MUTANTS, mixed: [...MIXED_MUTANTS, ...CONTROL_MUTANTS], whatif: WHATIF_MUTANTS };
+const list = values.core ? MUTANTS : lists[workload ?? "driver"];
 const below = values.core ? "manager/raft" : "manager";
 const chosen = chooseMutants(list, positionals);
 const sound = mkdtempSync(join(tmpdir(), "manager-sound-"));
@@ -134,7 +140,7 @@ let alive = 0;
 try {
   for (const path of COPIED) cpSync(join(ROOT, path), join(sound, path), { recursive: true });
   linkPackages(sound);
-  const unbroken = values.mixed ? undefined : simulate(null, { sound, below, seeds: SEEDS_UNBROKEN });
+  const unbroken = workload === undefined ? simulate(null, { sound, below, seeds: SEEDS_UNBROKEN }) : undefined;
   if (unbroken?.isCaught === true) throw new Error(`the tests fail without any mutant: ${unbroken.how}`);
   for (const mutant of chosen) {
     const { isCaught, how } = simulate(mutant, { sound, below, seeds: values.seeds });

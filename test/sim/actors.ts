@@ -25,7 +25,7 @@ export function startClients(cluster: SimCluster): void {
 
 export function startAgents(cluster: SimCluster): void {
   const managers = cluster.workload.managersHaveAgents === true ? cluster.machines.map(({ name }) => name) : [];
-  for (const nodeId of [...WORKERS, ...managers]) {
+  for (const nodeId of [...(cluster.workload.workers ?? WORKERS), ...managers]) {
     const random = cluster.fork();
     const agent = new SimAgent({
       nodeId,

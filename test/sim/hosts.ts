@@ -67,9 +67,16 @@ export class Hosts implements HostRecord {
     for (const container of this.#on(nodeId)) container.isExempt = true;
   }
 
+  lastWrittenOn(volume: string): string | undefined {
+    return this.#newest.get(volume);
+  }
+
+  tasks(): readonly Task[] {
+    return [...this.#running.values()].map(({ task }) => task);
+  }
+
   usersOf(volume: string): readonly Task[] {
-    const tasks = [...this.#running.values()].map(({ task }) => task);
-    return tasks.filter((task) => dataOf(task).some(({ name }) => name === volume));
+    return this.tasks().filter((task) => dataOf(task).some(({ name }) => name === volume));
   }
 
   #on(nodeId: string): readonly Container[] {

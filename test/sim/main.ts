@@ -9,6 +9,7 @@
 // - `--reboots` reboots every node in turn.
 // - `--upgrades` upgrades the cluster with bad packages, power cuts and killed leaders.
 // - `--managers` replaces a dead manager, with a fault at one step.
+// - `--whatif` compares predictions with real failures.
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -145,6 +146,7 @@ async function main(): Promise<boolean> {
       volumes: { type: "boolean", default: false },
       managers: { type: "boolean", default: false },
       mixed: { type: "boolean", default: false },
+      whatif: { type: "boolean", default: false },
       updates: { type: "boolean", default: false },
       reboots: { type: "boolean", default: false },
       upgrades: { type: "boolean", default: false },

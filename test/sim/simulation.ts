@@ -70,7 +70,12 @@ async function run(cluster: SimCluster): Promise<Outcome> {
 
 async function play(cluster: SimCluster): Promise<void> {
   await form(cluster);
-  const { faults, faultsMs, isOver } = cluster.workload;
+  const { faults, faultsMs, isOver, script } = cluster.workload;
+  if (script !== undefined) {
+    cluster.isFaulty = false;
+    startAgents(cluster);
+    return script(cluster);
+  }
   startClients(cluster);
   startAgents(cluster);
   startUsers(cluster);

@@ -21,12 +21,30 @@ import type { Scheduler } from "./scheduler.ts";
 import { updatesWorkload } from "./updates/workload.ts";
 import { rebootsWorkload } from "./reboots.ts";
 import { upgradesWorkload } from "./upgrades/workload.ts";
+import { whatIfWorkload } from "./whatif/workload.ts";
 
 /** The workloads other than the default. Each is a flag of `npm run sim`. */
-export const WORKLOADS = ["stacks", "volumes", "updates", "upgrades", "reboots", "managers", "mixed"] as const;
+export const WORKLOADS = [
+  "stacks",
+  "volumes",
+  "updates",
+  "upgrades",
+  "reboots",
+  "managers",
+  "mixed",
+  "whatif",
+] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
 
+export interface Stage {
+  readonly agents: readonly SimAgent[];
+  /** Runs simulated time until the condition holds. Returns false after `ms` or on a violation. */
+  readonly until: (ms: number, condition: () => boolean) => Promise<boolean>;
+}
+
 export interface Workload {
+  /** Replaces the random commands and faults, the repairs and the final checks. */
+  readonly script?: (stage: Stage) => Promise<void>;
   /** The duration of the fault phase. The default is a few seconds, with clients that read and write registers. */
   readonly faultsMs?: number;
   /** Which random faults are injected besides those of `disturb`. */
@@ -43,6 +61,8 @@ export interface Workload {
   readonly snapshotEvery?: number;
   /** Good tasks skip the states before READY, which saves commits. */
   readonly preparesAtOnce?: boolean;
+  /** The IDs of the workers, if `fill` adds some. */
+  readonly workers?: readonly string[];
   readonly hosts?: HostRecord;
   /** By node ID. Without it, workers neither report volumes nor run volume jobs. */
   readonly volumeJobs?: ReadonlyMap<string, NodeJobs>;
@@ -107,6 +127,8 @@ export function createWorkload(name: WorkloadName | undefined, deps: WorkloadDep
       return managersWorkload(deps);
     case "mixed":
       return mixedWorkload(deps);
+    case "whatif":
+      return whatIfWorkload(deps);
   }
 }
 

@@ -8,6 +8,7 @@ import { isPrimary, isReplica, replicaAgeMs } from "../../../proto/model/volume/
 import type { ReadTx } from "../../store/tx.ts";
 import { lastBackupOf } from "../../volumes/backups/last-backup.ts";
 import { copyId, copyOn, hostOf, isHome, isHomeInUse } from "../../volumes/copies.ts";
+import { whyCannotTakeOver } from "../../volumes/placement/rule.ts";
 import { adviceFor, whyLost } from "../../volumes/remedies/remedies.ts";
 import { promotable } from "../../volumes/replicas/promotion.ts";
 import { writtenBy } from "../../volumes/uses.ts";
@@ -56,7 +57,7 @@ function dataImpacts(
   copy: NormalizedVolumeCopy,
   writers: readonly NormalizedTask[],
 ): readonly Impact[] {
-  const { cut, hasQuorum } = outage;
+  const { after, cut, hasQuorum } = outage;
   if (copy.shared || copy.missing || copy.stale || isReplica(copy)) return [];
   if (!copy.hasData && !isHome(copy) && !writers.some(isServing)) return [];
   const subject = { kind: "volume", objectId: copy.id, name: copy.name };
@@ -78,7 +79,7 @@ function dataImpacts(
   const prevention = isReplicated
     ? ""
     : "keep a replica (volume-opt=replicas=2) on a node that does not fail with it; ";
-  const remedy = `${prevention}${hasQuorum ? "after the failure" : "once there is a quorum"}, ${adviceFor(cut, copy, { startsEmpty })}`;
+  const remedy = `${prevention}${hasQuorum ? "after the failure" : "once there is a quorum"}, ${startsEmpty ? adviceFor(cut, copy, { startsEmpty }) : recoveryAdvice(after, copy)}`;
   const detail = `${effect}it is on ${host}; ${whatRemains(outage, copy)}`;
   return [Impact.create({ ...subject, outcome: LOST, detail, remedy })];
 }
@@ -90,6 +91,12 @@ function returnsToSource({ after, before }: Outage, { name, nodeId }: Normalized
     .filter((move) => isMoveActive(move) && move.targetNodeId === nodeId && move.volumes.includes(name))
     .flatMap(({ sourceNodeId }) => after.volumes.get(copyId({ name, nodeId: sourceNodeId })) ?? [])
     .some((source) => isHome(source) && whyLost(after, source) === undefined);
+}
+
+/** Judged once the cluster has settled, because the replacements of other tasks take room first. */
+function recoveryAdvice(after: ReadTx, copy: NormalizedVolumeCopy): string {
+  const fits = after.nodes.all().some((node) => whyCannotTakeOver(after, [copy], node) === undefined);
+  return `${adviceFor(after, copy)}${fits ? "" : "; no other node can run its task, so first add one or make room"}`;
 }
 
 function whatRemains({ cut, now }: Outage, home: NormalizedVolumeCopy): string {

@@ -41,7 +41,7 @@ export class NodeCopies {
       present: true,
       hasData: true,
       removed: false,
-      shared: false,
+      shared: "device" in copy.options,
     }));
   }
 

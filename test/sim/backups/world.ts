@@ -24,11 +24,11 @@ export interface BackupWorld extends Deps {
   readonly situations: Situations;
 }
 
-export function withBackups<T extends Deps>(deps: T): BackupWorld & T {
+export function withBackups<T extends Deps>(deps: T, nodeIds: readonly string[] = WORKERS): BackupWorld & T {
   const situations = noSituations();
   const checks = new BackupChecks(deps, deps.hosts, situations);
   const nodes = new Map<string, NodeJobs>();
   const world = { ...deps, checks, nodes, repository: new SimRepository(deps, situations), situations };
-  for (const id of WORKERS) nodes.set(id, new NodeJobs(id, world));
+  for (const id of nodeIds) nodes.set(id, new NodeJobs(id, world));
   return world;
 }
