@@ -109,6 +109,7 @@ export const PARTS: readonly Part[] = [
   simulation("sim-reboots", "--reboots --seeds 2"),
   simulation("sim-upgrades", "--upgrades --seeds 13"),
   { ...simulation("sim-managers", "--managers --seeds 54 --from 9"), coreFlags: ["--seeds=9"] },
+  { ...simulation("sim-whatif", "--whatif --seeds 200"), coreFlags: ["--seeds=6"] },
   { ...simulation("sim-mixed-new", `--mixed --seeds ${NEW_SEEDS} --from ${NEW_SEEDS * SEED}`), scope: "full" },
   {
     name: "week",
@@ -140,6 +141,7 @@ export const PARTS: readonly Part[] = [
     setup: "volumes",
     core: {
       "maintenance/managers.test.ts": "a dead manager is replaced",
+      "maintenance/whatif-capacity.test.ts": "a prediction equals the loss of a worker",
     },
   }),
   suite("security", {
@@ -201,6 +203,7 @@ export const PARTS: readonly Part[] = [
   { ...tool("mutants", "full", "node test/mutants/run.ts"), lane: "alone" },
   { ...tool("mutants-driver", "full", "node test/mutants/simulated.ts"), lane: "alone" },
   { ...tool("mutants-mixed", "full", "node test/mutants/simulated.ts --mixed"), lane: "alone" },
+  { ...tool("mutants-whatif", "full", "node test/mutants/simulated.ts --whatif"), lane: "alone" },
   suite("apps", { core: {} }),
   suite("vm", { timeoutMinutes: 60, lane: "alone", core: {} }),
 ];
