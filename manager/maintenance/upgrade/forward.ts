@@ -59,7 +59,10 @@ function prepare(run: Run, step: MaintenanceStep): void {
   const node = tx.nodes.get(step.nodeId);
   if (step.state === Step.PENDING && node !== undefined) {
     const order = firstOrder(node, upgradeOf(tx));
-    if (typeof order === "string") return setStep(tx, step, Step.SKIPPED, `it ${order}`);
+    if (typeof order === "string") {
+      setStep(tx, step, Step.SKIPPED, `it ${order}`);
+      return;
+    }
     setOrder(tx, step.nodeId, order);
     setStep(tx, step, Step.PREPARING);
   } else if (progressOf(tx, node) === Progress.PREPARED) setStep(tx, step, Step.PREPARED);
@@ -104,12 +107,18 @@ function verify(run: Run, step: MaintenanceStep): void {
   const isLeader = member?.isSelf === true;
   const mustLead = member !== undefined && !current(tx).steps.some(({ hasLed }) => hasLed);
   if (mustLead && !isLeader && !member.isLearner && healthProblem(run, step) === undefined) {
-    if (step.leadAttempts >= LEAD_ATTEMPTS_MAX) return fail(tx, step, "it could not lead the cluster");
+    if (step.leadAttempts >= LEAD_ATTEMPTS_MAX) {
+      fail(tx, step, "it could not lead the cluster");
+      return;
+    }
     if (leader.handOver(step.nodeId)) patchStep(tx, step, { leadAttempts: step.leadAttempts + 1 });
   }
   const asLeader = isLeader ? absentNode(run) : "it has not led the cluster";
   const unmet = judge(run, step, monitorMs, mustLead ? asLeader : undefined);
-  if (unmet !== undefined) return wait(run, step, unmet, timeoutMs);
+  if (unmet !== undefined) {
+    wait(run, step, unmet, timeoutMs);
+    return;
+  }
   setAction(tx, step.nodeId, Action.CONFIRM);
   setStep(tx, step, Step.CONFIRMING);
   patchStep(tx, step, { baseline: undefined, hasLed: isLeader });

@@ -51,7 +51,8 @@ function rollBackNode(run: Run, step: MaintenanceStep): void {
   const hasOrder = orderOf(tx, nodeId) !== undefined;
   if (!runsVersion(node, version) && (!hasOrder || progressOf(tx, node) === Progress.ROLLED_BACK)) {
     setAction(tx, nodeId, Action.ROLL_BACK);
-    return setStep(tx, step, Step.ROLLED_BACK);
+    setStep(tx, step, Step.ROLLED_BACK);
+    return;
   }
   const blocker = blockerOf(run, step);
   if (blocker === undefined) {
