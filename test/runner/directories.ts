@@ -75,6 +75,7 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "manager/orchestrator": EVERY_TASK,
   "manager/placement": [...MANAGER, ...DATA, "dashboard"],
   "manager/raft": [...MANAGER, ...MUTANTS, "faults", "upgrade"],
+  "manager/readiness": [...MANAGER, "maintenance"],
   "manager/rebalance": [...MANAGER, "http"],
   "manager/replication": [...MANAGER, ...MUTANTS, "faults", "fuzz", "security", "upgrade"],
   "manager/routing": [...MANAGER, "http", "stateful", "upgrade"],
