@@ -38,8 +38,14 @@ export function checkClusterDaily(deps: CheckDeps & { readonly logger: Logger },
     const waitMs = dueAtMs - clock.now();
     if (!daily || isInMaintenance()) return;
     // A much longer wait means that the clock was set back.
-    if (waitMs > 0 && waitMs < 2 * EVERY_MS) return loop.wakeWithin(waitMs);
-    if (!isSettled()) return loop.wakeWithin(SETTLE_MS);
+    if (waitMs > 0 && waitMs < 2 * EVERY_MS) {
+      loop.wakeWithin(waitMs);
+      return;
+    }
+    if (!isSettled()) {
+      loop.wakeWithin(SETTLE_MS);
+      return;
+    }
     const startedMs = clock.monotonicMs();
     try {
       const risks = await findRisks(deps, stop);

@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { failureRisks } from "../../../../manager/readiness/failures.ts";
+import { predictEach } from "../../../../manager/readiness/whatif/predict.ts";
 import { exhausted } from "../../../../proto/base/errors.ts";
 import { Webhook } from "../../../../proto/gen/alerts.ts";
 import { BackupDestination, BackupState } from "../../../../proto/gen/backups.ts";
@@ -15,6 +17,9 @@ import { Impact_Outcome, Scenario } from "../../../../proto/gen/whatif.ts";
 import { VERSION } from "../../../../proto/model/levels.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
 import { normalizeUser } from "../../../../proto/model/users/user.ts";
+import { EpochCluster, replicated } from "../../../support/clusters/epoch-cluster.ts";
+import { local } from "../../../support/clusters/volume-cluster.ts";
+import { whatIfDeps } from "../../../support/clusters/whatif.ts";
 import { addNode, addService, webSpec } from "../../../support/manager/cluster-state.ts";
 import { LOCAL } from "../../../support/manager/manager-group.ts";
 import { BASELINE, DAY_MS, NO_BTRFS, openWorld } from "./world.ts";
@@ -82,6 +87,18 @@ test("predictions are listed once per cause", async () => {
     ["quorum", "service/pin", "volume/data"].map((id) => `WARNING whatif/${id}`),
   );
   assert.match((await run("doctor --cluster")).out, /whatif\/quorum: if b fails \(or c\)/);
+});
+
+test("a volume is a risk unless it can fail over", async () => {
+  for (const mount of [local, replicated]) {
+    const cluster = new EpochCluster();
+    cluster.start("db", [mount("data")]);
+    const risks = failureRisks(cluster.view, await predictEach(whatIfDeps(cluster), LOCAL.signal));
+    assert.deepEqual(
+      risks.map(({ id }) => id),
+      mount === local ? ["whatif/volume/data"] : [],
+    );
+  }
 });
 
 test("data in use needs a scheduled and tested backup", async () => {
