@@ -35,9 +35,9 @@ export function findingsOf({ detail, kind, name, outcome, ...counts }: Impact): 
 
 export function differences(sides: Readonly<Record<"observed" | "predicted", readonly Finding[]>>): readonly string[] {
   const text = ({ name = "", tasks = [], what }: Finding): string => `${what} ${name} ${tasks.join(">")}`.trim();
-  const [observed, predicted] = [new Set(sides.observed.map(text)), new Set(sides.predicted.map(text))];
+  const [observed, predicted] = [sides.observed.map(text), sides.predicted.map(text)];
   return [
-    ...[...predicted.difference(observed)].map((line) => `only predicted: ${line}`),
-    ...[...observed.difference(predicted)].map((line) => `only observed: ${line}`),
+    ...predicted.filter((line) => !observed.includes(line)).map((line) => `only predicted: ${line}`),
+    ...observed.filter((line) => !predicted.includes(line)).map((line) => `only observed: ${line}`),
   ];
 }
