@@ -169,6 +169,7 @@ const OWN_CALLS: Record<string, string> = {
   "a temporary join token": "CreateJoinToken",
   "a user": "CreateUser",
   "a recovered cluster": "RecoverCluster",
+  "a managed upgrade or reboot": "StartUpgrade",
   "maintenance of a route": "SetRouteMaintenance",
 };
 
