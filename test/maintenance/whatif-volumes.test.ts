@@ -51,7 +51,7 @@ test("the predicted commands bring back the data that was predicted to remain", 
   ] as const) {
     const { Detail, Remedy } = rows.find(({ Kind, Name }) => Kind === "volume" && Name === name) ?? assert.fail(name);
     assert.match(Detail, detail);
-    const command = /"tsswarm (volume [^"]+)"/.exec(Remedy)?.[1];
+    const command = /"tsswarm (volume (?:failover|restore|forget) [^"]+)"/.exec(Remedy)?.[1];
     if (command !== undefined) await run(command);
     await lab.untilRunning(name, 1);
     assert.equal(await run(`exec ${name}.1 ls /d`), files, name);
