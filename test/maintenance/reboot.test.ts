@@ -51,9 +51,7 @@ test("the nodes that need it reboot under traffic, and the database keeps its ro
   let status = "";
   for (const count of [1, 2, 3]) {
     const isDone = async () => {
-      const last = status; //DEBUG
       status = (await lab.tsswarm("m1", ["node", "reboot", "--status"])).stdout;
-      if (last !== status) console.log(new Date(), status); //DEBUG
       return (status.match(/ done/g)?.length ?? 0) >= count || undefined;
     };
     await eventually(isDone, () => status, { stepMs: 1_000 });
