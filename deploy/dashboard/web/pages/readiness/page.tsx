@@ -17,7 +17,7 @@ const AUTOMATION: readonly Column<AutomationRow>[] = [
   { title: "Status", cell: ({ status }) => <Badge {...status} /> },
   {
     title: "Detail",
-    class: "wide",
+
     cell: ({ detail, status }) => (status.tone === "neutral" ? <code>{detail}</code> : detail),
   },
 ];
@@ -25,7 +25,7 @@ const AUTOMATION: readonly Column<AutomationRow>[] = [
 const STEPS: readonly Column<StepRow>[] = [
   { title: "Node", cell: ({ nodeId, nodeName }) => <Link to={`/nodes/${nodeId}`}>{nodeName}</Link> },
   { title: "Status", cell: ({ status }) => <Badge {...status} /> },
-  { title: "Detail", class: "wide", cell: ({ message }) => message },
+  { title: "Detail", cell: ({ message }) => message },
 ];
 
 export function ReadinessPage(): VNode {

@@ -13,7 +13,7 @@ const COLUMNS: readonly Column<RiskRow>[] = [
   { title: "Severity", cell: ({ status }) => <Badge {...status} /> },
   {
     title: "Risk",
-    class: "wide",
+
     cell: ({ detail, remedy }) => (
       <div>
         {detail}
