@@ -34,7 +34,8 @@ const RESTARTING: OrderResult = { progress: Progress.RESTARTING };
 export async function endOtherUpgrade(deps: HostDeps, id: string | undefined, signal: AbortSignal): Promise<boolean> {
   const record = await read(deps);
   if (record === undefined || record.id === id || record.isCleanedUp) return true;
-  const action = (await deps.installer.status())?.phase === "confirmed" ? Action.FINISH : Action.ROLL_BACK;
+  const phase = (await deps.installer.status())?.phase;
+  const action = phase === "confirmed" || phase === "rolled-back" ? Action.FINISH : Action.ROLL_BACK;
   const { progress } = await advanceUpgrade(deps, HostOrder.create({ maintenanceId: record.id, action }), signal);
   return progress !== Progress.RESTARTING;
 }
@@ -57,7 +58,8 @@ export async function advanceUpgrade(deps: HostDeps, order: HostOrder, signal: A
   }
   const { error, phase } = status;
   if (phase === "rolled-back") {
-    requireRunning(deps, record.prepared?.previous);
+    // Finishing accepts a package that was installed by hand since.
+    if (action !== Action.FINISH) requireRunning(deps, record.prepared?.previous);
     return end({ progress: Progress.ROLLED_BACK, error });
   }
   if (phase === "rolling-back") return { ...RESTARTING, error };

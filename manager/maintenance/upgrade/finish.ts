@@ -29,13 +29,17 @@ export function finishUpgrade(tx: WriteTx): void {
   setState(tx, State.COMPLETED);
 }
 
-/** Names the nodes that joined too late or without a package, or that a stopped upgrade left behind. */
+/** Names the nodes that joined late or were changed by hand, or that a stopped upgrade left behind. */
 export function leftOutWarnings(view: ReadTx): readonly string[] {
   const { error, state, upgrade } = maintenanceOf(view) ?? {};
-  if (upgrade === undefined || !(state === State.UPGRADED || (state === State.COMPLETED && error !== ""))) return [];
+  if (upgrade === undefined) return [];
   const { version } = upgrade;
-  return view.nodes
-    .all()
-    .filter((node) => !runsVersion(node, version))
-    .map((node) => `node ${nodeName(node)} does not run ${version}: once this upgrade is finished, start it again`);
+  const warn = (isUpgraded: boolean, text: string): readonly string[] =>
+    view.nodes
+      .all()
+      .flatMap((node) => (runsVersion(node, version) === isUpgraded ? `node ${nodeName(node)} ${text}` : []));
+  if (state === State.ROLLED_BACK) return warn(true, `still runs ${version}, which this upgrade did not install there`);
+  if (state === State.UPGRADED || (state === State.COMPLETED && error !== ""))
+    return warn(false, `does not run ${version}: once this upgrade is finished, start it again`);
+  return [];
 }

@@ -72,7 +72,12 @@ function prepare(run: Run, step: MaintenanceStep): void {
 
 function install(run: Run, step: MaintenanceStep): void {
   const { tx } = run;
-  const { monitorMs, timeoutMs } = upgradeOf(tx);
+  const { monitorMs, timeoutMs, version } = upgradeOf(tx);
+  if (runsVersion(tx.nodes.get(step.nodeId), version)) {
+    setOrder(tx, step.nodeId, undefined);
+    setStep(tx, step, Step.SKIPPED, "it was upgraded by hand");
+    return;
+  }
   const order = { ...orderOf(tx, step.nodeId), action: Action.INSTALL };
   const blocker = absentNode(run) ?? beginRestart(run, step, order, steadyTasks(tx, step.nodeId, monitorMs));
   if (blocker !== undefined) wait(run, step, blocker, timeoutMs);

@@ -32,7 +32,7 @@ export function firstOrder(
   if (installed === undefined) return "runs from a clone: install a package on it";
   if (!host.hasSystemd) return 'is not started by systemd: run "systemctl enable --now tsswarmd" on it';
   if (host.needsUnlock)
-    return "would wait for its unlock key: store the key as a systemd credential, or turn autolock off";
+    return "would wait for its unlock key: store the key as a systemd credential and restart its daemon, or turn autolock off";
   if (installed.version.localeCompare(version, "en", { numeric: true }) > 0)
     return `runs ${installed.version}, and cannot be downgraded to ${version}`;
   const find = (info: PackageInfo): PackageImage | undefined =>

@@ -58,7 +58,8 @@ function rollBackNode(run: Run, step: MaintenanceStep): void {
   if (blocker === undefined) {
     setAction(tx, nodeId, Action.ROLL_BACK);
     setStep(tx, step, Step.ROLLING_BACK);
-  } else if (isStalled(run, 2 * timeoutMs)) setStep(tx, step, Step.FAILED, `it did not roll back: ${blocker}`);
+  } else if (isStalled(run, 2 * timeoutMs))
+    setStep(tx, step, Step.FAILED, [`it did not roll back: ${blocker}`, node?.host?.error].filter(Boolean).join("; "));
   else setStep(tx, step, step.state, blocker);
 }
 

@@ -8,6 +8,7 @@ import { maintenanceFailed, maintenanceRunning } from "../../../../manager/maint
 import type { GroupLog } from "../../../../manager/membership/group-log.ts";
 import { MaintenanceStep_State as Step, Maintenance_State as State } from "../../../../proto/gen/maintenance.ts";
 import { NodeRole, NodeSpec } from "../../../../proto/gen/specs.ts";
+import { NEW } from "../../../support/clusters/fake-host.ts";
 import { UpgradeRig } from "./upgrade-rig.ts";
 
 function holds(rig: UpgradeRig, level = 5): boolean {
@@ -132,4 +133,30 @@ test("a restored state gives no orders", async (t) => {
   await dropRestoredMaintenance(rig.store);
   await rig.pass(10);
   assert.deepEqual([rig.maintenance.state, ordered(rig), rig.upgraded(), holds(rig)], [State.STOPPED, [], "w1", false]);
+});
+
+test("skips a node that is upgraded by hand before its turn, and names it after a rollback", async (t) => {
+  const rig = await UpgradeRig.open(t, "m1 w1 w2");
+  await rig.start();
+  await rig.untilStep("w1", Step.VERIFYING);
+  rig.host("w2").version = NEW;
+  await rig.until(State.UPGRADED);
+  assert.deepEqual([rig.order("node_skipped"), ordered(rig)], ["w2", ["m1", "w1"]]);
+  await rig.end("rollback");
+  await rig.until(State.ROLLED_BACK);
+  assert.deepEqual((await rig.end("rollback")).warnings, [
+    `node w2 still runs ${NEW}, which this upgrade did not install there`,
+  ]);
+});
+
+test("a rollback that fails on a host shows its error", async (t) => {
+  const rig = await UpgradeRig.open(t, "m1 w1");
+  await rig.start();
+  await rig.until(State.UPGRADED);
+  await rig.end("rollback");
+  await rig.untilStep("w1", Step.ROLLING_BACK);
+  rig.host("w1").stop(Infinity);
+  await rig.change("w1", { host: { ...rig.host("w1").report(), error: "no space left" } });
+  await rig.until(State.STOPPED);
+  assert.match(rig.maintenance.steps[0]?.message ?? "", /did not roll back: .*no space left/);
 });
