@@ -54,7 +54,8 @@ class TestHost {
     this.host = this.#create(options);
     this.reports = [];
     this.#daemon = new Group(new AbortController().signal);
-    const reportHost = async ({ report }: ReportHostRequest) => ({ count: this.reports.push(checkHostReport(report)) });
+    const reportHost = ({ report }: ReportHostRequest) =>
+      Promise.resolve({ count: this.reports.push(checkHostReport(report)) });
     this.#daemon.spawn((signal) => this.host.run(signal));
     this.#daemon.spawn((signal) => this.host.report({ reportHost }, "session", signal));
     return this;
@@ -96,13 +97,14 @@ class TestHost {
 
   #create(options: Partial<HostOptions>): Host {
     const { clock, dir } = this;
-    const enter = (call: string, phase?: InstallerStatus["phase"]) => async () => {
+    const enter = (call: string, phase?: InstallerStatus["phase"]) => () => {
       this.calls.push(call);
       this.phase = phase;
+      return Promise.resolve();
     };
-    const fetchImage = async (id: string): Promise<string> => {
+    const fetchImage = (id: string): Promise<string> => {
       writeFileSync(`${dir}/package`, id);
-      return dir;
+      return Promise.resolve(dir);
     };
     return new Host({
       clock,
@@ -111,12 +113,12 @@ class TestHost {
       bootId: "first",
       installed: image("1").info,
       rebootRequiredFile: `${dir}/reboot-required`,
-      needsUnlock: async () => false,
-      verify: async () => void this.calls.push("verify"),
-      systemd: { runsDaemon: async () => true, reboot: enter("reboot") },
+      needsUnlock: () => Promise.resolve(false),
+      verify: () => Promise.resolve(void this.calls.push("verify")),
+      systemd: { runsDaemon: () => Promise.resolve(true), reboot: enter("reboot") },
       packages: new PackageStore({ dir: `${dir}/packages`, programs: dir, fetchImage, removeImages: async () => {} }),
       installer: {
-        status: async () => this.phase && { id: "u1", phase: this.phase, error: "cause" },
+        status: () => Promise.resolve(this.phase && { id: "u1", phase: this.phase, error: "cause" }),
         start: enter("install", "installing"),
         confirm: () => enter("confirm", "confirmed")().then(() => true),
         rollBack: enter("roll back", "rolling-back"),
@@ -188,7 +190,7 @@ test("a daemon that is not the host's enabled service neither reboots nor upgrad
   const env = { PATH: node.dir, INVOCATION_ID: "inherited" };
   for (const shown of ["MainPID=70\nUnitFileState=enabled", "MainPID=7\nUnitFileState=disabled"]) {
     writeFileSync(`${node.dir}/systemctl`, `#!/bin/sh\necho '${shown}'\n`, { mode: 0o755 });
-    const systemd = { ...hostSystemd({ env, pid: 7 }), reboot: async () => void node.calls.push("reboot") };
+    const systemd = { ...hostSystemd({ env, pid: 7 }), reboot: () => Promise.resolve(void node.calls.push("reboot")) };
     for (const action of [Action.PREPARE, Action.REBOOT])
       assert.match(await (await node.restart({ systemd })).expect(action, Progress.FAILED), /systemd does not run/);
   }

@@ -1,0 +1,94 @@
+// A lab with a routed service, which is upgraded through the CLI.
+
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, readdirSync } from "node:fs";
+import type { TestContext } from "node:test";
+import { VERSION } from "../../../proto/model/levels.ts";
+import type { Ran } from "../../cluster/support/program.ts";
+import type { TestLab, TestLabOptions } from "../../cluster/support/test-lab.ts";
+import { bound } from "../../cluster/support/timeouts.ts";
+import { Traffic } from "../../cluster/support/traffic.ts";
+import { type LabHosts, openHostLab } from "./host-lab.ts";
+import { buildArchive } from "./packages.ts";
+
+export class UpgradeLab {
+  readonly lab: TestLab;
+  readonly hosts: LabHosts;
+
+  private constructor(lab: TestLab, hosts: LabHosts) {
+    this.lab = lab;
+    this.hosts = hosts;
+  }
+
+  static async open(options: TestLabOptions): Promise<UpgradeLab> {
+    const { hosts, lab } = await openHostLab(options);
+    if (options.topology === "sites") await lab.run("swarm", "update", "--encrypt-data-path");
+    const flags = ["--name=web", "--mode=global", "--route=shop.test:80", "--update-monitor=0s"];
+    await lab.run("service", "create", ...flags, "tsswarm/demo:1");
+    return new UpgradeLab(lab, hosts);
+  }
+
+  /** The flag that the first upgrade needs. */
+  async previous(): Promise<string> {
+    return `--previous=${await buildArchive(this.lab.lab, 1)}`;
+  }
+
+  async upgrade(to: { readonly revision: number; readonly patch?: string }, ...flags: readonly string[]): Promise<Ran> {
+    const file = await buildArchive(this.lab.lab, to.revision, to.patch);
+    return this.lab.tsswarm("m1", [
+      "system",
+      "upgrade",
+      "--no-backup",
+      "--monitor=500ms",
+      "--timeout=40s",
+      ...flags,
+      file,
+    ]);
+  }
+
+  /** The returned function fails if a request was lost or a task was replaced. */
+  async startTraffic(t: TestContext): Promise<() => Promise<void>> {
+    const tasks = (): Promise<ReadonlySet<string>> => this.lab.until((view) => view.running());
+    const before = await tasks();
+    const clients = ["m1", "w1"].map((node) => Traffic.toRoute(this.lab, { node, host: "shop.test" }));
+    t.after(() => clients.forEach((client) => client.stop()));
+    const check = async (): Promise<void> => {
+      await Promise.all(clients.map((client) => client.check()));
+      assert.deepEqual(await tasks(), before);
+    };
+    await check();
+    return check;
+  }
+
+  /** Waits for the nodes to clean up. Each must run this revision, and keep nothing of the upgrade but its package. */
+  async assertSettledAt(revision: number): Promise<void> {
+    const version = `${VERSION}-${revision}`;
+    const nodes = await this.lab.until((view) =>
+      view.nodes().some((node) => node.hostOrder) ? undefined : view.nodes(),
+    );
+    for (const { description, host } of nodes) {
+      const name = description.hostname;
+      const { paths, root } = this.hosts.get(name);
+      const { images } = await this.lab.local(name).listImages({}, { signal: bound() });
+      assert.partialDeepStrictEqual(host, { installed: { version }, hasPackage: true });
+      assert.equal(readFileSync(`${root}/tsswarm/package-version`, "utf8").trim(), version);
+      assert.equal(readdirSync(`${paths.stateDir}/packages`).length, 1);
+      const leftovers = [
+        ...images.filter(({ tags }) => !tags.some((tag) => tag.startsWith("tsswarm/"))),
+        ...["engine", "images/tmp"].flatMap((dir) => readdirSync(`${paths.stateDir}/${dir}`)),
+        ...[`${paths.stateDir}/installer`, `${paths.stateDir}/held-level`, `${root}/tsswarm-upgrade.service`].filter(
+          existsSync,
+        ),
+      ];
+      assert.deepEqual({ name, leftovers }, { name, leftovers: [] });
+    }
+  }
+
+  /** A failure shows the command's output and the end of each daemon's log. */
+  assertExit({ code, stderr, stdout }: Ran, expected: 0 | RegExp): void {
+    const logs = this.lab.lab.nodes.map(
+      ({ name }) => `${name}: ${readFileSync(this.hosts.get(name).paths.log, "utf8").slice(-2_000)}`,
+    );
+    assert.ok(expected === 0 ? code === 0 : code === 1 && expected.test(stderr), [stdout, stderr, ...logs].join("\n"));
+  }
+}
