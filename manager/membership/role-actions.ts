@@ -45,7 +45,12 @@ export function roleActions(view: RoleView): readonly RoleAction[] {
   const actions: RoleAction[] = nodes.flatMap((node) => roleAction(node, view) ?? []);
   for (const { nodeId, raftId, isSelf } of members)
     if (!known.has(nodeId) && !isSelf) actions.push({ kind: "removeMember", nodeId, raftId });
-  const [change] = actions.filter(isMembershipChange).sort((a, b) => ORDER[a.kind] - ORDER[b.kind]);
+  // The quorum may need a working voter until a dead one is removed.
+  const works = ({ nodeId }: RoleAction): number =>
+    Number(members.some((each) => each.nodeId === nodeId && each.reachable));
+  const [change] = actions
+    .filter(isMembershipChange)
+    .sort((a, b) => ORDER[a.kind] - ORDER[b.kind] || works(a) - works(b));
   return [...actions.filter((action) => !isMembershipChange(action)), ...(change === undefined ? [] : [change])];
 }
 
@@ -93,6 +98,8 @@ function mayVote(nodeId: string, { members, nodes, replacement }: RoleView): boo
   const silent = voters.filter(({ reachable }) => !reachable);
   if (nodeId === heldId || !silent.every(stays)) return false;
   if (silent.length === 0 || voters.length - silent.length > (voters.length + 1) / 2) return true;
+  // A working voter cannot leave until another takes its place.
+  if (!voters.every(stays)) return true;
   // Two more voters let the cluster survive another failure.
   const ready = members.filter((each) => each.isLearner && each.isCaughtUp && each.reachable && stays(each));
   return ready.filter((each) => each.nodeId !== heldId).length > 1;

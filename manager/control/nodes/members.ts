@@ -38,9 +38,13 @@ export function demotionProblem(
 ): string | undefined {
   const staying = group.nodes.filter((each) => each.id !== node.id && each.spec.role === NodeRole.MANAGER);
   if (staying.length === 0) return "attempting to demote the last manager of the swarm";
-  const voters = group.members.filter((member) => !member.isLearner);
-  if (!voters.some((member) => member.nodeId === node.id)) return undefined;
-  const left = voters.filter((member) => staying.some((each) => each.id === member.nodeId));
+  if (!group.members.some((member) => member.nodeId === node.id && !member.isLearner)) return undefined;
+  // A learner with a status has caught up, and gets its vote before a working voter is removed.
+  const left = group.members.filter(({ isLearner, isReachable, nodeId }) =>
+    staying.some(
+      ({ id, managerStatus }) => id === nodeId && (!isLearner || (isReachable && managerStatus !== undefined)),
+    ),
+  );
   const silent = left.filter((member) => !member.isReachable);
   if (left.length - silent.length > left.length / 2) return undefined;
   const names = staying.filter((each) => silent.some(({ nodeId }) => nodeId === each.id)).map(nodeName);

@@ -143,3 +143,9 @@ test("a learner does not vote while its failure would cost the quorum, or before
   for (const group of ["l", "v d l l2", "v1 v2 v3 d l"]) assert.equal(change(group, running), undefined, group);
   assert.equal(change("v l", running), "promote");
 });
+
+test("of two demoted voters the dead one is removed first, because the quorum needs the other until then", () => {
+  const nodes = [me, ...["m2", "m3"].map((id) => node(id, { wants: WORKER, is: MANAGER }))];
+  const members = [self, member("m2", 2), member("m3", 3, { reachable: false })];
+  assert.deepEqual(roleActions({ nodes, members, joining: none }), [{ kind: "removeMember", nodeId: "m3", raftId: 3 }]);
+});
