@@ -66,7 +66,7 @@ export async function updateCluster(
     const isOn = (spec?.autolock ?? cluster.spec.autolock) === true;
     tx.clusters.update({
       ...cluster,
-      autolock: nextAutolock(cluster.autolock, { isOn, rotate: request.rotateUnlockKey === true }, deps.random),
+      autolock: nextAutolock(cluster, { isOn, rotate: request.rotateUnlockKey === true }, deps.random),
       spec: spec === undefined ? cluster.spec : mergeSpec(cluster.spec, spec),
       ...(request.rotateTunnelKeys === true && { tunnelKeyGeneration: nextKeyGeneration(tx) }),
       rootCa: rotateTokens(cluster.rootCa, [

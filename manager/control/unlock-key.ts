@@ -3,8 +3,10 @@
 import { SwarmError, invalid, preconditionError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { Autolock, GetUnlockKeyResponse } from "../../proto/gen/autolock.ts";
+import type { Cluster } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { newUnlockKey } from "../../proto/model/autolock/unlock-key.ts";
+import { isMaintenanceActive } from "../../proto/model/maintenance/state.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import type { MemberInfo } from "./nodes/members.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -14,15 +16,19 @@ export function autolockOf(view: ReadTx): Autolock {
   return view.clusters.all()[0]?.autolock ?? { key: "", generation: 0 };
 }
 
-/** Returns what to store for the requested setting. Throws FailedPrecondition for a rotation without autolock. */
+/** Returns what to store for the requested setting. Throws FailedPrecondition. */
 export function nextAutolock(
-  before: Autolock | undefined,
+  { autolock: before, maintenance }: Pick<Cluster, "autolock" | "maintenance">,
   requested: { readonly isOn: boolean; readonly rotate: boolean },
   random: Random,
 ): Autolock | undefined {
   const { isOn, rotate } = requested;
   if (rotate && !isOn) throw preconditionError("cannot rotate because autolock is not turned on");
   if (!rotate && isOn === ((before?.key ?? "") !== "")) return before;
+  if (isOn && isMaintenanceActive(maintenance))
+    throw preconditionError(
+      "a new unlock key would leave restarting managers locked: wait until the upgrade or reboot ends",
+    );
   return { key: isOn ? newUnlockKey(random) : "", generation: (before?.generation ?? 0) + 1 };
 }
 

@@ -66,7 +66,7 @@ export async function bootstrap(
     expiryMs: spec.nodeCertExpiryMs ?? DEFAULTS.nodeCertExpiryMs,
   });
   const rootCa = rootCaObject(root, random);
-  const autolock = nextAutolock(undefined, { isOn: spec.autolock === true, rotate: false }, random);
+  const autolock = nextAutolock({}, { isOn: spec.autolock === true, rotate: false }, random);
   const managerStatus = {
     addr: request.advertiseAddr,
     leader: true,

@@ -7,7 +7,7 @@ import type { Maintenance } from "../../../proto/gen/maintenance.ts";
 import { MAINTENANCE_STATES, finishesAtMs, maintenanceSummary, stepState } from "../../client/describe/maintenance.ts";
 import { table } from "../../client/describe/table.ts";
 import { type StepProgress, getMaintenance } from "../../client/operations/maintenance/follow.ts";
-import { type Context, print } from "../context.ts";
+import { type Context, print, warnAll } from "../context.ts";
 
 export function printStep(context: Context, { message, node, state }: StepProgress): void {
   print(context, sanitizeLine(`${node}: ${state}${message === "" ? "" : `: ${message}`}`));
@@ -23,7 +23,8 @@ export function printSummary(context: Context, maintenance: Maintenance): void {
 
 /** Prints the current or latest upgrade or reboot. */
 export async function printStatus(context: Context, format: string | undefined): Promise<void> {
-  const maintenance = await getMaintenance(context);
+  const { maintenance, warnings } = await getMaintenance(context);
+  warnAll(context, warnings);
   if (maintenance === undefined) return print(context, format === "json" ? "null" : "No upgrade or reboot has run.");
   const { error, id, startedAtMs, state, steps, upgrade } = maintenance;
   const nodes = steps.map((step) => ({

@@ -12,7 +12,7 @@ import type { Store } from "../../store/store.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import type { Driver } from "../loop.ts";
 import { type Run, current, maintenanceOf, progressOf, setOrder, setState, setStep } from "../run.ts";
-import { advance } from "./forward.ts";
+import { absentNode, advance } from "./forward.ts";
 import { orderOf, setAction, upgradeOf } from "./orders.ts";
 import { fail, rollBack } from "./rollback.ts";
 
@@ -30,9 +30,10 @@ function decide(run: Run): void {
     if (tx.changeCount < CHANGES_MAX) settleOrder(tx, step);
   }
   const { sinceMs, state } = current(tx);
+  const isDue = tx.atMs - sinceMs >= upgradeOf(tx).finishAfterMs;
   if (state === State.RUNNING) advance(run);
   else if (state === State.ROLLING_BACK) rollBack(run);
-  else if (state === State.UPGRADED && tx.atMs - sinceMs >= upgradeOf(tx).finishAfterMs) setState(tx, State.COMPLETED);
+  else if (state === State.UPGRADED && isDue && absentNode(run) === undefined) setState(tx, State.COMPLETED);
 }
 
 function noteFailure(tx: WriteTx, step: MaintenanceStep): void {

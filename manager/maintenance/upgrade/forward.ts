@@ -84,7 +84,7 @@ function install(run: Run, step: MaintenanceStep): void {
 }
 
 /** A node may be missing because of the new version, on itself or on the leader. */
-function absentNode(run: Run): string | undefined {
+export function absentNode(run: Run): string | undefined {
   const absent = current(run.tx).steps.find(({ nodeId, state }) => state !== Step.SKIPPED && !isConnected(run, nodeId));
   return absent && `node ${absent.nodeName} is not connected`;
 }

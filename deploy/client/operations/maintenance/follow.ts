@@ -1,7 +1,11 @@
 // Follows and ends an upgrade or a rolling reboot. The managers carry it out, so interrupting a wait does not affect it.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
-import { type Maintenance, Maintenance_State as State } from "../../../../proto/gen/maintenance.ts";
+import {
+  type Maintenance,
+  type MaintenanceResponse,
+  Maintenance_State as State,
+} from "../../../../proto/gen/maintenance.ts";
 import { isMaintenanceActive } from "../../../../proto/model/maintenance/state.ts";
 import { maintenanceSummary, stepState } from "../../describe/maintenance.ts";
 import { lostContact, poll } from "../../follow.ts";
@@ -18,21 +22,20 @@ export interface StepProgress {
   readonly message: string;
 }
 
-export async function getMaintenance(client: OperationClient): Promise<Maintenance | undefined> {
-  return (await (await client.control()).getMaintenance({}, { signal: client.signal })).maintenance;
+export async function getMaintenance(client: OperationClient): Promise<MaintenanceResponse> {
+  return (await client.control()).getMaintenance({}, { signal: client.signal });
 }
 
 /** Reports the steps that differ from `started`. Throws FailedPrecondition unless it ends in an `expected` state. */
-export async function followMaintenance(
+export function followMaintenance(
   client: OperationClient,
   started: Pick<Maintenance, "id"> & Partial<Maintenance> & { readonly expected?: readonly State[] },
   onProgress: OnProgress<StepProgress>,
 ): Promise<Maintenance> {
   const { expected = [State.UPGRADED, State.COMPLETED], id, steps = [], upgrade } = started;
   const reported = new Map(steps.map((step) => [step.nodeId, step]));
-  const control = await client.control();
   const options = {
-    read: () => control.getMaintenance({}, { signal: client.signal }),
+    read: () => getMaintenance(client),
     everyMs: POLL_MS,
     outageMs: OUTAGE_MS + 2 * (upgrade?.times?.timeoutMs ?? 0),
     outageError: lostContact("see --status once they are back"),
@@ -65,7 +68,7 @@ export async function endMaintenance(
   onProgress: OnProgress<StepProgress>,
 ): Promise<Maintenance> {
   const kind = how === "cancel" ? "reboot" : "upgrade";
-  const current = await getMaintenance(client);
+  const { maintenance: current } = await getMaintenance(client);
   if (current?.[kind] === undefined) throw preconditionError(`no ${kind} is in progress`);
   const control = await client.control();
   const request = { id: current.id, finish: how === "finish" };

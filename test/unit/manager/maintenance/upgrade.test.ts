@@ -2,10 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { nextAutolock } from "../../../../manager/control/unlock-key.ts";
 import { FormatLevelGate } from "../../../../manager/leader/format-levels.ts";
 import { dropRestoredMaintenance } from "../../../../manager/maintenance/abandon.ts";
 import { maintenanceFailed, maintenanceRunning } from "../../../../manager/maintenance/alerts.ts";
 import type { GroupLog } from "../../../../manager/membership/group-log.ts";
+import { seededRandom } from "../../../../proto/base/random.ts";
 import { MaintenanceStep_State as Step, Maintenance_State as State } from "../../../../proto/gen/maintenance.ts";
 import { NodeRole, NodeSpec } from "../../../../proto/gen/specs.ts";
 import { NEW } from "../../../support/clusters/fake-host.ts";
@@ -46,6 +48,25 @@ test("upgrades a worker, the followers, the leader and the rest, and holds the l
   );
   await assert.rejects(rig.end("rollback"), /no longer/);
   await assert.rejects(rig.start(), /every node already runs/);
+});
+
+test("the way back stays open while a node is absent", async (t) => {
+  const rig = await UpgradeRig.open(t, "m1 w1");
+  await rig.start();
+  await rig.until(State.UPGRADED);
+  rig.host("w1").stop(300_000);
+  await rig.pass(200);
+  assert.ok(holds(rig));
+  await rig.until(State.COMPLETED);
+});
+
+test("the unlock key cannot change while managers restart", async (t) => {
+  const rig = await UpgradeRig.open(t, "m1");
+  const enable = () => nextAutolock(rig, { isOn: true, rotate: false }, seededRandom(1));
+  await rig.start();
+  assert.throws(enable, /wait until the upgrade or reboot ends/);
+  await rig.until(State.UPGRADED);
+  assert.equal(enable().generation, 1);
 });
 
 test("a node's own rollback takes the others back in reverse order, and the upgrade can be repeated", async (t) => {
