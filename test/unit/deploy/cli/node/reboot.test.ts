@@ -18,7 +18,10 @@ test("the plan shows downtime, and a skipped node is a failure", async () => {
     maintenance: { reboot: {}, steps, state: Maintenance_State.COMPLETED },
     effects: [{ nodeId: "1", text: "service db", downtimeKey: "db" }],
   });
-  const control = { startReboot: () => Promise.resolve(response), getMaintenance: () => Promise.resolve(response) };
+  const control = {
+    startReboot: () => Promise.resolve(response),
+    getMaintenance: () => Promise.resolve({ ...response, warnings: [] }),
+  };
   const { code, err, out } = await runCommand(["node", "reboot", "--all", "--allow-downtime"], { control });
   assert.match(out, /^w1 +yes +service db\nw2 +no +skipped: it is down$/m);
   assert.match(err, /skipped w2/);
