@@ -21,6 +21,7 @@ export function describeManagers({ managers, spec }: Cluster, now: UnixMs): Mana
     return { state: "ok", text: `keeping ${spec.managers.count} managers${last}` };
   }
   if (vacancy.problem !== "") return { state: "blocked", text: vacancyText(vacancy) };
+  if (vacancy.locked) return { state: "waiting", text: `manager ${vacancy.nodeName} is locked` };
   const seconds = Math.max(0, Math.ceil((vacancy.sinceAtMs + replaceAfterMsOf(spec.managers) - now) / 1_000));
   return { state: "waiting", text: `${vacancyText(vacancy)}; a promotion is due in ${printDuration(seconds * 1_000)}` };
 }

@@ -45,8 +45,10 @@ function vacancyOf(situation: Situation): ManagerVacancy | undefined {
   if (voters.length - deadIds.length >= (cluster.spec.managers?.count ?? 0)) return undefined;
   const unlockedIds = deadIds.filter((id) => !isLocked(situation, id));
   const nodeId = unlockedIds.find((id) => id === status.vacancy?.nodeId) ?? unlockedIds[0] ?? deadIds[0] ?? "";
-  const sinceAtMs = status.vacancy?.nodeId === nodeId ? status.vacancy.sinceAtMs : now;
-  return { nodeId, nodeName: nodeNameOf(view.nodes, nodeId), sinceAtMs, problem: "" };
+  const locked = isLocked(situation, nodeId);
+  const sinceAtMs =
+    status.vacancy?.nodeId === nodeId && status.vacancy.locked === locked ? status.vacancy.sinceAtMs : now;
+  return { nodeId, nodeName: nodeNameOf(view.nodes, nodeId), sinceAtMs, locked, problem: "" };
 }
 
 function choose(situation: Situation, vacancy: ManagerVacancy): Choice {

@@ -18,7 +18,7 @@ export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "
   meta,
   spec: clusterSpec,
   managers: maskOf<ManagerPolicyStatus>()(["eligibleNodeIds"], {
-    vacancy: maskOf<ManagerVacancy>()(["nodeId", "nodeName", "sinceAtMs", "problem"], {}),
+    vacancy: maskOf<ManagerVacancy>()(["nodeId", "nodeName", "sinceAtMs", "problem", "locked"], {}),
     replacement: maskOf<ManagerReplacement>()(
       [
         "state",

@@ -13,6 +13,7 @@ export function untilPrints(lab: TestLab, [node = "", ...words]: readonly string
       return pattern.test(output) ? output : undefined;
     },
     () => `${words.join(" ")} on ${node} prints ${pattern}, not ${output}`,
+    { boundMs: 60_000 },
   );
 }
 
@@ -30,5 +31,6 @@ export async function untilMembers(lab: TestLab, expected: string): Promise<void
       return found === expected ? true : undefined;
     },
     () => `the members are ${expected}, not ${found}`,
+    { boundMs: 60_000 },
   );
 }

@@ -262,6 +262,15 @@ test("the delay starts after maintenance, and a worker must have been up for as 
   assert.match(await group.after(1), /^w1 is being promoted/);
 });
 
+test("the time that a manager was locked does not count", async () => {
+  const group = await Group.open();
+  group.patchCluster({ autolock: { key: "key" } });
+  group.patch("m3", { status: { locked: true } });
+  await group.after(60);
+  group.patch("m3", { status: { locked: undefined } });
+  assert.match(await group.after(1), /due in 14m/);
+});
+
 test("leaves extra managers alone, and fills the place of a demoted one with another node", async () => {
   const group = await Group.open();
   group.join("w2");
