@@ -26,7 +26,8 @@ export function startReplacement(situation: Situation): Step {
   if (choice.kind === "none") return { status: { vacancy: { ...vacancy, problem: choice.problem } } };
   const old = view.nodes.get(vacancy.nodeId);
   const after = [withRole(choice.node, MANAGER), ...(old === undefined ? [] : [withRole(old, WORKER)])];
-  const replacement = ManagerReplacement.create({
+  const replacement = {
+    ...ManagerReplacement.create(),
     oldNodeId: vacancy.nodeId,
     oldNodeName: vacancy.nodeName,
     newNodeId: choice.node.id,
@@ -34,7 +35,7 @@ export function startReplacement(situation: Situation): Step {
     startedAtMs: now,
     promotedByUser: choice.node.spec.role === MANAGER,
     warnings: strandedWarnings(view, new Map(after.map((node) => [node.id, node])), now).slice(0, WARNINGS_MAX),
-  });
+  };
   return { status: { vacancy: undefined, replacement }, promoteId: choice.node.id };
 }
 

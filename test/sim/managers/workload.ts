@@ -55,7 +55,10 @@ export function managersWorkload({ admin, clusterId, fail, machines, scheduler, 
   const strike = (leader: Running): void => {
     hasStruck = true;
     trace(`${method}: ${fault} at the step "${step}"`);
-    if (fault === "the old manager returns") return powerOn(OLD);
+    if (fault === "the old manager returns") {
+      powerOn(OLD);
+      return;
+    }
     const id = fault === "the new manager dies" ? NEW : leader.name;
     powerOff(id);
     scheduler.after(OUTAGE_MS, () => {
@@ -99,7 +102,10 @@ export function managersWorkload({ admin, clusterId, fail, machines, scheduler, 
         fail("a voter was removed before its replacement had caught up");
       if (!hasStruck && isAtStep(leader)) strike(leader);
     },
-    repair: () => Promise.resolve(powerOn(OLD)),
+    repair: () => {
+      powerOn(OLD);
+      return Promise.resolve();
+    },
     restProblem: (view) => {
       if (!hasStruck) return `the step "${step}" was not reached`;
       const state = theCluster(view).managers?.replacement?.state;
