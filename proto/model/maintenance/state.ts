@@ -40,11 +40,15 @@ export function revertibleUpgrade(view: View): Upgrade | undefined {
   return isHalfway || isMaintenanceOpen(maintenance) ? maintenance?.upgrade : undefined;
 }
 
-/** Whether the node's daemon is expected to miss heartbeats. The step's timeout limits this. */
+/**
+ * Whether the node's daemon is expected to miss heartbeats while its tasks run. The step's timeout limits this. A reboot
+ * ends the tasks, and its node must not look as if it had returned.
+ */
 export function isNodeRestarting(view: Pick<View, "clusters">, nodeId: string): boolean {
   const maintenance = view.clusters.all()[0]?.maintenance;
   return (
     isMaintenanceActive(maintenance) &&
-    maintenance?.steps.some((step) => step.nodeId === nodeId && isRestarting(step)) === true
+    maintenance?.upgrade !== undefined &&
+    maintenance.steps.some((step) => step.nodeId === nodeId && isRestarting(step))
   );
 }

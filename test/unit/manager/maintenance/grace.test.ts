@@ -1,4 +1,4 @@
-// A new leader waits for the daemon of the restarting node, but not for other nodes or for a dead host.
+// A new leader waits for the daemon of the restarting node, but not for other nodes, a dead host or a reboot.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import { NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { addCluster, addNode, memoryStore } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 
-for (const end of ["its host dies", "the upgrade stops"])
+for (const end of ["its host dies", "the upgrade stops", "a reboot takes over"])
   test(`only the restarting node may miss heartbeats, until ${end}`, async () => {
     const clock = new ManualClock();
     const store = memoryStore(clock);
@@ -23,7 +23,7 @@ for (const end of ["its host dies", "the upgrade stops"])
       { nodeId: "w1", state: Step.RESTARTING },
       { nodeId: "w2", state: Step.PREPARED },
     ];
-    await store.update((tx) => setMaintenance(tx, Maintenance.create({ steps })));
+    await store.update((tx) => setMaintenance(tx, Maintenance.create({ steps, upgrade: {} })));
     const down: string[] = [];
     let isDead = false;
     const stop = new AbortController();
@@ -41,6 +41,8 @@ for (const end of ["its host dies", "the upgrade stops"])
     await clock.advance(60_000);
     assert.deepEqual(down, ["w2"]);
     if (end === "its host dies") isDead = true;
+    else if (end === "a reboot takes over")
+      await store.update((tx) => setMaintenance(tx, Maintenance.create({ steps, reboot: {} })));
     else await store.update((tx) => setState(tx, Maintenance_State.STOPPED));
     await clock.advance(7_000);
     assert.deepEqual(down, ["w2", "w1"]);
