@@ -75,5 +75,5 @@ function backupRemedy(view: ReadTx, subject: string): string {
   const destinations = view.backupDestinations.count();
   const command = `tsswarm volume backup ${subject}${destinations > 1 ? " --to NAME" : ""}`;
   const first = destinations === 0 ? 'set up "tsswarm volume destination add", then ' : "";
-  return `${first}run "${command}" once as it is, and once with "--schedule @daily"`;
+  return `${first}run "${command}" to back up now, and "${command} --schedule @daily" to repeat it`;
 }

@@ -47,6 +47,8 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
       context,
       "WARNING: the URLs of the swarm's webhooks are NOT in this backup: use --passphrase-file to include them.",
     );
+  if (passphrase === "" && (await heartbeatsOf(context)).length > 0)
+    warn(context, "WARNING: the heartbeat URL is NOT in this backup: use --passphrase-file to include it.");
   if (passphrase === "" && (await destinationsOf(context)).length > 0)
     warn(
       context,
@@ -91,6 +93,11 @@ async function ssoOf(context: Context): Promise<readonly object[]> {
 async function webhooksOf(context: Context): Promise<readonly Webhook[]> {
   const control = await context.control();
   return control.listWebhooks({}, { signal: context.signal }).then(({ webhooks }) => webhooks, noneIfUnknown);
+}
+
+async function heartbeatsOf(context: Context): Promise<readonly string[]> {
+  const settings = (await context.control()).checkCluster({ acceptedOnly: true }, { signal: context.signal });
+  return settings.then(({ heartbeatOrigin }) => (heartbeatOrigin === "" ? [] : [heartbeatOrigin]), noneIfUnknown);
 }
 
 async function destinationsOf(context: Context): Promise<readonly ListedBackupDestination[]> {

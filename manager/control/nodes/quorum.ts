@@ -4,6 +4,10 @@ import { count, plural } from "../../../proto/base/text.ts";
 import { Impact, Impact_Outcome } from "../../../proto/gen/whatif.ts";
 import type { MemberInfo } from "./members.ts";
 
+export function remaining(left: number, total: number, noun: string): string {
+  return left === 0 ? `no ${noun} remains` : `${left} of ${count(total, noun)} ${plural(left, "remains", "remain")}`;
+}
+
 /** Undefined unless a working voter fails. Managers that are down or locked are unreachable, and do not count. */
 export function quorumImpact(members: readonly MemberInfo[], nodeIds: readonly string[]): Impact | undefined {
   const voters = members.filter(({ isLearner }) => !isLearner);
@@ -12,7 +16,7 @@ export function quorumImpact(members: readonly MemberInfo[], nodeIds: readonly s
   if (left === working.length) return undefined;
   const absent = voters.length - working.length;
   const already = absent === 0 ? "" : ` (${absent} ${plural(absent, "is", "are")} already down or locked)`;
-  const remain = `${left} of ${count(voters.length, "manager")} ${plural(left, "remains", "remain")}${already}`;
+  const remain = `${remaining(left, voters.length, "manager")}${already}`;
   const subject = { kind: "quorum", name: "quorum" };
   if (left > voters.length / 2)
     return Impact.create({

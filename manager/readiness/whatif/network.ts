@@ -1,10 +1,10 @@
 // Predicts what happens to the routers, and to the relay for nodes behind NAT.
 
-import { count, plural } from "../../../proto/base/text.ts";
 import { Impact, Impact_Outcome } from "../../../proto/gen/whatif.ts";
 import { chooseRelay, isBehindNat } from "../../../proto/model/network/nat.ts";
 import { usesTunnel } from "../../../proto/model/network/tunnel-use.ts";
 import { isDown, nodeNameOf } from "../../../proto/model/node.ts";
+import { remaining } from "../../control/nodes/quorum.ts";
 import { type Outage, nodeNames } from "./outage.ts";
 
 const { DEGRADED, LOST, RECOVERS } = Impact_Outcome;
@@ -16,7 +16,7 @@ export function routerImpact({ failedIds }: Outage, routerIds: readonly string[]
     kind: "routes",
     name: "routes",
     outcome: left === 0 ? LOST : DEGRADED,
-    detail: `${left} of ${count(routerIds.length, "router")} ${plural(left, "remains", "remain")}; DNS is not changed`,
+    detail: `${remaining(left, routerIds.length, "router")}; DNS is not changed`,
     remedy:
       left === 0
         ? 'add a node that meets the router constraints, or remove one with "tsswarm swarm update --router-constraint-rm"'

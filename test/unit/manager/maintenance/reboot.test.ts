@@ -33,9 +33,9 @@ test("downtime is listed and needs consent", async () => {
     [/web: no other node/, (cluster) => cluster.start("web", [], ON_A)],
     [/--min-available of 3/, (cluster) => cluster.start("web", [], { replicas: 3, minAvailable: 3 })],
     [/only if \/srv is shared/, (cluster) => cluster.start("db", [local("/srv", { type: Mount_Type.BIND })])],
-    [/quorum: 0 of 1/, (cluster) => (cluster.managers = ["a"])],
+    [/quorum: no manager remains/, (cluster) => (cluster.managers = ["a"])],
     [/quorum: 1 of 2/, (cluster) => (cluster.managers = ["a", "b"])],
-    [/routes: 0 of 1/, (cluster) => (cluster.routers = ["a"])],
+    [/routes: no router remains/, (cluster) => (cluster.routers = ["a"])],
   ];
   for (const [expected, setUp] of cases) {
     const cluster = new RebootCluster(VolumePolicy.EMPTY);

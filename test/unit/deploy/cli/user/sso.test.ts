@@ -13,6 +13,8 @@ import { SignIns } from "../../../../../deploy/daemon/access/sign-ins.ts";
 import { byAuthor } from "../../../../../deploy/daemon/http/events/filters.ts";
 import { UserAuthority } from "../../../../../manager/ca/user-authority.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
+import type { CheckDeps } from "../../../../../manager/readiness/check.ts";
+import { readinessHandlers } from "../../../../../manager/readiness/handlers.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { ReadAuditRequest } from "../../../../../proto/gen/audit.ts";
@@ -42,6 +44,7 @@ async function open(t: TestContext) {
     store,
     userAuthority: new UserAuthority(sources),
     members: () => [{ nodeId: "m1", addr: "10.0.0.1:2377", isLeader: true, isReachable: true, isLearner: false }],
+    readiness: readinessHandlers({ store } as CheckDeps),
     playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa) => rootCa,
     streams: { connect: () => assert.fail("users need no streams") },
@@ -89,12 +92,14 @@ async function open(t: TestContext) {
   };
 }
 
-test("an unencrypted backup warns that it lacks the provider", async (t) => {
+test("an unencrypted backup warns that it lacks the provider and the heartbeat URL", async (t) => {
   const { env, run } = await open(t);
   const backUp = (name: string) => run(`system backup -o ${env.TSSWARM_CONFIG_DIR}/${name}`);
   assert.match((await backUp("on")).err, /single sign-on provider is NOT in this backup/);
   await run("sso rm");
-  assert.doesNotMatch((await backUp("off")).err, /single sign-on/);
+  assert.doesNotMatch((await backUp("off")).err, /single sign-on|heartbeat/);
+  await run("swarm update --heartbeat-url http://127.0.0.1/token");
+  assert.match((await backUp("monitored")).err, /heartbeat URL is NOT in this backup/);
 });
 
 test("events are found by person and by user, also once the user is removed", () => {
