@@ -25,7 +25,7 @@ const PACKAGE_BYTES_MAX = 512 * 2 ** 20;
 const METADATA_BYTES_MAX = 2 ** 20;
 /** Enough of a gzip stream to contain the first tar header. */
 const ARCHIVE_HEAD_BYTES = 1024;
-const TAR_BLOCK = 512;
+const TAR = { block: 512, size: 124 };
 /** A .deb is an ar archive whose first member has a fixed size. These are the offsets of its second member. */
 const CONTROL = { header: 72, size: 120, sizeEnd: 130, data: 132 };
 const RPM = { magic: "edabeedb", leadBytes: 96, entryBytes: 16 };
@@ -65,11 +65,15 @@ export async function readExactPackage(path: string): Promise<PackageFile> {
   }
 }
 
-/** The name is in a header block, and the content starts the next block. */
 function archivedVersion(tar: Buffer): string | undefined {
-  const name = tar.indexOf("/files/usr/local/lib/tsswarm/package-version\0");
-  const data = name - (name % TAR_BLOCK) + TAR_BLOCK;
-  return name < 0 ? undefined : /^\d[\w.+~-]*/.exec(tar.toString("latin1", data, data + TAR_BLOCK))?.[0];
+  for (let data = TAR.block; data < tar.length;) {
+    const header = tar.toString("latin1", data - TAR.block, data);
+    if (header.includes("/files/usr/local/lib/tsswarm/package-version\0"))
+      return /^\d[\w.+~-]*/.exec(tar.toString("latin1", data, data + TAR.block))?.[0];
+    const size = Number.parseInt(/^[0-7]+/.exec(header.slice(TAR.size))?.[0] ?? "0", 8);
+    data += TAR.block * (1 + Math.ceil(size / TAR.block));
+  }
+  return undefined;
 }
 
 async function readContent(path: string): Promise<Buffer | undefined> {

@@ -25,7 +25,11 @@ export function printSummary(context: Context, maintenance: Maintenance): void {
 export async function printStatus(context: Context, format: string | undefined): Promise<void> {
   const { maintenance, warnings } = await getMaintenance(context);
   warnAll(context, warnings);
-  if (maintenance === undefined) return print(context, format === "json" ? "null" : "No upgrade or reboot has run.");
+  if (maintenance === undefined) print(context, format === "json" ? "null" : "No upgrade or reboot has run.");
+  else printNodes(context, maintenance, format);
+}
+
+function printNodes(context: Context, maintenance: Maintenance, format: string | undefined): void {
   const { error, id, startedAtMs, state, steps, upgrade } = maintenance;
   const nodes = steps.map((step) => ({
     ID: step.nodeId,

@@ -78,13 +78,19 @@ async function upgrade(context: Context, files: readonly string[], flags: Flags)
   const onProgress = printing<StepProgress | UpgradeProgress>(context, (event) =>
     event.kind === "step" ? printStep(context, event) : print(context, event.message),
   );
-  if (how !== undefined) return printSummary(context, await endMaintenance(context, { how, detach }, onProgress));
+  if (how !== undefined) {
+    printSummary(context, await endMaintenance(context, { how, detach }, onProgress));
+    return;
+  }
 
   const request = { ...flags, files, times: { monitorMs, timeoutMs, finishAfterMs }, backup: backupOf(context, flags) };
   const started = await startUpgrade(context, request, onProgress);
   const steps = started.steps.filter(({ state }) => state !== MaintenanceStep_State.SKIPPED);
   const order = `${steps.map(({ nodeName }) => nodeName).join(", ")} to ${started.upgrade?.version ?? ""}`;
-  if (flags.plan === true) return print(context, `Would upgrade ${order}, in this order.`);
+  if (flags.plan === true) {
+    print(context, `Would upgrade ${order}, in this order.`);
+    return;
+  }
   print(context, `Upgrading ${order}. This continues if you disconnect: see "tsswarm system upgrade --status".`);
   if (detach !== true) printSummary(context, await followMaintenance(context, started, onProgress));
 }

@@ -13,6 +13,7 @@ import {
   MaintenanceResponse,
   MaintenanceStep_State as Step,
   Maintenance_State as State,
+  type StartUpgradeRequest,
 } from "../../../../../proto/gen/maintenance.ts";
 import { Risk_Severity } from "../../../../../proto/gen/readiness.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
@@ -23,23 +24,33 @@ after(() => rmSync(folder, { recursive: true }));
 function archive(version, cpu) {
   const top = `tsswarm-${version}-linux-${cpu}`;
   const member = { path: `${top}/files/usr/local/lib/tsswarm/package-version`, data: Buffer.from(`${version}-7\n`) };
-  const blocks = [...memberBlocks({ path: `${top}/`, type: "5" }), ...memberBlocks(member), TAR_END];
+  // The CLI in a real archive contains that name too.
+  const program = { path: `${top}/cli.js`, data: Buffer.from(`${member.path}\0`) };
+  const blocks = [...[{ path: `${top}/`, type: "5" }, program, member].flatMap(memberBlocks), TAR_END];
   writeFileSync(join(folder, top), gzipSync(Buffer.concat(blocks)));
   return join(folder, top);
 }
 
 const [NEW, NEW_ARM, OLD] = [archive("0.5.0", "x64"), archive("0.5.0", "arm64"), archive("0.4.0", "x64")];
 
-const response = (fields) =>
+const response = (fields = {}) =>
   MaintenanceResponse.create({
     maintenance: { id: "u1", upgrade: { version: "0.5.0-7" }, steps: [{ nodeId: "1", nodeName: "w1" }], ...fields },
   });
 
-async function upgrade(words, script = {}) {
+interface Script {
+  backupError?: string;
+  destinations?: readonly string[];
+  end?: object;
+  risks?: object[];
+  startError?: Error;
+}
+
+async function upgrade(words: readonly string[], script: Script = {}) {
   const { backupError = "", destinations = ["disk"], end = { state: State.UPGRADED }, risks = [], startError } = script;
   const writes = [];
   const control = {
-    startUpgrade: ({ packages, plan }) => {
+    startUpgrade: ({ packages, plan }: StartUpgradeRequest) => {
       if (!plan) writes.push(`start ${packages.map(({ imageId }) => imageId).join()}`);
       return plan || !startError ? Promise.resolve(response()) : Promise.reject(startError);
     },
@@ -54,7 +65,7 @@ async function upgrade(words, script = {}) {
     watchBackup: () => Readable.from([{ state: { error: backupError } }]),
   };
   const local = {
-    async *importImage(upload) {
+    async *importImage(upload: AsyncIterable<{ part: { value: Record<string, string> } }>) {
       const { platform, reference } = (await Array.fromAsync(upload))[0].part.value;
       yield { imageId: `i${writes.push(`${reference} ${platform}`)}` };
     },
