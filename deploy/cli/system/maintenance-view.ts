@@ -40,7 +40,8 @@ function printNodes(context: Context, maintenance: Maintenance, format: string |
   if (format !== "json") {
     printSummary(context, maintenance);
     const rows = nodes.map((node) => [node.Name, node.State, node.Message]);
-    return print(context, `\n${table([["NODE", "STATE", "MESSAGE"], ...rows])}`);
+    print(context, `\n${table([["NODE", "STATE", "MESSAGE"], ...rows])}`);
+    return;
   }
   const status = {
     ID: id,
