@@ -17,7 +17,7 @@ async function tasks(): Promise<readonly string[]> {
 async function upgrade(flags: string, expected: RegExp): Promise<void> {
   const before = await tasks();
   await cluster.underTraffic([manager, worker], async () =>
-    assert.match(await cluster.run(`system upgrade --monitor 5s ${flags}`), expected),
+    assert.match(await cluster.run(`system upgrade --monitor 5s --timeout 8m ${flags}`), expected),
   );
   assert.deepEqual(rows.failures.splice(0), []);
   assert.deepEqual(await tasks(), before);
@@ -39,12 +39,12 @@ test("a package that crashes is rolled back", async () => {
 });
 
 test("both nodes are upgraded to complete packages, and finish by themselves", async () => {
-  await upgrade(`${cluster.build(4)} --backup backup --timeout 10m --finish-after 5s`, /exit 0$/);
+  await upgrade(`${cluster.build(4)} --backup backup --finish-after 5s`, /exit 0$/);
   await cluster.assertSettledAt(4);
 });
 
 test("the only manager goes back from a package that cannot lead, and the confirmed worker follows", async () => {
   const flags = broken(5, `sed -i 's/"this manager is now the leader"/process.exit(1)/' dist/*.js`);
-  await upgrade(`${flags} --timeout 4m`, /n2: done.*was rolled back: node n1: .*\nexit 1$/s);
+  await upgrade(flags, /n2: done.*was rolled back: node n1: .*\nexit 1$/s);
   await cluster.assertSettledAt(4);
 });

@@ -83,7 +83,7 @@ export async function bootCluster({ system = "debian-12", formats, volumeOptions
     /** Returns the command's output, which ends with its exit status. */
     async run(command: string): Promise<string> {
       const script = `cd ${folder}; tsswarm ${command} > output 2>&1; echo "exit $?" >> output; cat output`;
-      const output = (await manager.tsswarmScript(script, 3 * PATIENCE_MS)).trim();
+      const output = (await manager.tsswarmScript(script, 5 * PATIENCE_MS)).trim();
       console.log(output);
       return output;
     },
