@@ -27,6 +27,8 @@ export const SLOW_UNIT_TESTS: FileList = {
   "packaging/package.test.ts": "packs and installs the npm package",
   "orchestrator/disconnect.test.ts": "many random disconnects",
   "http/build-session.test.ts": "fills sockets in both directions",
+  "maintenance/installer.test.ts": "waits for a script's timeouts",
+  "readiness/whatif.test.ts": "simulates many failures",
   "compose/properties.test.ts": "many random stack files",
   "cli/volume/volume-commands.test.ts": "waits for blocked tasks",
   "tar/compression.test.ts": "decompresses large streams",

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type TestContext, after, describe, test } from "node:test";
+import { type TestContext, after, before, describe, test } from "node:test";
 import { installedPackage } from "../../../../../deploy/daemon/maintenance/installer-package.ts";
 import { Installer } from "../../../../../deploy/daemon/maintenance/installer.ts";
 import { eventually } from "../../../../cluster/support/timeouts.ts";
@@ -24,7 +24,6 @@ const STAND_INS = {
 };
 for (const [name, script] of Object.entries(STAND_INS))
   writeFileSync(join(scratch, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-process.env["PATH"] = `${scratch}:${process.env["PATH"] ?? ""}`;
 
 /** Starts an upgrade. `next` and `previous` are the commands of the packages' install.sh. */
 async function upgrade(t: TestContext, { next = "", previous = "", timeoutMs = 60_000 } = {}) {
@@ -61,6 +60,11 @@ async function upgrade(t: TestContext, { next = "", previous = "", timeoutMs = 6
 }
 
 describe("the installer", { concurrency: true }, () => {
+  // Other test files share this process.
+  const { PATH = "" } = process.env;
+  before(() => void (process.env["PATH"] = `${scratch}:${PATH}`));
+  after(() => void (process.env["PATH"] = PATH));
+
   test("confirms only a complete installation, and leaves nothing when it is finished", async (t) => {
     const { installer, installation, history, path, run, until } = await upgrade(t);
     assert.equal(await installer.confirm(), false);
