@@ -97,7 +97,7 @@ async function upgrade(context: Context, files: readonly string[], flags: Flags)
 
 function backupOf(context: Context, { backup, backupTo, passphraseFile }: Flags): Required<UpgradeRequest>["backup"] {
   if (backup === "-") throw invalid("--backup must be a file");
-  if (typeof backup === "string") return () => backUp(context, { output: backup, passphraseFile });
+  if (typeof backup === "string") return () => backUp(context, { output: backup, passphraseFile, unencrypted: true });
   if (passphraseFile !== undefined) throw invalid("--passphrase-file needs --backup");
   return backup === false ? (): Promise<void> => Promise.resolve() : { to: backupTo };
 }
