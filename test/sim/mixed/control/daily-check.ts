@@ -23,6 +23,8 @@ export function dailyCheck({ fail, seed }: World): Feature {
       const { dueAtMs, risks } = storedCheck(view);
       if (dueAtMs > 0 && !risks.some(({ id }) => id.startsWith("unchecked/"))) fail("silent nodes passed the check");
     },
+    // The check writes nothing while it waits for silent nodes.
+    isRetrying: (view) => storedCheck(view).dueAtMs === 0,
     restProblem: (view) =>
       storedCheck(view).dueAtMs > 0 && view.alerts.byObject(LASTING)[0]?.announced === true
         ? undefined
