@@ -247,6 +247,8 @@ export class Dispatcher {
           reported = { node, managers: this.#managers, hasMovingTasks: isMoving, trust };
           yield {
             ...reported,
+            // A smaller message lets `network doctor` reach a node whose link drops large packets.
+            node: { ...node, host: undefined },
             sessionId: session.id,
             streams: fresh,
             leaderAddr: "",
