@@ -38,7 +38,7 @@ export async function doctorCluster(context: Context, options: ClusterOptions): 
   if (open.length > 0) context.exit(1);
 }
 
-export function printRisks(context: Context, risks: readonly Risk[]): void {
+function printRisks(context: Context, risks: readonly Risk[]): void {
   for (const { detail, id, remedy, severity } of risks) {
     print(context, sanitizeLine(`${SEVERITY_NAMES[severity].toUpperCase().padEnd(7)}  ${id}: ${detail}`));
     print(context, sanitizeLine(`         Fix: ${remedy}`));

@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
 import { readTextIfExists } from "../../../proto/base/optional-files.ts";
 import type { PackageInfo } from "../../../proto/gen/maintenance.ts";
 
@@ -12,7 +13,7 @@ export const PROGRAMS: string = join(import.meta.dirname, import.meta.url.endsWi
 export async function installedPackage(programs: string = PROGRAMS): Promise<PackageInfo | undefined> {
   const version = (await readTextIfExists(join(programs, "package-version")))?.trim();
   if (version === undefined) return undefined;
-  return { format: formatOf(programs), architecture: process.arch === "x64" ? "amd64" : process.arch, version };
+  return { format: formatOf(programs), architecture: HOST_ARCHITECTURE, version };
 }
 
 function formatOf(programs: string): string {

@@ -1,6 +1,7 @@
 // The script that installs a package and goes back, and its systemd unit. The old release writes both outside the
 // package's files, and they need no file of tsswarm. The script can be killed at any point and run again.
 
+import { shellWord } from "../../../proto/base/shell.ts";
 import { INSTALL_COMMANDS } from "../../install-commands.ts";
 
 export interface ScriptOptions {
@@ -25,7 +26,7 @@ export function installerScript({ format, programs, timeoutMs, bootId }: ScriptO
 # Written by "tsswarm system upgrade". To go back by hand, create the file "rollback" in this directory.
 cd "$(dirname "$0")" || exit 1
 dir=$PWD
-programs='${programs.replaceAll("'", String.raw`'\''`)}'
+programs=${shellWord(programs)}
 # An archive runs programs where it is unpacked, which /var may forbid.
 work=${format === "archive" ? "$programs.upgrade" : "$dir/work"}
 timeout=${Math.ceil(timeoutMs / 1000)}

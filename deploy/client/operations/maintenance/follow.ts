@@ -29,10 +29,10 @@ export async function getMaintenance(client: OperationClient): Promise<Maintenan
 /** Reports the steps that differ from `started`. Throws FailedPrecondition unless it ends in an `expected` state. */
 export function followMaintenance(
   client: OperationClient,
-  started: Pick<Maintenance, "id"> & Partial<Maintenance> & { readonly expected?: readonly State[] },
+  started: Maintenance & { readonly expected?: readonly State[] },
   onProgress: OnProgress<StepProgress>,
 ): Promise<Maintenance> {
-  const { expected = [State.UPGRADED, State.COMPLETED], id, steps = [], upgrade } = started;
+  const { expected = [State.UPGRADED, State.COMPLETED], id, steps, upgrade } = started;
   const reported = new Map(steps.map((step) => [step.nodeId, step]));
   const options = {
     read: () => getMaintenance(client),
