@@ -16,7 +16,7 @@ export function advanceReplacement(situation: Situation, replacement: ManagerRep
   const isOldRemoved = oldNodeId !== "" && old === undefined;
   const end = (state: State, reason: string): Step => {
     const isUndone = state !== State.COMPLETED && !promotedByUser;
-    const eligibleIds = isOldRemoved ? [oldNodeId] : isUndone && state === State.CANCELLED ? [newNodeId] : [];
+    const eligibleIds = isUndone && state === State.CANCELLED ? [newNodeId] : [];
     return {
       status: {
         replacement: { ...replacement, state, reason },
@@ -25,7 +25,9 @@ export function advanceReplacement(situation: Situation, replacement: ManagerRep
       ...(isUndone && { demoteId: newNodeId }),
     };
   };
-  if (isOldRemoved && view.nodes.get(oldNodeId)?.spec.role === NodeRole.MANAGER) return { demoteId: oldNodeId };
+  // A manager that the user has demoted is not promoted again.
+  if (isOldRemoved && view.nodes.get(oldNodeId)?.spec.role === NodeRole.MANAGER)
+    return { demoteId: oldNodeId, status: { eligibleNodeIds: [...status.eligibleNodeIds, oldNodeId] } };
   const node = view.nodes.get(newNodeId);
   if (node?.spec.role !== NodeRole.MANAGER) return end(State.FAILED, `${newNodeName} was demoted or removed`);
   if (added?.isLearner === false && old === undefined) return end(State.COMPLETED, "");

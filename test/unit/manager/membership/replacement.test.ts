@@ -301,3 +301,17 @@ test("the alert names a service that needs the old node as a manager", async () 
   await group.after(0);
   assert.match(group.alert("manager-replacement"), /tasks of service db will wait/);
 });
+
+test("a dead manager that the user demotes during its replacement is not promoted again", async () => {
+  for (const isByUser of [true, false]) {
+    const group = await Group.open();
+    await group.after(15);
+    if (isByUser) group.dismiss("m3");
+    group.join("w1", { isLearner: true });
+    await group.after(0);
+    group.join("w1");
+    await group.after(0);
+    assert.equal(group.managers, "m1 m2 w1");
+    assert.deepEqual(theCluster(group.fake.view).managers?.eligibleNodeIds, isByUser ? [] : ["m3"]);
+  }
+});
