@@ -1,7 +1,7 @@
 // Predicts what the failure of nodes would do, from one copy of the leader's state. Writes nothing.
 
 import { childSignal } from "../../../proto/base/abort.ts";
-import { SwarmError } from "../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { StatsMessage } from "../../../proto/gen/figures.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { Impact_Outcome, type Scenario } from "../../../proto/gen/whatif.ts";
@@ -44,6 +44,8 @@ interface Present extends Pick<Outage, "before" | "baseline" | "now"> {
 
 /** Less than a call's timeout, so that the caller gets the advice. */
 const TIMEOUT_MS = 50_000;
+const RECONNECT_MS = 10_000;
+const POLL_MS = 250;
 const SERVICES_PER_TURN = 50;
 const KINDS = ["quorum", "service", "volume", "image", "capacity", "routes", "relay"];
 
@@ -67,6 +69,7 @@ export function predictEach(deps: WhatIfDeps, signal: AbortSignal): Promise<Scen
 }
 
 async function observe(deps: WhatIfDeps, signal: AbortSignal): Promise<Present> {
+  await untilNodesAreKnown(deps, signal);
   const measured = await measure(deps.stats(signal));
   const now = deps.clock.now();
   const tables = new Tables();
@@ -76,6 +79,21 @@ async function observe(deps: WhatIfDeps, signal: AbortSignal): Promise<Present> 
   const isSound = soundVersions(before);
   const baseline = await simulateOutage({ ...deps, view: before, startAtMs: now }, isSound, signal);
   return { before, baseline, now, measured, isSound };
+}
+
+/** After an election, a node that has not reconnected may already be dead, so it cannot count as a survivor. */
+async function untilNodesAreKnown({ clock, view }: WhatIfDeps, signal: AbortSignal): Promise<void> {
+  for (let waitedMs = 0; ; waitedMs += POLL_MS) {
+    const ids = view.nodes
+      .all()
+      .flatMap((node) => (hasRegistered(node) && node.status.state === NodeStatus_State.UNKNOWN ? node.id : []));
+    if (ids.length === 0) return;
+    if (waitedMs >= RECONNECT_MS)
+      throw preconditionError(
+        `the status of ${nodeNames(view, ids)} is unknown: try again when "tsswarm node ls" shows Ready or Down`,
+      );
+    await clock.sleep(POLL_MS, signal);
+  }
 }
 
 /** A version of a service that has failed, and runs nowhere, is not expected to start. */

@@ -283,3 +283,11 @@ test("a prediction stops when it is cancelled, and at its time limit", async () 
   const clock: Clock = { ...systemClock, after: (_ms, action) => systemClock.after(0, action) };
   await assert.rejects(predictEach(whatIfDeps(cluster, { clock }), signal), { code: "ResourceExhausted" });
 });
+
+test("a node that has not reconnected to a new leader does not count as a survivor", async () => {
+  const cluster = new VolumeCluster();
+  cluster.start("web", [], { replicas: 2, constraints: ["node.id!=c"] });
+  cluster.changeNode("b", (node) => ({ ...node, status: { ...node.status, state: NodeStatus_State.UNKNOWN } }));
+  const clock = { ...systemClock, sleep: () => Promise.resolve() };
+  await assert.rejects(check(cluster, "a", [], { clock }), /the status of host-b is unknown/);
+});
