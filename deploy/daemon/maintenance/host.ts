@@ -1,6 +1,5 @@
 // Follows the leader's order for this host, and reports the host and the order's progress.
 
-import { existsSync } from "node:fs";
 import type { ReportHost } from "../../../agent/index.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -24,7 +23,7 @@ const REPORT_MS_MAX = 10_000;
 const REPORT_RETRY_MS = 1_000;
 
 export interface HostOptions extends HostDeps {
-  readonly rebootRequiredFile: string;
+  readonly needsReboot: () => Promise<boolean>;
   readonly needsUnlock: () => Promise<boolean>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -61,7 +60,7 @@ export class Host {
   }
 
   readonly report: ReportHost = async (leader, sessionId, signal) => {
-    const { bootId, clock, installed, logger, needsUnlock, packages, rebootRequiredFile, systemd } = this.#options;
+    const { bootId, clock, installed, logger, needsReboot, needsUnlock, packages, systemd } = this.#options;
     let stored: HostReport | undefined;
     for (;;) {
       const report = HostReport.create({
@@ -70,7 +69,7 @@ export class Host {
         hasSystemd: stored?.hasSystemd === true || (await systemd.runsDaemon()),
         needsUnlock: await needsUnlock(),
         hasPackage: packages.has(installed),
-        rebootRequired: existsSync(rebootRequiredFile),
+        rebootRequired: await needsReboot(),
         ...this.#result,
       });
       try {

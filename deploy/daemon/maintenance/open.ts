@@ -1,6 +1,7 @@
 // Connects upgrades and reboots to this host. None of it loads lazily, because an upgrade replaces the daemon's files.
 
 import { readFileSync } from "node:fs";
+import { uptime } from "node:os";
 import { join } from "node:path";
 import {
   type AgentComponents,
@@ -18,6 +19,7 @@ import { Host } from "./host.ts";
 import { PROGRAMS } from "./installer-package.ts";
 import { Installer } from "./installer.ts";
 import { PackageStore } from "./packages.ts";
+import { isRebootRequired } from "./reboot-required.ts";
 import { hostSystemd } from "./systemd.ts";
 
 const VERIFY_MS = 60_000;
@@ -39,7 +41,7 @@ export function openHost({ clock, components, installed, lock, logger, options, 
     stateDir,
     installed,
     bootId: readFileSync(join(root, "proc/sys/kernel/random/boot_id"), "utf8").trim(),
-    rebootRequiredFile: join(root, "run/reboot-required"),
+    needsReboot: () => isRebootRequired(root, { nowMs: clock.now(), uptimeMs: 1_000 * uptime() }),
     needsUnlock: () => lock.needsUnlock(process.env),
     systemd: hostSystemd(process),
     installer: new Installer({ stateDir }),

@@ -3,15 +3,18 @@
 import { createHash } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
 import { lstat, mkdir, readdir, rm, statfs } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { checkSpace } from "../../../proto/base/disk-space.ts";
 import { unlessMissing } from "../../../proto/base/disk.ts";
 import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { readTextIfExists } from "../../../proto/base/optional-files.ts";
 import { type PackageImage, PackageInfo } from "../../../proto/gen/maintenance.ts";
 
 /** A package unpacks to about four times its size, and an archive's files exist twice while it is installed. */
 const INSTALL_FACTOR = 8;
+const CHECKSUM = ".sha256";
 
 export interface PackageStoreOptions {
   readonly dir: string;
@@ -37,6 +40,14 @@ export class PackageStore {
     return info !== undefined && existsSync(this.path(info));
   }
 
+  /** A package may have been stored for months, and a damaged one would leave the node without a way back. */
+  async removeIfDamaged(info: PackageInfo, signal: AbortSignal): Promise<void> {
+    if (!this.has(info)) return;
+    const hash = createHash("sha256");
+    await pipeline(createReadStream(this.path(info)), hash, { signal });
+    if (hash.digest("hex") !== (await readTextIfExists(this.path(info) + CHECKSUM))) await rm(this.path(info));
+  }
+
   /** Also checks that there is room to install it. */
   async fetch({ imageId, info, sha256 }: PackageImage, signal: AbortSignal): Promise<void> {
     const { dir, fetchImage, programs } = this.#options;
@@ -55,6 +66,7 @@ export class PackageStore {
       }
       if (hash.digest("hex") !== sha256) throw damaged;
     }
+    await writeAtomic(this.path(info) + CHECKSUM, sha256, { sync: true });
     await writeAtomic(this.path(info), verified(), { sync: true });
     checkSpace(await statfs(programs), { needBytes: INSTALL_FACTOR * file.size, what: `an upgrade of ${programs}` });
   }
@@ -62,7 +74,7 @@ export class PackageStore {
   async keepOnly(info: PackageInfo | undefined, signal: AbortSignal): Promise<void> {
     const { dir, removeImages } = this.#options;
     for (const name of (await readdir(dir).catch(unlessMissing)) ?? [])
-      if (join(dir, name) !== this.path(info)) await rm(join(dir, name));
+      if (join(dir, basename(name, CHECKSUM)) !== this.path(info)) await rm(join(dir, name));
     await removeImages(signal);
   }
 }

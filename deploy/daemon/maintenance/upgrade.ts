@@ -92,7 +92,8 @@ async function prepare(deps: HostDeps, { order, record }: Step, signal: AbortSig
     next.info.architecture !== installed.architecture
   )
     throw preconditionError("the package has another format or architecture than this node's installation");
-  if (previous !== undefined) await packages.fetch(previous, signal);
+  if (previous === undefined) await packages.removeIfDamaged(installed, signal);
+  else await packages.fetch(previous, signal);
   if (!packages.has(installed))
     throw preconditionError(`this node has no package of ${installed.version} to return to; pass it with --previous`);
   await packages.fetch(next, signal);

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
 import { raiseStateLevel } from "../../../../deploy/daemon/host/state-level.ts";
@@ -87,7 +87,8 @@ class TestHost {
   }
 
   untilKeeps(version: string): Promise<void> {
-    return this.until(() => assert.deepEqual(readdirSync(`${this.dir}/packages`), [`tsswarm_${version}_amd64.deb`]));
+    const name = `tsswarm_${version}_amd64.deb`;
+    return this.until(() => assert.deepEqual(readdirSync(`${this.dir}/packages`), [name, `${name}.sha256`]));
   }
 
   async #stop(): Promise<void> {
@@ -112,7 +113,7 @@ class TestHost {
       stateDir: dir,
       bootId: "first",
       installed: image("1").info,
-      rebootRequiredFile: `${dir}/reboot-required`,
+      needsReboot: () => Promise.resolve(existsSync(`${dir}/reboot-required`)),
       needsUnlock: () => Promise.resolve(false),
       verify: () => Promise.resolve(void this.calls.push("verify")),
       systemd: { runsDaemon: () => Promise.resolve(true), reboot: enter("reboot") },
@@ -176,6 +177,15 @@ test("installs nothing without both packages intact", async (t) => {
     await node.expect(Action.ROLL_BACK, Progress.ROLLED_BACK);
     assert.deepEqual(node.calls, ["finish"]);
   }
+});
+
+test("a stored package that was damaged is requested again", async (t) => {
+  const node = await new TestHost(t).restart();
+  await node.expect(Action.PREPARE, Progress.PREPARED);
+  writeFileSync(`${node.dir}/packages/tsswarm_1_amd64.deb`, "damaged");
+  const error = await node.expect(Action.PREPARE, Progress.FAILED, { maintenanceId: "u2", previous: undefined });
+  assert.match(error, /pass it with --previous/);
+  assert.equal(node.reports.at(-1)?.hasPackage, false);
 });
 
 test("reboots once, and verifies the new boot", async (t) => {
