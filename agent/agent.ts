@@ -91,6 +91,8 @@ export interface AgentOptions {
   readonly enter?: TaskSupervisor["stream"];
   /** Checks the host for `doctor --cluster`. */
   readonly doctor?: (signal: AbortSignal) => ReturnType<TaskSupervisor["stream"]>;
+  /** Lists what a reboot would stop or delete. */
+  readonly workloads?: () => ReturnType<TaskSupervisor["stream"]>;
   /** Receives the cluster's registry credentials. */
   readonly logins?: Pick<ClusterCredentials, "take">;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
@@ -146,8 +148,8 @@ export class Agent {
     const journal = new Journal({ dir: join(options.dir, "journal"), logger });
     const probe: ServeProbe | undefined = networks?.probe?.bind(networks);
     const receiveImage = options.images?.receive.bind(options.images);
-    const { api, doctor, enter, stats } = options;
-    const serves = { probe, receiveImage, api, doctor, enter, stats, volumes: options.volumes?.serve };
+    const { api, doctor, enter, stats, workloads } = options;
+    const serves = { probe, receiveImage, api, doctor, enter, stats, workloads, volumes: options.volumes?.serve };
     this.#worker = new TaskSupervisor({
       executor,
       journal,

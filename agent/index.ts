@@ -28,6 +28,7 @@ export { newestFirst } from "./image/store/describe.ts";
 export { receiveImage } from "./image/peers/receive.ts";
 export { fetchPackageImage, removePackageImages } from "./image/peers/packages.ts";
 export { runTestContainer } from "./engine/test-container.ts";
+export { serveWorkloads } from "./engine/workloads.ts";
 export { RegistryClient, type RegistryClientOptions } from "./image/registry/client.ts";
 export { type Environment, proxyFor } from "./image/registry/proxy.ts";
 export { httpAgent } from "./image/registry/http-agent.ts";

@@ -59,6 +59,7 @@ export interface TaskSupervisorOptions {
   /** Serves the files and ports of a task. */
   readonly enter?: TaskSupervisor["stream"] | undefined;
   readonly doctor?: ((signal: AbortSignal) => AsyncIterable<StreamFrame>) | undefined;
+  readonly workloads?: (() => AsyncIterable<StreamFrame>) | undefined;
   /** If absent, this node serves no stats. */
   readonly stats?: ServeStats | undefined;
   /** If absent, this node does not list its volumes. */
@@ -193,6 +194,7 @@ export class TaskSupervisor {
     if (open.kind?.$case === "figures") return this.#stats(open.kind.value, signal);
     if (open.kind?.$case === "volumes" && this.#options.volumes) return this.#options.volumes(open.kind.value, signal);
     if (open.kind?.$case === "doctor" && this.#options.doctor) return this.#options.doctor(signal);
+    if (open.kind?.$case === "workloads" && this.#options.workloads) return this.#options.workloads();
     const entry = this.#entries.get(open.taskId);
     if (entry === undefined) throw notFound(`task ${open.taskId} is not on this node`);
     const { enter } = this.#options;

@@ -54,6 +54,7 @@ export async function* serveStream(
     case "figures":
     case "volumes":
     case "doctor":
+    case "workloads":
     case "probe":
     case "run":
     case "image":

@@ -54,6 +54,7 @@ import { maintenanceHandlers } from "../maintenance/handlers.ts";
 import { MaintenanceLoop } from "../maintenance/loop.ts";
 import { rebootDriver } from "../maintenance/reboot/driver.ts";
 import { type RebootDeps, startReboot } from "../maintenance/reboot/start.ts";
+import { queryWorkloads } from "../maintenance/reboot/workloads.ts";
 import { routeProblems } from "../maintenance/routes.ts";
 import { upgradeDriver } from "../maintenance/upgrade/driver.ts";
 import { managerMembers } from "../membership/member-info.ts";
@@ -204,7 +205,10 @@ export class LeaderServices {
       store: signing,
       random,
       leaderId: log.self.nodeId,
-      predict: (nodeIds, signal) => predict(whatIf, nodeIds, signal),
+      predict: async (node, signal) => ({
+        impacts: (await predict(whatIf, [node.id], signal)).impacts,
+        workloads: await queryWorkloads({ clock, streams }, node, signal),
+      }),
     };
     const deps: ControlDeps & AdmissionDeps = {
       store: signing,

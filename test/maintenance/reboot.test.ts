@@ -26,6 +26,17 @@ test("the window is validated, survives other updates and can be removed", async
   assert.match(await lab.run("node", "reboot", "--all"), /^No node needs a reboot/);
 });
 
+test("standalone containers and data in anonymous volumes need consent", async () => {
+  const mounts = ["--mount=type=volume,dst=/full", "--mount=type=volume,dst=/empty", "--stop-grace-period=0s"];
+  await lab.create("notes", "--constraint=node.hostname==w1", ...mounts, DEMO, "sh", "-c", ": > /full/a; sleep 999");
+  await lab.untilRunning("notes", 1);
+  await lab.run("--node=w1", "run", "--detach", "--name=vpn", DEMO);
+  await assert.rejects(
+    lab.run("node", "reboot", "w1"),
+    /w1: service notes: the data in \/full is lost.*\n +w1: standalone containers stop: vpn$/m,
+  );
+});
+
 test("the nodes that need it reboot under traffic, and the database keeps its rows and its replica", async (t) => {
   for (const node of ["m1", "m2", "m3"]) hosts.requireReboot(node);
   const mounts = [

@@ -5,8 +5,10 @@ import assert from "node:assert/strict";
 import { maintenanceOf } from "../../manager/maintenance/run.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
+import type { StreamRequest } from "../../proto/gen/dispatcher.ts";
 import { HostReport, HostReport_Progress, Maintenance_State, StartRebootRequest } from "../../proto/gen/maintenance.ts";
 import type { Node } from "../../proto/gen/objects.ts";
+import { type StreamFrame, Workloads } from "../../proto/gen/streams.ts";
 import { isServing } from "../../proto/model/task/state.ts";
 import { LOCAL } from "../support/clusters/network-control.ts";
 import { webSpec } from "../support/manager/cluster-state.ts";
@@ -14,6 +16,11 @@ import type { AgentHooks, SimAgent } from "./agent.ts";
 import { Hosts } from "./hosts.ts";
 import { Operators } from "./operators.ts";
 import type { Workload, WorkloadDeps } from "./workload.ts";
+
+async function* noWorkloads({ streamId }: StreamRequest): AsyncGenerator<StreamFrame> {
+  yield { frame: { $case: "accept", value: await Promise.resolve(streamId) } };
+  yield { frame: { $case: "workloads", value: Workloads.create() } };
+}
 
 export function rebootsWorkload(deps: WorkloadDeps): Workload {
   const { admin, clusterId, fail, fork, machines, scheduler, seed, trace } = deps;
@@ -42,9 +49,14 @@ export function rebootsWorkload(deps: WorkloadDeps): Workload {
   const hooksOf = (id: string): AgentHooks => {
     let stored: Node | undefined;
     let report = HostReport.create({ bootId: "0", hasSystemd: true, rebootRequired: true });
+    const queries: StreamRequest[] = [];
     return {
-      session: ({ node }) => (stored = node ?? stored),
+      session: ({ node, streams }) => {
+        stored = node ?? stored;
+        queries.push(...streams.filter(({ open }) => open?.kind?.$case === "workloads"));
+      },
       report: async ({ context, handlers, sessionId }) => {
+        for (const query of queries.splice(0)) await Array.fromAsync(handlers.stream(noWorkloads(query), context));
         if (stored?.hostOrder?.bootId === report.bootId) {
           const { maintenanceId } = stored.hostOrder;
           report = { ...report, bootId: `${scheduler.nowMs}`, maintenanceId, progress: HostReport_Progress.VERIFIED };

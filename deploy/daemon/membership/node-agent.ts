@@ -11,6 +11,7 @@ import {
   MinuteFile,
   NodeStats,
   receiveImage,
+  serveWorkloads,
   rejoinHash,
   taskAccess,
 } from "../../../agent/index.ts";
@@ -103,6 +104,7 @@ export class NodeAgent {
       },
       api: api && ((open, input, signal) => serveRelayed(api, { open, input }, signal)),
       doctor: (signal) => runDoctor(options.options, signal),
+      workloads: () => serveWorkloads(components.engine),
       enter: taskAccess({ ...components, worker: components.bridge.worker, clock }),
       stats: (open, signal) => this.#stats.serve(open, signal),
       executor: components.executor,

@@ -105,6 +105,8 @@ function checkOpen(open: StreamOpen): StreamOpen {
       throw fieldError("open.capsules", "capsules are read with the Capsules call");
     case "figures":
       throw fieldError("open.figures", "stats are read with the Stats call");
+    case "workloads":
+      throw fieldError("open.workloads", "a reboot is planned with the StartReboot call");
     case "doctor":
       throw fieldError("open.doctor", "hosts are checked with the CheckCluster call");
     case "probe":

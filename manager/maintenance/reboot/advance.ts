@@ -10,7 +10,6 @@ import {
   Maintenance_State as State,
   type Reboot,
 } from "../../../proto/gen/maintenance.ts";
-import type { Scenario } from "../../../proto/gen/whatif.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { hasMoveFailed, isMoveActive, volumesText } from "../../../proto/model/volume/move.ts";
@@ -21,7 +20,7 @@ import { isHome } from "../../volumes/copies.ts";
 import { beginRestart, judge, restartBlocker } from "../restart.ts";
 import { type Run, current, isStalled, progressOf, setMaintenance, setOrder, setState, setStep } from "../run.ts";
 import { isAway, servicesToRecover, whyBusy, whyNotRecovered, whyUnable } from "./conditions.ts";
-import { effectsOf } from "./effects.ts";
+import { type Prediction, effectsOf } from "./effects.ts";
 import { type RebootDeps, openWindow } from "./start.ts";
 import { type Switch, replicaNodeIds, switchesOn } from "./switches.ts";
 
@@ -36,7 +35,7 @@ type Next = readonly [state: Step, message?: string | undefined];
 
 export interface RebootRun extends Run, Pick<RebootDeps, "leaderId" | "random"> {
   /** Returns undefined until there is a prediction for the current state. */
-  readonly scenarioOf: (nodeId: string) => Scenario | undefined;
+  readonly predictionOf: (node: NormalizedNode) => Prediction | undefined;
 }
 
 export function advanceReboot(run: RebootRun): void {
@@ -94,9 +93,9 @@ function prepare(run: RebootRun, step: MaintenanceStep, node: NormalizedNode): N
   const busy =
     moves.flatMap((move) => whyNotSwitched(tx, move) ?? [])[0] ?? whyBusy(tx, node) ?? restartBlocker(run, node.id);
   if (busy !== undefined) return wait(busy);
-  const scenario = run.scenarioOf(node.id);
-  if (scenario === undefined) return wait(step.message || "checking whether it can be spared");
-  const outage = effectsOf(tx, node, scenario).find(
+  const prediction = run.predictionOf(node);
+  if (prediction === undefined) return wait(step.message || "checking whether it can be spared");
+  const outage = effectsOf(tx, node, prediction).find(
     ({ downtimeKey: key }) => key !== "" && !downtimeKeys.includes(key),
   );
   if (outage !== undefined) return wait(`it would cause downtime (${outage.text})`, DOWNTIME_MS);

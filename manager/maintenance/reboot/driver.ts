@@ -1,45 +1,46 @@
 // Drives reboots on the leader. A prediction takes time, so it is computed between transactions, and used only while the
 // nodes and the affected tasks are as they were.
 
-import type { Scenario } from "../../../proto/gen/whatif.ts";
 import { isMaintenanceActive } from "../../../proto/model/maintenance/state.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { rebootingNodeId } from "../../volumes/reboot-hold.ts";
 import type { Driver } from "../loop.ts";
 import { maintenanceOf } from "../run.ts";
 import { advanceReboot, releaseNode } from "./advance.ts";
+import type { Prediction } from "./effects.ts";
 import { type RebootDeps, startScheduled } from "./start.ts";
 
 /** Other inputs, such as images and free memory, may be this old. */
 const PREDICTION_AGE_MAX_MS = 5_000;
 
 export function rebootDriver(deps: RebootDeps): Driver {
-  let latest: { readonly inputs: string; readonly scenario: Scenario; usedAtMs?: number } | undefined;
+  let latest: { readonly inputs: string; readonly prediction: Prediction; usedAtMs?: number } | undefined;
   return async (update, signal) => {
     const [cluster] = deps.store.view().clusters.all();
     if (cluster?.spec.rebootWindow === undefined && cluster?.maintenance?.reboot === undefined) return;
     const missing = await update((run) => {
       const { tx } = run;
-      const nodeIds: string[] = [];
-      const scenarioOf = (nodeId: string): Scenario | undefined => {
-        if (latest?.inputs === inputsOf(tx, nodeId)) {
+      const nodes: NormalizedNode[] = [];
+      const predictionOf = (node: NormalizedNode): Prediction | undefined => {
+        if (latest?.inputs === inputsOf(tx, node.id)) {
           latest.usedAtMs ??= tx.atMs;
-          if (tx.atMs - latest.usedAtMs < PREDICTION_AGE_MAX_MS) return latest.scenario;
+          if (tx.atMs - latest.usedAtMs < PREDICTION_AGE_MAX_MS) return latest.prediction;
         }
-        nodeIds.push(nodeId);
+        nodes.push(node);
         return undefined;
       };
       const maintenance = maintenanceOf(tx);
       if (maintenance?.reboot !== undefined && isMaintenanceActive(maintenance))
-        advanceReboot({ ...deps, ...run, scenarioOf });
+        advanceReboot({ ...deps, ...run, predictionOf });
       else if (rebootingNodeId(tx) === "") startScheduled(tx, deps);
       else releaseNode(tx);
       if (latest?.usedAtMs === undefined) latest = undefined;
-      return nodeIds;
+      return nodes;
     });
-    for (const nodeId of missing)
-      latest = { inputs: inputsOf(deps.store.view(), nodeId), scenario: await deps.predict([nodeId], signal) };
+    for (const node of missing)
+      latest = { inputs: inputsOf(deps.store.view(), node.id), prediction: await deps.predict(node, signal) };
   };
 }
 

@@ -1,7 +1,8 @@
 // What a node's reboot would do: the prediction for its sudden loss, less what switches and the shutdown hand over.
 
 import type { RebootEffect } from "../../../proto/gen/maintenance.ts";
-import { type Impact, Impact_Outcome, type Scenario } from "../../../proto/gen/whatif.ts";
+import type { Workloads } from "../../../proto/gen/streams.ts";
+import { type Impact, Impact_Outcome } from "../../../proto/gen/whatif.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
@@ -10,16 +11,24 @@ import { volumesText } from "../../../proto/model/volume/move.ts";
 import { canMoveBeforeShutdown } from "../../orchestrator/host-shutdown.ts";
 import { partnersOf } from "../../placement/followers.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { copyOn } from "../../volumes/copies.ts";
+import { copyOn, isHome } from "../../volumes/copies.ts";
 import { servicesOf } from "../../volumes/moves/group.ts";
 import { mountedBy } from "../../../proto/model/volume/storage.ts";
 import { switchesOn } from "./switches.ts";
+import { workloadEffects } from "./workloads.ts";
 
-export type Predict = (nodeIds: readonly string[], signal: AbortSignal) => Promise<Scenario>;
+export interface Prediction {
+  readonly impacts: readonly Impact[];
+  readonly workloads: Workloads;
+}
 
 const CLUSTER_KINDS = new Set(["quorum", "routes", "relay"]);
 
-export function effectsOf(tx: ReadTx, node: NormalizedNode, { impacts }: Scenario): readonly RebootEffect[] {
+export function effectsOf(
+  tx: ReadTx,
+  node: NormalizedNode,
+  { impacts, workloads }: Prediction,
+): readonly RebootEffect[] {
   const effect = (text: string, downtimeKey = ""): RebootEffect => ({ nodeId: node.id, text, downtimeKey });
   const switches = switchesOn(tx, node);
   const pauses = switches.map(({ group, target }) =>
@@ -28,36 +37,48 @@ export function effectsOf(tx: ReadTx, node: NormalizedNode, { impacts }: Scenari
     ),
   );
   const switched = new Set(switches.flatMap(({ group }) => group.members.map(({ service }) => service.id)));
+  const moving = new Set(switches.flatMap(({ group }) => group.volumes));
   const others = impacts.flatMap((impact) => {
     const { detail, kind, objectId, outcome } = impact;
     const key = `${kind}/${objectId}`;
     if (CLUSTER_KINDS.has(kind)) return effect(`${kind}: ${detail}`, outcome === Impact_Outcome.LOST ? key : "");
     // A service's own volume impact is about storage that the cluster does not manage, such as a host path.
     if (kind === "volume" && tx.services.get(objectId) !== undefined) return effect(`${impact.name}: ${detail}`, key);
-    const service = kind === "service" && !switched.has(objectId) ? tx.services.get(objectId) : undefined;
-    const outage = service && outageOf(tx, { impact, node, service });
+    const service = kind === "service" ? tx.services.get(objectId) : undefined;
+    const home = homesOf(tx, node, objectId).find((name) => !moving.has(name));
+    if (service === undefined || (switched.has(objectId) && home === undefined)) return [];
+    const outage = outageOf(tx, { home, impact, node, service });
     return outage === undefined ? [] : effect(`service ${impact.name}: ${outage}`, key);
   });
-  return [...pauses, ...others];
+  return [...pauses, ...others, ...workloadEffects(tx, node.id, workloads)];
 }
 
-function outageOf(
-  tx: ReadTx,
-  {
-    impact,
-    node,
-    service,
-  }: { readonly impact: Impact; readonly node: NormalizedNode; readonly service: NormalizedService },
-): string | undefined {
+function homesOf(tx: ReadTx, node: NormalizedNode, serviceId: string): readonly string[] {
+  const tasks = tx.tasks.byService(serviceId).filter((task) => task.nodeId === node.id && isServing(task));
+  return tasks.flatMap(mountedBy).filter((name) => isHome(copyOn(tx, node, name)));
+}
+
+interface Affected {
+  readonly impact: Impact;
+  readonly node: NormalizedNode;
+  readonly service: NormalizedService;
+  /** A volume of the service whose home stays on the node. */
+  readonly home: string | undefined;
+}
+
+function outageOf(tx: ReadTx, { home, impact, node, service }: Affected): string | undefined {
   const { tasksAfter, tasksBefore, tasksSurviving } = impact;
   const { minAvailable = 0 } = service.spec;
   if (isJob(service.spec) || tasksBefore === 0) return undefined;
+  // Tasks with their own data may be shards, and only the user knows whether the others can stand in.
+  if (tasksSurviving > 0 && home !== undefined && service.spec.minAvailable === undefined)
+    return `volume ${home} has no replica that can take over; if the other tasks are enough, set --min-available`;
   if (tasksSurviving > 0)
     return tasksSurviving < minAvailable ? `it falls below its --min-available of ${minAvailable}` : undefined;
   const linked = new Set([service, ...partnersOf(tx, service)].map(({ id }) => id));
   const tasks = tx.tasks.byNode(node.id).filter((task) => linked.has(task.serviceId) && isServing(task));
   // The prediction follows the policy `empty`, which a reboot suspends.
-  const volume = tasks.flatMap(mountedBy).find((name) => !copyOn(tx, node, name).shared);
+  const volume = home ?? tasks.flatMap(mountedBy).find((name) => !copyOn(tx, node, name).shared);
   if (volume !== undefined) return `volume ${volume} has no replica that can take over`;
   if (tasksAfter < Math.max(1, minAvailable)) return "no other node can take over";
   const overlaps = linked.size === 1 && tasks.length > 0 && tasks.every((task) => canMoveBeforeShutdown(task, service));

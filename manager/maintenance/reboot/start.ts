@@ -25,7 +25,7 @@ import { rebootingNodeId } from "../../volumes/reboot-hold.ts";
 import { checkNoMaintenance } from "../busy.ts";
 import { maintenanceOf, setMaintenance } from "../run.ts";
 import { isAway, whyUnable } from "./conditions.ts";
-import { type Predict, effectsOf } from "./effects.ts";
+import { type Prediction, effectsOf } from "./effects.ts";
 import { switchesOn } from "./switches.ts";
 
 const MONITOR_MS = 60_000;
@@ -36,7 +36,7 @@ export interface RebootDeps {
   readonly store: Store;
   readonly random: Random;
   readonly leaderId: string;
-  readonly predict: Predict;
+  readonly predict: (node: NormalizedNode, signal: AbortSignal) => Promise<Prediction>;
 }
 
 export async function startReboot(
@@ -52,8 +52,8 @@ export async function startReboot(
   const steps = stepsFor(store.view(), nodes, deps);
   const effects: RebootEffect[] = [];
   for (const node of nodes.filter((each) => whyUnable(each) === undefined)) {
-    const scenario = await predict([node.id], signal);
-    effects.push(...effectsOf(store.view(), node, scenario));
+    const prediction = await predict(node, signal);
+    effects.push(...effectsOf(store.view(), node, prediction));
   }
   if (request.plan) return { maintenance: Maintenance.create({ steps, reboot: {} }), effects };
   const downtime = effects.filter(({ downtimeKey }) => downtimeKey !== "");

@@ -11,6 +11,7 @@ import { seededRandom } from "../../../proto/base/random.ts";
 import { HOST_SHUTDOWN } from "../../../proto/model/task/status.ts";
 import { HostReport, HostReport_Progress, StartRebootRequest } from "../../../proto/gen/maintenance.ts";
 import type { ClusterSpec, VolumePolicy } from "../../../proto/gen/specs.ts";
+import { Workloads } from "../../../proto/gen/streams.ts";
 import { isMaintenanceActive } from "../../../proto/model/maintenance/state.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
 import { stepState } from "../../../deploy/client/describe/maintenance.ts";
@@ -25,6 +26,7 @@ export class RebootCluster extends EpochCluster {
   /** The first one leads. */
   managers: readonly string[] = [];
   routers: readonly string[] = [];
+  workloads: Partial<Workloads> = {};
   /** Otherwise hosts go down without reporting their shutdown. */
   isGraceful = true;
   afterPrediction: () => void = () => undefined;
@@ -132,7 +134,10 @@ export class RebootCluster extends EpochCluster {
       store: this.store,
       random: this.#random,
       leaderId: this.managers[0] ?? "",
-      predict: (ids) => predict(inputs, ids, signal).finally(this.afterPrediction),
+      predict: async ({ id }) => ({
+        ...(await predict(inputs, [id], signal).finally(this.afterPrediction)),
+        workloads: Workloads.create(this.workloads),
+      }),
     };
   }
 }

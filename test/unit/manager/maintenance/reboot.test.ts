@@ -11,6 +11,7 @@ import { RebootCluster } from "../../../support/clusters/reboot-cluster.ts";
 import { JOB, local } from "../../../support/clusters/volume-cluster.ts";
 
 const ON_A = { constraints: ["node.id==a"] };
+const SHARDS = [local("data{{.Task.Slot}}")];
 
 test("the leader goes last, a lone task is handed over, and availability stays", async () => {
   const cluster = new RebootCluster();
@@ -33,6 +34,12 @@ test("downtime is listed and needs consent", async () => {
     [/web: no other node/, (cluster) => cluster.start("web", [], ON_A)],
     [/--min-available of 3/, (cluster) => cluster.start("web", [], { replicas: 3, minAvailable: 3 })],
     [/only if \/srv is shared/, (cluster) => cluster.start("db", [local("/srv", { type: Mount_Type.BIND })])],
+    [/db: volume data1 .* set --min-available/, (cluster) => cluster.start("db", SHARDS, { replicas: 3 })],
+    [/standalone containers stop: mail, vpn/, (cluster) => (cluster.workloads = { containers: ["vpn", "mail"] })],
+    [
+      /db: the data in \/data is lost/,
+      (cluster) => (cluster.workloads = { anonymousVolumes: [{ ...cluster.start("db", []), target: "/data" }] }),
+    ],
     [/quorum: no manager remains/, (cluster) => (cluster.managers = ["a"])],
     [/quorum: 1 of 2/, (cluster) => (cluster.managers = ["a", "b"])],
     [/routes: no router remains/, (cluster) => (cluster.routers = ["a"])],
@@ -48,6 +55,14 @@ test("downtime is listed and needs consent", async () => {
     await cluster.finish();
     assert.deepEqual(cluster.steps(), ["a done"]);
   }
+});
+
+test("--min-available states that tasks with their own data can stand in for each other", async () => {
+  const cluster = new RebootCluster();
+  cluster.start("db", SHARDS, { replicas: 3, minAvailable: 2 });
+  await cluster.request();
+  await cluster.finish();
+  assert.deepEqual(cluster.reboots, ["a", "b", "c"]);
 });
 
 test("downtime that was not listed is not allowed, even if it arises during the prediction", async () => {
