@@ -6,11 +6,10 @@ import {
   MaintenanceStep_State as Step,
   Maintenance_State as State,
 } from "../../proto/gen/maintenance.ts";
-import { isMaintenanceActive, revertibleUpgrade } from "../../proto/model/maintenance/state.ts";
+import { isMaintenanceActive, maintenanceOf, revertibleUpgrade } from "../../proto/model/maintenance/state.ts";
 import type { Finding } from "../../proto/model/monitoring/conditions.ts";
 import { theCluster } from "../control/cluster.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { maintenanceOf } from "./run.ts";
 
 const FAILURE_SHOWN_MS = 86_400_000;
 

@@ -1,7 +1,7 @@
 // The work in progress that an upgrade or a reboot must not interrupt.
 
 import { preconditionError } from "../../proto/base/errors.ts";
-import { isMaintenanceActive, revertibleUpgrade } from "../../proto/model/maintenance/state.ts";
+import { isMaintenanceActive, maintenanceOf, revertibleUpgrade } from "../../proto/model/maintenance/state.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import { isRecovering } from "../../proto/model/recovery.ts";
 import { hasEnded } from "../../proto/model/service/stack.ts";
@@ -10,7 +10,6 @@ import { theCluster } from "../control/cluster.ts";
 import { pendingOperations } from "../control/volumes/operations.ts";
 import { liveServices } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { maintenanceOf } from "./run.ts";
 
 export function checkNoMaintenance(view: ReadTx): void {
   const maintenance = maintenanceOf(view);

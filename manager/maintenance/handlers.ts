@@ -8,10 +8,11 @@ import {
   Maintenance_State as State,
 } from "../../proto/gen/maintenance.ts";
 import { newId } from "../../proto/model/ids.ts";
+import { maintenanceOf } from "../../proto/model/maintenance/state.ts";
 import type { ControlDeps } from "../control/create-control.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { maintenanceOf, setMaintenance } from "./run.ts";
+import { setMaintenance } from "./run.ts";
 import { finishUpgrade, leftOutWarnings } from "./upgrade/finish.ts";
 import { requestRollback } from "./upgrade/rollback.ts";
 import { startUpgrade } from "./upgrade/start.ts";

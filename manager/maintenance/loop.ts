@@ -6,11 +6,11 @@ import { errorText } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { type DoctorFinding, DoctorFinding_Severity } from "../../proto/gen/control.ts";
 import type { MaintenanceStep } from "../../proto/gen/maintenance.ts";
-import { isMaintenanceActive } from "../../proto/model/maintenance/state.ts";
+import { isMaintenanceActive, maintenanceOf } from "../../proto/model/maintenance/state.ts";
 import type { GroupLog } from "../membership/group-log.ts";
 import type { Store } from "../store/store.ts";
 import { WorkerLoop } from "../store/worker-loop.ts";
-import { type Leader, type Problem, type Run, maintenanceOf } from "./run.ts";
+import type { Leader, Problem, Run } from "./run.ts";
 
 const ACTIVE_POLL_MS = 500;
 const IDLE_POLL_MS = 30_000;

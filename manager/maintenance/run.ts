@@ -10,6 +10,7 @@ import {
   type Maintenance_State,
 } from "../../proto/gen/maintenance.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
+import { maintenanceOf } from "../../proto/model/maintenance/state.ts";
 import { theCluster } from "../control/cluster.ts";
 import type { MemberView } from "../membership/group-log.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -42,10 +43,6 @@ export interface Leader {
 export interface Run {
   readonly tx: WriteTx;
   readonly leader: Leader;
-}
-
-export function maintenanceOf(view: ReadTx): Maintenance | undefined {
-  return view.clusters.all()[0]?.maintenance;
 }
 
 export function current(view: ReadTx): Maintenance {

@@ -4,7 +4,7 @@ import { isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { truncate } from "../../proto/base/text.ts";
 import type { Risk } from "../../proto/gen/readiness.ts";
-import { isMaintenanceActive } from "../../proto/model/maintenance/state.ts";
+import { isMaintenanceActive, maintenanceOf } from "../../proto/model/maintenance/state.ts";
 import { isDown } from "../../proto/model/node.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { WorkerLoop } from "../store/worker-loop.ts";
@@ -24,7 +24,7 @@ const STORED_TEXT_MAX = 450;
 export function checkClusterDaily(deps: CheckDeps & { readonly logger: Logger }, signal: AbortSignal): Promise<void> {
   const { clock, logger, store } = deps;
   const loop = new WorkerLoop(deps);
-  const isInMaintenance = (): boolean => isMaintenanceActive(store.view().clusters.all()[0]?.maintenance);
+  const isInMaintenance = (): boolean => isMaintenanceActive(maintenanceOf(store.view()));
   let disturbedMs = clock.monotonicMs();
   const isSettled = (): boolean => {
     const isConnecting = store
@@ -69,7 +69,7 @@ export function checkClusterDaily(deps: CheckDeps & { readonly logger: Logger },
 
 function record(tx: WriteTx, found: readonly Risk[]): void {
   const { daily, risks: before } = storedCheck(tx);
-  if (!daily || isMaintenanceActive(tx.clusters.all()[0]?.maintenance)) return;
+  if (!daily || isMaintenanceActive(maintenanceOf(tx))) return;
   const unconfirmed = before.filter((risk) => !isGone(risk, found) && !found.some(({ id }) => id === risk.id));
   const short = (text: string): string => truncate(text, STORED_TEXT_MAX).toWellFormed();
   const risks = [...found.filter((risk) => !hasOwnAlert(risk)), ...unconfirmed]

@@ -33,5 +33,5 @@ export function heartbeatProblem({ heartbeatError, heartbeatOrigin, heartbeatUrl
 export function riskFound(view: ReadTx, id: string): Finding {
   const risk = storedCheck(view).risks.find((each) => each.id === id);
   if (risk === undefined || isAccepted(view, id)) return "well";
-  return { objectName: id, reason: `${risk.detail}. Fix: ${risk.remedy}` };
+  return { objectName: id, reason: `${risk.detail}. Remedy: ${risk.remedy}` };
 }

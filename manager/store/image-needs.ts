@@ -10,6 +10,7 @@ import { imagesOf, seedImageOf } from "../../proto/model/image/mounted-images.ts
 import { type ImageNeed, matchNeeds } from "../../proto/model/image/needs.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { maintenanceOf } from "../../proto/model/maintenance/state.ts";
 import { activeDeploymentSteps } from "./lookups.ts";
 import type { ReadTx } from "./tx.ts";
 
@@ -36,7 +37,7 @@ export function* imageNeeds(
 }
 
 export function neededAmong(view: ReadTx, images: readonly HeldImage[]): readonly NeededImage[] {
-  const maintenance = view.clusters.all()[0]?.maintenance;
+  const maintenance = maintenanceOf(view);
   const packages = maintenance?.state === Maintenance_State.RUNNING ? (maintenance.upgrade?.packages ?? []) : [];
   const forUpgrade = images
     .filter(({ id }) => packages.some(({ imageId }) => imageId === id))

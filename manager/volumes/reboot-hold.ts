@@ -1,13 +1,14 @@
 // Keeps tasks with their data while the cluster reboots a node, also if the node stays away after the reboot has stopped.
 
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { maintenanceOf } from "../../proto/model/maintenance/state.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { VolumeNames } from "./names.ts";
 import { usesOf, writtenBy } from "./uses.ts";
 
 /** Empty if no reboot waits for a node. */
 export function rebootingNodeId(tx: ReadTx): string {
-  return tx.clusters.all()[0]?.maintenance?.reboot?.awaitedNodeId ?? "";
+  return maintenanceOf(tx)?.reboot?.awaitedNodeId ?? "";
 }
 
 /** Whether the rebooting node has data of the service, which then waits for it whatever its policy. */

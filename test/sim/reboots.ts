@@ -2,7 +2,6 @@
 // reboots exactly once, and only while all others are up.
 
 import assert from "node:assert/strict";
-import { maintenanceOf } from "../../manager/maintenance/run.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
 import type { StreamRequest } from "../../proto/gen/dispatcher.ts";
@@ -10,6 +9,7 @@ import { HostReport, HostReport_Progress, Maintenance_State, StartRebootRequest 
 import type { Node } from "../../proto/gen/objects.ts";
 import { type StreamFrame, Workloads } from "../../proto/gen/streams.ts";
 import { isServing } from "../../proto/model/task/state.ts";
+import { maintenanceOf } from "../../proto/model/maintenance/state.ts";
 import { LOCAL } from "../support/clusters/network-control.ts";
 import { webSpec } from "../support/manager/cluster-state.ts";
 import type { AgentHooks, SimAgent } from "./agent.ts";

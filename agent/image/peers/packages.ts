@@ -4,11 +4,11 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { isSwarmError, rewrap, unavailable, unlessCode } from "../../../proto/base/errors.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
+import { PACKAGE_REPOSITORY } from "../../../proto/model/maintenance/state.ts";
 import type { ImageStore, ResolvedImage } from "../store/image-store.ts";
 import { peerSource } from "../transfer/first-source.ts";
 import type { ImagePeers } from "./peers.ts";
 
-const REPOSITORY = "tsswarm-package";
 /** Long enough for a new leader to learn who has the image. */
 const RETRY = { delay: 1_000, attemptsMax: 30 };
 
@@ -33,9 +33,9 @@ async function pull({ images, peers }: PackageImageDeps, id: string, signal: Abo
   const end = peers.begin(digest);
   try {
     const source = await peerSource({ digest, peers: (until) => peers.origins(digest, until) }, signal);
-    const reference = parseImageReference(`${REPOSITORY}@${digest}`);
+    const reference = parseImageReference(`${PACKAGE_REPOSITORY}@${digest}`);
     for await (const _ of images.pull({ ...source, reference }, signal));
-    await images.tag(id, `${REPOSITORY}:${id.slice(-12)}`);
+    await images.tag(id, `${PACKAGE_REPOSITORY}:${id.slice(-12)}`);
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     throw rewrap(error, `cannot fetch the package: ${peers.natAdvice(digest) ?? error.message}`);
@@ -46,6 +46,6 @@ async function pull({ images, peers }: PackageImageDeps, id: string, signal: Abo
 
 export async function removePackageImages(images: ImageStore, signal: AbortSignal): Promise<void> {
   for (const tag of (await images.list()).flatMap(({ tags }) => tags))
-    if (tag.startsWith(`${REPOSITORY}:`))
+    if (tag.startsWith(`${PACKAGE_REPOSITORY}:`))
       await images.remove(tag, { force: true }, signal).catch(unlessCode("NotFound", "FailedPrecondition"));
 }

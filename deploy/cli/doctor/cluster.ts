@@ -41,7 +41,7 @@ export async function doctorCluster(context: Context, options: ClusterOptions): 
 function printRisks(context: Context, risks: readonly Risk[]): void {
   for (const { detail, id, remedy, severity } of risks) {
     print(context, sanitizeLine(`${SEVERITY_NAMES[severity].toUpperCase().padEnd(7)}  ${id}: ${detail}`));
-    print(context, sanitizeLine(`         Fix: ${remedy}`));
+    print(context, sanitizeLine(`         Remedy: ${remedy}`));
   }
 }
 

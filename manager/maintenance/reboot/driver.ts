@@ -1,13 +1,12 @@
 // Drives reboots on the leader. A prediction takes time, so it is computed between transactions, and used only while the
 // nodes and the affected tasks are as they were.
 
-import { isMaintenanceActive } from "../../../proto/model/maintenance/state.ts";
+import { isMaintenanceActive, maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { rebootingNodeId } from "../../volumes/reboot-hold.ts";
 import type { Driver } from "../loop.ts";
-import { maintenanceOf } from "../run.ts";
 import { advanceReboot, releaseNode } from "./advance.ts";
 import type { Prediction } from "./effects.ts";
 import { type RebootDeps, startScheduled } from "./start.ts";

@@ -14,7 +14,7 @@ import {
 } from "../../../proto/gen/maintenance.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { rebootWindowAt } from "../../../proto/model/maintenance/reboot-window.ts";
-import { isMaintenanceActive, revertibleUpgrade } from "../../../proto/model/maintenance/state.ts";
+import { isMaintenanceActive, maintenanceOf, revertibleUpgrade } from "../../../proto/model/maintenance/state.ts";
 import { nodeName, nodeNameOf } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { isRehearsal } from "../../../proto/model/recovery.ts";
@@ -23,7 +23,7 @@ import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { rebootingNodeId } from "../../volumes/reboot-hold.ts";
 import { checkNoMaintenance } from "../busy.ts";
-import { maintenanceOf, setMaintenance } from "../run.ts";
+import { setMaintenance } from "../run.ts";
 import { isAway, whyUnable } from "./conditions.ts";
 import { type Prediction, effectsOf } from "./effects.ts";
 import { switchesOn } from "./switches.ts";

@@ -7,11 +7,11 @@ import {
   MaintenanceStep_State as Step,
   Maintenance_State as State,
 } from "../../../proto/gen/maintenance.ts";
-import { isMaintenanceOpen } from "../../../proto/model/maintenance/state.ts";
+import { isMaintenanceOpen, maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import type { Store } from "../../store/store.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import type { Driver } from "../loop.ts";
-import { type Run, current, maintenanceOf, progressOf, setOrder, setState, setStep } from "../run.ts";
+import { type Run, current, progressOf, setOrder, setState, setStep } from "../run.ts";
 import { absentNode, advance } from "./forward.ts";
 import { orderOf, setAction, upgradeOf } from "./orders.ts";
 import { fail, rollBack } from "./rollback.ts";

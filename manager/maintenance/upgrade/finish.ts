@@ -6,10 +6,10 @@ import {
   MaintenanceStep_State as Step,
   Maintenance_State as State,
 } from "../../../proto/gen/maintenance.ts";
-import { isMaintenanceActive } from "../../../proto/model/maintenance/state.ts";
+import { isMaintenanceActive, maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { current, maintenanceOf, setState } from "../run.ts";
+import { current, setState } from "../run.ts";
 import { orderOf, runsVersion, upgradeOf } from "./orders.ts";
 
 /** After a rollback that stopped, it leaves every node at the version that it has. */

@@ -9,6 +9,9 @@ import {
 } from "../../gen/maintenance.ts";
 import type { Cluster, Node } from "../../gen/objects.ts";
 
+/** The repository of the images that carry packages to the nodes. */
+export const PACKAGE_REPOSITORY = "tsswarm-package";
+
 /** Whether it is restarting nodes. */
 export function isMaintenanceActive(maintenance: Maintenance | undefined): boolean {
   return maintenance?.state === Maintenance_State.RUNNING || maintenance?.state === Maintenance_State.ROLLING_BACK;
@@ -31,9 +34,13 @@ interface View {
   readonly nodes: { all(): readonly Pick<Node, "hostOrder">[] };
 }
 
+export function maintenanceOf(view: Pick<View, "clusters">): Maintenance | undefined {
+  return view.clusters.all()[0]?.maintenance;
+}
+
 /** The upgrade that nodes can still go back from. That includes one whose rollback stopped halfway. */
 export function revertibleUpgrade(view: View): Upgrade | undefined {
-  const maintenance = view.clusters.all()[0]?.maintenance;
+  const maintenance = maintenanceOf(view);
   const isHalfway =
     maintenance?.state === Maintenance_State.STOPPED &&
     view.nodes.all().some(({ hostOrder }) => hostOrder?.maintenanceId === maintenance.id);
@@ -45,7 +52,7 @@ export function revertibleUpgrade(view: View): Upgrade | undefined {
  * ends the tasks, and its node must not look as if it had returned.
  */
 export function isNodeRestarting(view: Pick<View, "clusters">, nodeId: string): boolean {
-  const maintenance = view.clusters.all()[0]?.maintenance;
+  const maintenance = maintenanceOf(view);
   return (
     isMaintenanceActive(maintenance) &&
     maintenance?.upgrade !== undefined &&

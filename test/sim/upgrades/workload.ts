@@ -2,7 +2,6 @@
 // node at a time, no task is replaced without a power cut, and in the end all nodes have the same version.
 
 import assert from "node:assert/strict";
-import { maintenanceOf } from "../../../manager/maintenance/run.ts";
 import type { ReadTx } from "../../../manager/store/tx.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -11,7 +10,7 @@ import {
   type Maintenance,
   Maintenance_State as State,
 } from "../../../proto/gen/maintenance.ts";
-import { isMaintenanceOpen, isRestarting } from "../../../proto/model/maintenance/state.ts";
+import { isMaintenanceOpen, isRestarting, maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import { NEW, OLD, packageOf } from "../../support/clusters/fake-host.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { webSpec } from "../../support/manager/cluster-state.ts";

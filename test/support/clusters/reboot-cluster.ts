@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { rebootDriver } from "../../../manager/maintenance/reboot/driver.ts";
 import { type RebootDeps, startReboot } from "../../../manager/maintenance/reboot/start.ts";
-import { type Leader, current, maintenanceOf } from "../../../manager/maintenance/run.ts";
+import { type Leader, current } from "../../../manager/maintenance/run.ts";
 import type { MemberView } from "../../../manager/membership/group-log.ts";
 import { managerMembers } from "../../../manager/membership/member-info.ts";
 import { predict } from "../../../manager/readiness/whatif/predict.ts";
@@ -12,7 +12,7 @@ import { HOST_SHUTDOWN } from "../../../proto/model/task/status.ts";
 import { HostReport, HostReport_Progress, StartRebootRequest } from "../../../proto/gen/maintenance.ts";
 import type { ClusterSpec, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { Workloads } from "../../../proto/gen/streams.ts";
-import { isMaintenanceActive } from "../../../proto/model/maintenance/state.ts";
+import { isMaintenanceActive, maintenanceOf } from "../../../proto/model/maintenance/state.ts";
 import { TaskState, isServing } from "../../../proto/model/task/state.ts";
 import { stepState } from "../../../deploy/client/describe/maintenance.ts";
 import { EpochCluster } from "./epoch-cluster.ts";

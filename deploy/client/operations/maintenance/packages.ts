@@ -5,6 +5,7 @@ import { invalid } from "../../../../proto/base/errors.ts";
 import { TAR_END, memberBlocks } from "../../../../proto/base/tar-blocks.ts";
 import type { PackageImage } from "../../../../proto/gen/maintenance.ts";
 import { imageUpload } from "../../../../proto/rpc/image-upload.ts";
+import { PACKAGE_REPOSITORY } from "../../../../proto/model/maintenance/state.ts";
 import type { OperationClient } from "../../operation.ts";
 import { type PackageFile, readExactPackage } from "../../package-file.ts";
 
@@ -42,7 +43,7 @@ export async function readPackages({
 }
 
 function imageName({ architecture, format, version }: PackageFile): string {
-  return `tsswarm-package:${version.replaceAll(/[+~]/g, "_")}-${format}-${architecture}`;
+  return `${PACKAGE_REPOSITORY}:${version.replaceAll(/[+~]/g, "_")}-${format}-${architecture}`;
 }
 
 export function packageImage({ architecture, format, sha256, version }: PackageFile, imageId: string): PackageImage {
