@@ -97,11 +97,15 @@ test("what is already broken is not blamed on the scenario", async () => {
   await check(cluster, "ab", []);
 });
 
-test("nodes that have yet to report to a new leader take tasks", async () => {
+test("nodes that have yet to report to a new leader take tasks only once they have", async () => {
   const cluster = new VolumeCluster();
   cluster.start("web", []);
   for (const id of "bc") cluster.setState(id, NodeStatus_State.UNKNOWN);
-  await check(cluster, "a", [/^recovers/]);
+  const reconnects = (id: string) => ({
+    clock: { ...systemClock, sleep: () => Promise.try(() => cluster.setState(id, NodeStatus_State.READY)) },
+  });
+  await assert.rejects(check(cluster, "a", [], reconnects("b")), /the status of host-c is unknown/);
+  await check(cluster, "a", [/^recovers/], reconnects("c"));
 });
 
 test("global tasks are not replaced, but jobs and sidecars are", async () => {
@@ -282,12 +286,4 @@ test("a prediction stops when it is cancelled, and at its time limit", async () 
   await assert.rejects(running, /cancelled/);
   const clock: Clock = { ...systemClock, after: (_ms, action) => systemClock.after(0, action) };
   await assert.rejects(predictEach(whatIfDeps(cluster, { clock }), signal), { code: "ResourceExhausted" });
-});
-
-test("a node that has not reconnected to a new leader does not count as a survivor", async () => {
-  const cluster = new VolumeCluster();
-  cluster.start("web", [], { replicas: 2, constraints: ["node.id!=c"] });
-  cluster.changeNode("b", (node) => ({ ...node, status: { ...node.status, state: NodeStatus_State.UNKNOWN } }));
-  const clock = { ...systemClock, sleep: () => Promise.resolve() };
-  await assert.rejects(check(cluster, "a", [], { clock }), /the status of host-b is unknown/);
 });
