@@ -86,6 +86,11 @@ export class LeaderLocator {
     return noLeaderError(log, nameOf, clusters.all()[0]);
   }
 
+  /** A learner starts no election, so it never notices that the quorum is lost. */
+  get isLearner(): boolean {
+    return this.#options.log.members().some(({ isLearner, isSelf }) => isSelf && isLearner);
+  }
+
   /** Returns a signal that aborts with `parent`, or `graceMs` after the member loses leadership. */
   whileLeads(member: Member, options: { readonly parent: AbortSignal; readonly graceMs: number }): ChildAbort {
     const child = childSignal(options.parent);

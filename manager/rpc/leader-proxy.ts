@@ -208,7 +208,10 @@ class LeaderProxy<S extends Service> {
       return link;
     } catch (error) {
       if (parent.aborted) throw error;
-      const message = `the leader at ${member.addr} cannot be reached: ${errorText(error)}`;
+      const advice = this.#options.leadership.isLearner
+        ? "; this manager has no vote yet: run the command on another one, or `tsswarm swarm init --force-new-cluster` here if all are permanently lost"
+        : "";
+      const message = `the leader at ${member.addr} cannot be reached: ${errorText(error)}${advice}`;
       throw notAppliedError(message, { cause: error, reason: because("leader-lost") });
     }
   }

@@ -49,6 +49,7 @@ test("as the last manager, it can force a new cluster", async () => {
   const last = group.machine("m4");
   for (const name of ["m1", "m2"]) group.kill(group.machine(name));
   assert.equal(await group.settle(group.managerOf("m4").hasMajority(LOCAL.signal)), false);
+  await assert.rejects(group.settle(group.managerOf("m4").control.getCluster({}, LOCAL)), /has no vote yet/);
   group.kill(last);
   group.run(last, await group.settle(Manager.forceNewCluster(group.options(last), LOCAL.signal)));
   await group.settle(group.managerOf("m4").control.getCluster({}, LOCAL));
