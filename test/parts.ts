@@ -141,6 +141,7 @@ export const PARTS: readonly Part[] = [
     setup: "volumes",
     core: {
       "maintenance/managers.test.ts": "a dead manager is replaced",
+      "maintenance/reboot.test.ts": "a rolling reboot loses no request and no write",
       "maintenance/upgrade.test.ts": "an upgrade and a rollback lose no request",
       "maintenance/whatif-capacity.test.ts": "a prediction equals the loss of a worker",
     },
