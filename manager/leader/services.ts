@@ -206,7 +206,7 @@ export class LeaderServices {
       random,
       leaderId: log.self.nodeId,
       predict: async (node, signal) => ({
-        impacts: (await predict(whatIf, [node.id], signal)).impacts,
+        impacts: (await predict(whatIf, [node.id], signal, { isShutdown: true })).impacts,
         workloads: await queryWorkloads({ clock, streams }, node, signal),
       }),
     };

@@ -42,6 +42,11 @@ interface Present extends Pick<Outage, "before" | "baseline" | "now"> {
   readonly isSound: (task: NormalizedTask) => boolean;
 }
 
+interface Manner {
+  /** A manager that shuts down keeps its vote until it has handed over its tasks, even if the quorum is lost then. */
+  readonly isShutdown?: boolean;
+}
+
 /** Less than a call's timeout, so that the caller gets the advice. */
 const TIMEOUT_MS = 50_000;
 const RECONNECT_MS = 10_000;
@@ -50,8 +55,13 @@ const SERVICES_PER_TURN = 50;
 const KINDS = ["quorum", "service", "volume", "image", "capacity", "routes", "relay"];
 
 /** The nodes fail together. Throws ResourceExhausted if it takes too long. */
-export function predict(deps: WhatIfDeps, nodeIds: readonly string[], signal: AbortSignal): Promise<Scenario> {
-  const selection = { name: nodeNames(deps.view, nodeIds), nodeIds };
+export function predict(
+  deps: WhatIfDeps,
+  nodeIds: readonly string[],
+  signal: AbortSignal,
+  manner: Manner = {},
+): Promise<Scenario> {
+  const selection = { ...manner, name: nodeNames(deps.view, nodeIds), nodeIds };
   return withTimeLimit(deps, signal, async (stop) =>
     scenarioOf(deps, { ...(await observe(deps, stop)), ...selection }, stop),
   );
@@ -109,10 +119,15 @@ function soundVersions(view: ReadTx): Present["isSound"] {
   return (task) => !failed.has(versionOf(task));
 }
 
-async function scenarioOf(deps: WhatIfDeps, input: Present & Selection, signal: AbortSignal): Promise<Scenario> {
+async function scenarioOf(
+  deps: WhatIfDeps,
+  input: Present & Selection & Manner,
+  signal: AbortSignal,
+): Promise<Scenario> {
   const { before, baseline, isSound, name, nodeIds, now } = input;
   const quorum = quorumImpact(deps.members(), nodeIds);
-  const hasQuorum = quorum?.outcome !== Impact_Outcome.LOST;
+  const keepsQuorum = quorum?.outcome !== Impact_Outcome.LOST;
+  const hasQuorum = keepsQuorum || input.isShutdown === true;
   const failed = before.nodes.all().filter((node) => nodeIds.includes(node.id) && !isDown(node));
   const failedIds = failed.map(({ id }) => id);
   const down = { state: NodeStatus_State.DOWN, downAtMs: now };
@@ -127,7 +142,7 @@ async function scenarioOf(deps: WhatIfDeps, input: Present & Selection, signal: 
   const impacts = [
     quorum,
     routerImpact(outage, deps.routerIds()),
-    relayImpact(outage, before.nodes.all().find(({ id }) => deps.isRelay(id))?.id),
+    relayImpact({ ...outage, hasQuorum: keepsQuorum }, before.nodes.all().find(({ id }) => deps.isRelay(id))?.id),
     ...volumeImpacts(outage),
     ...memoryImpacts(outage, input.measured),
   ].filter((impact) => impact !== undefined);

@@ -135,7 +135,7 @@ export class RebootCluster extends EpochCluster {
       random: this.#random,
       leaderId: this.managers[0] ?? "",
       predict: async ({ id }) => ({
-        ...(await predict(inputs, [id], signal).finally(this.afterPrediction)),
+        ...(await predict(inputs, [id], signal, { isShutdown: true }).finally(this.afterPrediction)),
         workloads: Workloads.create(this.workloads),
       }),
     };

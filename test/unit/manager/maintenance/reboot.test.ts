@@ -171,3 +171,16 @@ test("a job delays its node, and a cancelled reboot finishes only the current no
     [["a done", "b pending", "c pending"], State.STOPPED],
   );
 });
+
+test("the last of one or two managers hands over the tasks that have gathered on it", async () => {
+  for (const managers of [["a"], ["a", "b"]]) {
+    const cluster = new RebootCluster();
+    cluster.managers = managers;
+    cluster.setAvailability("c", NodeSpec_Availability.DRAIN);
+    cluster.start("web", [], { replicas: 2 });
+    cluster.afterRun = () => assert.ok(cluster.running("web").length > 0);
+    await cluster.request({ allowDowntime: true });
+    await cluster.finish();
+    assert.deepEqual(cluster.steps().toSorted(), ["a done", "b done", "c done"]);
+  }
+});
