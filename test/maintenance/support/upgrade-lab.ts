@@ -72,7 +72,8 @@ export class UpgradeLab {
       const { images } = await this.lab.local(name).listImages({}, { signal: bound() });
       assert.partialDeepStrictEqual(host, { installed: { version }, hasPackage: true });
       assert.equal(readFileSync(`${root}/tsswarm/package-version`, "utf8").trim(), version);
-      assert.equal(readdirSync(`${paths.stateDir}/packages`).length, 1);
+      const kept = `tsswarm_${version}_${host?.installed?.architecture}.archive`;
+      assert.deepEqual(readdirSync(`${paths.stateDir}/packages`).sort(), [kept, `${kept}.sha256`]);
       const leftovers = [
         ...images.filter(({ tags }) => !tags.some((tag) => tag.startsWith("tsswarm/"))),
         ...["engine", "images/tmp"].flatMap((dir) => readdirSync(`${paths.stateDir}/${dir}`)),
