@@ -47,8 +47,7 @@ export async function reboot(context: Context, nodeRefs: readonly string[], opti
 }
 
 function planText({ effects, maintenance: { steps } }: RebootPlan): string {
-  if (steps.length === 0)
-    return "No node needs a reboot, according to /run/reboot-required. Add --force to reboot them anyway.";
+  if (steps.length === 0) return "No node needs a reboot. Add --force to reboot them anyway.";
   const rows = steps.flatMap(({ message, nodeId, nodeName, state }) => {
     const own = effects.filter((effect) => effect.nodeId === nodeId);
     if (state === Step.SKIPPED) return [[nodeName, "no", `skipped: ${message}`]];
