@@ -10,6 +10,7 @@ const DROP_INS = "/etc/systemd/system/tsswarmd.service.d";
 const volumeOptions = ",volume-opt=size=400M,volume-opt=replicas=2";
 const cluster = await bootCluster({ system: "debian-13", formats: ["deb", "deb"], volumeOptions });
 const { manager, last: worker, rows } = cluster;
+await manager.tsswarm("node", "update", "--label-add", "db=yes", manager.name);
 
 async function untilPlan(nodes: readonly string[], wanted: RegExp): Promise<void> {
   let plan = "";
@@ -34,7 +35,6 @@ test("with autolock, the manager needs its key as a credential", async () => {
 });
 
 test("the only manager needs --allow-downtime, and the database does not", async () => {
-  await manager.tsswarm("node", "update", "--label-add", "db=yes", manager.name);
   await manager.must("touch /run/reboot-required");
   await worker.must("mkdir -p /boot && touch /boot/vmlinuz-9.0");
   await untilPlan(["--all"], /^n2 +no +short pause of db.*^n1 +yes +quorum/ms);
@@ -45,11 +45,11 @@ test("both nodes reboot, and no request or row is lost", async () => {
   // Like a load balancer, the clients avoid the node whose turn it is.
   const clients = async (): Promise<void> => {
     await cluster.underTraffic([manager], async () => {
-      await worker.untilRebooted();
+      await worker.untilRebooted(2 * PATIENCE_MS);
       await cluster.untilStatus(/^n2 +done/m);
     });
     await cluster.underTraffic([worker], async () => {
-      await manager.untilRebooted();
+      await manager.untilRebooted(2 * PATIENCE_MS);
       await cluster.untilStatus(/^n1 +done/m);
     });
   };

@@ -2,14 +2,14 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LINK_NODE, bootCluster } from "./support/maintenance.ts";
+import { SLIM, bootCluster } from "./support/maintenance.ts";
 
 const UNPACKS = "compgen -G '/usr/lib/tsswarm/dist/*.dpkg-new'";
 const WENT_BACK = /was rolled back: node n1: /;
 
 const cluster = await bootCluster({ formats: ["deb"] });
 const { manager, rows } = cluster;
-const next = cluster.build(2, LINK_NODE);
+const next = cluster.build(2, SLIM);
 
 async function start(flags: string): Promise<void> {
   assert.match(await cluster.run(`system upgrade -d --no-backup --force --timeout 10m ${next} ${flags}`), /exit 0$/);

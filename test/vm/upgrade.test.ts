@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LINK_NODE, bootCluster } from "./support/maintenance.ts";
+import { LINK_NODE, SLIM, bootCluster } from "./support/maintenance.ts";
 import { tasksOf } from "./support/tasks.ts";
 
 const cluster = await bootCluster({ formats: ["archive", "deb"] });
@@ -24,7 +24,7 @@ async function upgrade(flags: string, expected: RegExp): Promise<void> {
 }
 
 const broken = (revision: number, patch: string): string =>
-  `${cluster.build(revision, `${LINK_NODE}; ${patch}`)} --no-backup --force`;
+  `${cluster.build(revision, `${SLIM}; ${patch}`)} --no-backup --force`;
 
 test("a package that cannot start containers is rolled back", async () => {
   const flags = `${broken(2, "cp /bin/false dist/build/tsswarm-shim")} ${cluster.previous}`;
@@ -38,13 +38,13 @@ test("a package that crashes is rolled back", async () => {
   await cluster.assertSettledAt(1);
 });
 
-test("both nodes are upgraded to complete packages, and finish by themselves", async () => {
-  await upgrade(`${cluster.build(4)} --backup backup --finish-after 5s`, /exit 0$/);
-  await cluster.assertSettledAt(4);
+test("the only manager goes back from a package that cannot lead, and the confirmed worker follows", async () => {
+  const flags = broken(4, `sed -i 's/"this manager is now the leader"/process.exit(1)/' dist/*.js`);
+  await upgrade(flags, /n2: done.*was rolled back: node n1: .*\nexit 1$/s);
+  await cluster.assertSettledAt(1);
 });
 
-test("the only manager goes back from a package that cannot lead, and the confirmed worker follows", async () => {
-  const flags = broken(5, `sed -i 's/"this manager is now the leader"/process.exit(1)/' dist/*.js`);
-  await upgrade(flags, /n2: done.*was rolled back: node n1: .*\nexit 1$/s);
-  await cluster.assertSettledAt(4);
+test("both nodes are upgraded, and finish by themselves", async () => {
+  await upgrade(`${cluster.build(5, LINK_NODE)} --backup backup --finish-after 5s`, /exit 0$/);
+  await cluster.assertSettledAt(5);
 });

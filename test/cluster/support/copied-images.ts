@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, rename, rm } from "node:fs/promises";
 import { formCluster } from "../../../deploy/lab/cluster.ts";
 import { type Lab, labNodePaths, planLab, saveLab } from "../../../deploy/lab/lab.ts";
-import { killDaemon } from "../../../deploy/lab/process.ts";
+import { BIN_DIR, killDaemon } from "../../../deploy/lab/process.ts";
 import { labDown, labUp, startNodes } from "../../../deploy/lab/up-down.ts";
 import { cachePath } from "../../support/setup-cache.ts";
 import { runProgram } from "./program.ts";
@@ -38,17 +38,38 @@ async function cacheStore({ bundle, name }: { bundle: string; name: string }, si
   await mkdir(CACHE, { recursive: true });
   for (const entry of await readdir(CACHE))
     if (!entry.startsWith(bundle)) await rm(`${CACHE}/${entry}`, { recursive: true, force: true });
-  const source = planLab({ name, managers: 1, workers: 0, nowMs: Date.now() });
-  await labUp(source, signal);
-  const { stateDir } = labNodePaths(name, "m1");
-  // Blobs stay there until a background sync ends.
-  await eventually(async () => (await readdir(`${stateDir}/images/content/incoming`)).length === 0 || undefined);
-  await killDaemon(source, "m1");
   const draft = await mkdtemp(`${CACHE}/${bundle}.`);
-  await copyStore({ from: stateDir, to: draft });
-  await labDown(source, signal);
+  await writeStore({ name, to: draft }, signal);
   // This fails if another test file was faster.
   await rename(draft, `${CACHE}/${bundle}`).catch(() => rm(draft, { recursive: true }));
+}
+
+interface StoreOptions {
+  /** Of a temporary lab. */
+  readonly name: string;
+  readonly to: string;
+  /** The arguments of a command that adds another image. */
+  readonly command?: readonly string[];
+}
+
+/** Writes an image store with the demo images to the state directory `to`. */
+export async function writeStore({ name, to, command }: StoreOptions, signal: AbortSignal): Promise<void> {
+  const source = planLab({ name, managers: 1, workers: 0, nowMs: Date.now() });
+  await labUp(source, signal);
+  try {
+    const { socket, stateDir } = labNodePaths(name, "m1");
+    if (command !== undefined) {
+      const env = { TSSWARM_HOST: `unix://${socket}` };
+      const { code, stderr } = await runProgram([`${BIN_DIR}/tsswarm`, ...command], { env });
+      assert.equal(code, 0, stderr);
+    }
+    // Blobs stay there until a background sync ends.
+    await eventually(async () => (await readdir(`${stateDir}/images/content/incoming`)).length === 0 || undefined);
+    await killDaemon(source, "m1");
+    await copyStore({ from: stateDir, to });
+  } finally {
+    await labDown(source, bound());
+  }
 }
 
 /** Unlike fs.cp, keeps the layers' owners, hard links and extended attributes. */

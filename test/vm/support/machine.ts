@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { linkSockets } from "../../../proto/base/socket-links.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
-import { type System, copyDisk } from "./disks.ts";
+import { type System, copyDisk, must } from "./disks.ts";
 import { type Wire, tapOf } from "./network.ts";
 
 const COMMAND = fileURLToPath(new URL("../../../deploy/bin/tsswarm", import.meta.url));
@@ -42,6 +42,7 @@ export class Machine {
   readonly name: string;
   readonly address: string;
   readonly #wire: Wire;
+  readonly #disk: string;
   readonly #console: string;
   readonly #socket: string;
   readonly #command: readonly [string, ...string[]];
@@ -53,6 +54,7 @@ export class Machine {
     this.name = `n${number}`;
     this.address = wire.address.replace(/\d+$/, `${10 + number}`);
     this.#wire = wire;
+    this.#disk = diskOf(options);
     this.#console = join(folder, `${this.name}.console`);
     this.#socket = join(folder, `${this.name}.sock`);
     // QEMU exits with this process, however that ends.
@@ -64,6 +66,12 @@ export class Machine {
   static async create(options: MachineOptions): Promise<Machine> {
     await copyDisk({ from: options.system.disk, to: diskOf(options) });
     return new Machine(options);
+  }
+
+  /** Runs a script on the host while the VM is off. Its working directory is the VM's root file system. */
+  async editDisk(script: string): Promise<void> {
+    const mounted = `mount -o loop ${this.#disk} /mnt; (cd /mnt; ${script}); umount /mnt`;
+    await must(["unshare", "--mount", "--net", "--pid", "--fork", "sh", "-ec", mounted]);
   }
 
   /** Boots the VM and waits until it accepts commands. */
@@ -95,11 +103,11 @@ export class Machine {
   }
 
   /** QEMU exits at the reset, and is started again. */
-  async untilRebooted(): Promise<void> {
+  async untilRebooted(boundMs: number = PATIENCE_MS): Promise<void> {
     await eventually(
       () => this.#qemu?.exitCode ?? undefined,
       () => `${this.name} shuts down:\n${this.console()}`,
-      { boundMs: PATIENCE_MS },
+      { boundMs },
     );
     await this.powerOn();
   }

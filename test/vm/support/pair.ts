@@ -26,11 +26,15 @@ export interface Pair {
   readonly both: <T>(work: (machine: Machine) => Promise<T>) => Promise<T[]>;
 }
 
-/** Call it at the top of a test file. The machines run Debian, without tsswarm. `fill` writes their second disk. */
+/**
+ * Call it at the top of a test file. The machines run Debian, without tsswarm. `fill` writes their second disk, and
+ * `customize` can change each one before it boots.
+ */
 export async function bootMachines(
   name: SystemName,
   count: number,
   fill = (dir: string): unknown => writePackages(dir, RECIPES[name]),
+  customize?: (machine: Machine, index: number) => Promise<void>,
 ): Promise<{ folder: string; net: Wire; machines: Machine[] }> {
   const folder = mkdtempSync(join(tmpdir(), "tsswarm-vm-"));
   const opened: { close(): Promise<void> }[] = [];
@@ -50,6 +54,7 @@ export async function bootMachines(
     const machine = await Machine.create({ number, wire: net, system, program, folder });
     machines.push(machine);
     opened.push(machine);
+    await customize?.(machine, number - 1);
   }
   await Promise.all(machines.map((machine) => machine.powerOn()));
   return { folder, net, machines };

@@ -45,8 +45,8 @@ export class Traffic {
   }
 
   async #send(wire: Wire, { url, host, perSecond }: Route): Promise<void> {
-    const count = perSecond + 1;
-    const flags = ["-s", "--max-time", `${TIMEOUT_S}`, "--rate", `${perSecond}/s`, "-H", "Connection: close"];
+    const count = Math.ceil(perSecond) + 1;
+    const flags = ["-s", "--max-time", `${TIMEOUT_S}`, "--rate", `${60 * perSecond}/m`, "-H", "Connection: close"];
     if (host !== undefined) flags.push("-H", `Host: ${host}`);
     const words = ["curl", ...flags, "-w", RESULT, ...Array.from({ length: count }, () => url)];
     while (!this.#isStopped) {
