@@ -3,7 +3,6 @@
 import { opendir } from "node:fs/promises";
 import { unlessMissing } from "../../proto/base/disk.ts";
 import type { AnonymousVolume, StreamFrame } from "../../proto/gen/streams.ts";
-import { taskOf } from "../stats/container-sample.ts";
 import { ANONYMOUS_LABEL } from "../volume/record.ts";
 import type { Engine } from "./types.ts";
 
@@ -14,8 +13,8 @@ export async function* serveWorkloads(engine: Pick<Engine, "list">): AsyncGenera
     .filter(({ state }) => state.status === "running" || state.status === "paused");
   const anonymousVolumes: AnonymousVolume[] = [];
   for (const view of running) {
-    const serviceId = taskOf(view)?.serviceId;
-    if (serviceId === undefined) continue;
+    const serviceId = view.config.container.labels["com.docker.swarm.service.id"];
+    if (view.owner !== "task" || serviceId === undefined) continue;
     for (const { mount, path } of view.mounts)
       if (ANONYMOUS_LABEL in mount.volumeLabels && (await hasFiles(path)))
         anonymousVolumes.push({ serviceId, target: mount.target });
