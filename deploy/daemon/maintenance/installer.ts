@@ -144,7 +144,8 @@ export class Installer {
 }
 
 function excerpt(prefix: string, output = ""): string {
-  return output === "" ? "" : prefix + output.replaceAll(/\s+/g, " ").slice(-OUTPUT_MAX);
+  const line = output.replaceAll(/\s+/g, " ");
+  return line === "" ? "" : `${prefix}${line.length > OUTPUT_MAX ? "..." : ""}${line.slice(-OUTPUT_MAX)}`;
 }
 
 async function run(program: string, ...args: readonly string[]): Promise<void> {
