@@ -9,6 +9,13 @@ import { openHostLab } from "./support/host-lab.ts";
 
 const { hosts, lab } = await openHostLab({ name: "roll", managers: 3, workers: 1 });
 const DEMO = "tsswarm/demo:1";
+/** Without a health check, a new task gets requests before it listens. */
+const SERVER = [
+  "--health-cmd=wget -qO- http://127.0.0.1/health",
+  "--health-interval=500ms",
+  "--health-retries=100",
+  DEMO,
+];
 const ON_MANAGERS = "--constraint=node.role==manager";
 const WRITER =
   'trap "exit 0" TERM; while read row < /proc/sys/kernel/random/uuid; do echo $row >> /data/rows && echo $row >> /out/acknowledged; sleep 0.1; done';
@@ -44,8 +51,8 @@ test("the nodes that need it reboot under traffic, and the database keeps its ro
     `--mount=type=bind,src=${lab.scratch},dst=/out`,
   ];
   await Promise.all([
-    lab.create("web", ON_MANAGERS, "--replicas=2", "--publish=8080:80", DEMO),
-    lab.create("single", ON_MANAGERS, "--publish=8081:80", DEMO),
+    lab.create("web", ON_MANAGERS, "--replicas=2", "--publish=8080:80", ...SERVER),
+    lab.create("single", ON_MANAGERS, "--publish=8081:80", ...SERVER),
     lab.create("db", ON_MANAGERS, ...mounts, DEMO, "sh", "-c", WRITER),
   ]);
   await Promise.all([lab.untilRunning("web", 2), lab.untilRunning("single", 1)]);
