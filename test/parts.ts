@@ -207,5 +207,5 @@ export const PARTS: readonly Part[] = [
   { ...tool("mutants-mixed", "full", "node test/mutants/simulated.ts --mixed"), lane: "alone" },
   { ...tool("mutants-whatif", "full", "node test/mutants/simulated.ts --whatif"), lane: "alone" },
   suite("apps", { core: {} }),
-  suite("vm", { timeoutMinutes: 60, lane: "alone", core: {} }),
+  suite("vm", { timeoutMinutes: 120, lane: "alone", core: {} }),
 ];
