@@ -4,17 +4,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Traffic } from "../cluster/support/traffic.ts";
 import { untilPasses } from "../support/time/until-passes.ts";
-import { openHostLab } from "./support/host-lab.ts";
+import { SERVER, openHostLab } from "./support/host-lab.ts";
 
 const { hosts, lab } = await openHostLab({ name: "roll2", managers: 1, workers: 1 });
 const DEMO = "tsswarm/demo:1";
-/** Without a health check, a new task gets requests before it listens. */
-const SERVER = [
-  "--health-cmd=wget -qO- http://127.0.0.1/health",
-  "--health-interval=500ms",
-  "--health-retries=100",
-  DEMO,
-];
 
 test("both nodes reboot, and the manager hands over its tasks and its volume", async (t) => {
   const mount = "--mount=source=data,target=/data,volume-opt=size=256m,volume-opt=replicas=2";

@@ -5,17 +5,10 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { Traffic } from "../cluster/support/traffic.ts";
-import { openHostLab } from "./support/host-lab.ts";
+import { SERVER, openHostLab } from "./support/host-lab.ts";
 
 const { hosts, lab } = await openHostLab({ name: "roll", managers: 3, workers: 1 });
 const DEMO = "tsswarm/demo:1";
-/** Without a health check, a new task gets requests before it listens. */
-const SERVER = [
-  "--health-cmd=wget -qO- http://127.0.0.1/health",
-  "--health-interval=500ms",
-  "--health-retries=100",
-  DEMO,
-];
 const ON_MANAGERS = "--constraint=node.role==manager";
 const WRITER =
   'trap "exit 0" TERM; while read row < /proc/sys/kernel/random/uuid; do echo $row >> /data/rows && echo $row >> /out/acknowledged; sleep 0.1; done';

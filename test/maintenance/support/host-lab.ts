@@ -13,6 +13,14 @@ import { bound } from "../../cluster/support/timeouts.ts";
 import { LabHost } from "./lab-host.ts";
 import { copyBundle, installFiles, shell } from "./packages.ts";
 
+/** Without a health check, a new task gets requests before it listens. */
+export const SERVER: readonly string[] = [
+  "--health-cmd=wget -qO- http://127.0.0.1/health",
+  "--health-interval=500ms",
+  "--health-retries=100",
+  "tsswarm/demo:1",
+];
+
 export async function openHostLab(
   options: TestLabOptions,
 ): Promise<{ readonly lab: TestLab; readonly hosts: LabHosts }> {
