@@ -62,7 +62,7 @@ import { type Probe, membershipHandlers } from "../membership/handlers.ts";
 import { StatsRequest } from "../../proto/gen/figures.ts";
 import { stats } from "../control/stats/stats.ts";
 import { handleWhatIf } from "../readiness/whatif/handler.ts";
-import { type WhatIfDeps, predict, predictEach } from "../readiness/whatif/predict.ts";
+import { type WhatIfDeps, predictEach } from "../readiness/whatif/predict.ts";
 import type { CheckDeps } from "../readiness/check.ts";
 import { checkClusterDaily } from "../readiness/daily.ts";
 import { readinessHandlers } from "../readiness/handlers.ts";
@@ -205,10 +205,8 @@ export class LeaderServices {
       store: signing,
       random,
       leaderId: log.self.nodeId,
-      predict: async (node, signal) => ({
-        impacts: (await predict(whatIf, [node.id], signal, { isShutdown: true })).impacts,
-        workloads: await queryWorkloads({ clock, streams }, node, signal),
-      }),
+      whatIf,
+      workloadsOf: (node, signal) => queryWorkloads({ clock, streams }, node, signal),
     };
     const deps: ControlDeps & AdmissionDeps = {
       store: signing,

@@ -8,7 +8,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { rebootingNodeId } from "../../volumes/reboot-hold.ts";
 import type { Driver } from "../loop.ts";
 import { advanceReboot, releaseNode } from "./advance.ts";
-import type { Prediction } from "./effects.ts";
+import { type Prediction, predictReboot } from "./effects.ts";
 import { type RebootDeps, startScheduled } from "./start.ts";
 
 /** Other inputs, such as images and free memory, may be this old. */
@@ -39,7 +39,7 @@ export function rebootDriver(deps: RebootDeps): Driver {
       return nodes;
     });
     for (const node of missing)
-      latest = { inputs: inputsOf(deps.store.view(), node.id), prediction: await deps.predict(node, signal) };
+      latest = { inputs: inputsOf(deps.store.view(), node.id), prediction: await predictReboot(deps, node, signal) };
   };
 }
 

@@ -10,6 +10,7 @@ import { isServing } from "../../../proto/model/task/state.ts";
 import { volumesText } from "../../../proto/model/volume/move.ts";
 import { canMoveBeforeShutdown } from "../../orchestrator/host-shutdown.ts";
 import { partnersOf } from "../../placement/followers.ts";
+import { type WhatIfDeps, predict } from "../../readiness/whatif/predict.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyOn, isHome } from "../../volumes/copies.ts";
 import { servicesOf } from "../../volumes/moves/group.ts";
@@ -22,7 +23,21 @@ export interface Prediction {
   readonly workloads: Workloads;
 }
 
+export interface PredictionDeps {
+  readonly whatIf: WhatIfDeps;
+  readonly workloadsOf: (node: NormalizedNode, signal: AbortSignal) => Promise<Workloads>;
+}
+
 const CLUSTER_KINDS = new Set(["quorum", "routes", "relay"]);
+
+export async function predictReboot(
+  deps: PredictionDeps,
+  node: NormalizedNode,
+  signal: AbortSignal,
+): Promise<Prediction> {
+  const { impacts } = await predict(deps.whatIf, [node.id], signal, { isShutdown: true });
+  return { impacts, workloads: await deps.workloadsOf(node, signal) };
+}
 
 export function effectsOf(
   tx: ReadTx,

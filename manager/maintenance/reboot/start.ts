@@ -25,18 +25,17 @@ import { rebootingNodeId } from "../../volumes/reboot-hold.ts";
 import { checkNoMaintenance } from "../busy.ts";
 import { setMaintenance } from "../run.ts";
 import { isAway, whyUnable } from "./conditions.ts";
-import { type Prediction, effectsOf } from "./effects.ts";
+import { type PredictionDeps, effectsOf, predictReboot } from "./effects.ts";
 import { switchesOn } from "./switches.ts";
 
 const MONITOR_MS = 60_000;
 const MONITOR_MAX_MS = 3_600_000;
 const REFS_MAX = 1_000;
 
-export interface RebootDeps {
+export interface RebootDeps extends PredictionDeps {
   readonly store: Store;
   readonly random: Random;
   readonly leaderId: string;
-  readonly predict: (node: NormalizedNode, signal: AbortSignal) => Promise<Prediction>;
 }
 
 export async function startReboot(
@@ -44,7 +43,7 @@ export async function startReboot(
   request: StartRebootRequest,
   signal: AbortSignal,
 ): Promise<StartRebootResponse> {
-  const { predict, store } = deps;
+  const { store } = deps;
   const monitorMs = request.monitorMs || MONITOR_MS;
   if (monitorMs < 0 || monitorMs > MONITOR_MAX_MS) throw invalid("invalid --monitor: it must be at most 1h");
   const nodes = selected(store.view(), request);
@@ -52,7 +51,7 @@ export async function startReboot(
   const steps = stepsFor(store.view(), nodes, deps);
   const effects: RebootEffect[] = [];
   for (const node of nodes.filter((each) => whyUnable(each) === undefined)) {
-    const prediction = await predict(node, signal);
+    const prediction = await predictReboot(deps, node, signal);
     effects.push(...effectsOf(store.view(), node, prediction));
   }
   if (request.plan) return { maintenance: Maintenance.create({ steps, reboot: {} }), effects };

@@ -6,7 +6,6 @@ import { type RebootDeps, startReboot } from "../../../manager/maintenance/reboo
 import { type Leader, current } from "../../../manager/maintenance/run.ts";
 import type { MemberView } from "../../../manager/membership/group-log.ts";
 import { managerMembers } from "../../../manager/membership/member-info.ts";
-import { predict } from "../../../manager/readiness/whatif/predict.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { HOST_SHUTDOWN } from "../../../proto/model/task/status.ts";
 import { HostReport, HostReport_Progress, StartRebootRequest } from "../../../proto/gen/maintenance.ts";
@@ -129,15 +128,16 @@ export class RebootCluster extends EpochCluster {
   }
 
   #deps(): RebootDeps {
-    const inputs = whatIfDeps(this, { members: () => managerMembers(this.#members()), routerIds: () => this.routers });
+    const whatIf = whatIfDeps(this, { members: () => managerMembers(this.#members()), routerIds: () => this.routers });
     return {
       store: this.store,
       random: this.#random,
       leaderId: this.managers[0] ?? "",
-      predict: async ({ id }) => ({
-        ...(await predict(inputs, [id], signal, { isShutdown: true }).finally(this.afterPrediction)),
-        workloads: Workloads.create(this.workloads),
-      }),
+      whatIf,
+      workloadsOf: async () => {
+        this.afterPrediction();
+        return Workloads.create(this.workloads);
+      },
     };
   }
 }
