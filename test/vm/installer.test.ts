@@ -2,7 +2,7 @@
 // and scripts, but a shell script stands in for the daemon. The tests of a format build on each other in order.
 
 import assert from "node:assert/strict";
-import { copyFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterEach, before, describe, test } from "node:test";
 import { buildSync } from "esbuild";
@@ -50,17 +50,16 @@ function standIn(programs: string, revision: number): void {
   writeFile(join(programs, "filler"), `${revision}`.repeat(10_000_000));
 }
 
-const { machines } = await bootMachines("debian-12-packages", 1, (dir) => {
+const { machines } = await bootMachines("debian-12-packages", 1, async ([only], dir) => {
   for (const format of FORMATS)
     for (const revision of [1, 2]) buildPackage(dir, { format, revision, patch: (tree) => standIn(tree, revision) });
-  copyFileSync(standInRpm(dirname(dir), RPM_BASE), join(dir, "base.rpm"));
-  copyFileSync(process.execPath, join(dir, "node"));
   const entryPoints = [join(ROOT, "deploy/daemon/maintenance/installer.ts")];
   buildSync({ entryPoints, bundle: true, platform: "node", format: "esm", outfile: join(dir, "installer.mjs") });
+  await only?.editDisk(`cp ${dir}/[12].* ${dir}/installer.mjs root; cp ${standInRpm(dir, RPM_BASE)} root/base.rpm
+    cp ${process.execPath} root/node; mkdir -p var/lib/tsswarm etc/rpm
+    echo '%_dbpath /var/lib/rpm' > etc/rpm/macros; touch etc/cloud/cloud-init.disabled`);
 });
 const machine = machines[0] ?? assert.fail();
-await machine.must(`set -e; mount /dev/vdb /mnt; cp /mnt/*.* /mnt/node /root; mkdir -p /var/lib/tsswarm /etc/rpm
-  echo '%_dbpath /var/lib/rpm' > /etc/rpm/macros; touch /etc/cloud/cloud-init.disabled`);
 
 /** The command that prints the result of a call of the installer. */
 const call = (format: Format, method: string): string =>

@@ -67,10 +67,10 @@ export async function writePackages(
 }
 
 /** Creates a disk with the packages in `folder`. */
-export async function programDisk(folder: string, fill: (dir: string) => unknown = writePackages): Promise<string> {
+export async function programDisk(folder: string, recipe: Recipe): Promise<string> {
   const tree = join(folder, "program");
   const disk = join(folder, "program.disk");
-  await fill(tree);
+  await writePackages(tree, recipe);
   await must(["mke2fs", "-q", "-t", "ext4", "-d", tree, disk, "256M"]);
   rmSync(tree, { recursive: true, force: true });
   return disk;

@@ -31,7 +31,8 @@ export interface MachineOptions {
   readonly number: number;
   readonly wire: Wire;
   readonly system: System;
-  readonly program: string;
+  /** A second disk. */
+  readonly program: string | undefined;
   /** Holds the VM's disk, console log and socket. */
   readonly folder: string;
 }
@@ -212,7 +213,8 @@ export class Machine {
       ...["cryptomgr.notests", "modprobe.blacklist=kvm_amd,powernow_k8,acpi_cpufreq,ata_piix,ata_generic"],
     ];
     // Both machines share the program's disk, so writes to it are discarded.
-    const disks = [diskOf(options), `${program},snapshot=on`].flatMap((file, index) => [
+    const shared = program === undefined ? [] : [`${program},snapshot=on`];
+    const disks = [diskOf(options), ...shared].flatMap((file, index) => [
       ...["-drive", `file=${file},if=none,id=d${index},format=raw,cache=unsafe`],
       ...["-device", `virtio-blk-pci,drive=d${index}`],
     ]);

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterEach } from "node:test";
 import { haproxyBundle } from "../../../deploy/packaging/haproxy/bundle.ts";
 import { hostTarget } from "../../../deploy/packaging/target.ts";
@@ -52,19 +52,15 @@ interface Options {
 /** Call it at the top of a test file. The machines have revision 1, and the last one runs the database. */
 export async function bootCluster({ system = "debian-12", formats, volumeOptions = "" }: Options) {
   const distinct = [...new Set(formats)];
-  let prepared = "";
-  const fill = async (dir: string): Promise<void> => {
-    prepared = dirname(dir);
-    mkdirSync(dir);
-    for (const format of distinct) buildPackage(prepared, { format, revision: 1, patch: patchWith(SLIM) });
-    await writeImages(prepared);
-  };
-  // On the host, this takes seconds instead of ten minutes.
-  const customize = (machine: Machine, index: number): Promise<void> =>
-    machine.editDisk(`cp ${process.execPath} opt/node; cp --archive ${haproxyBundle(hostTarget().architecture)} opt/haproxy
-      install -d -m 700 var/lib/tsswarm; cp --archive ${prepared}/images var/lib/tsswarm
-      cp ${prepared}/1.${formats[index]} root; chroot . sh -ec '${INSTALL[formats[index] ?? "deb"]}'`);
-  const { folder, machines, net } = await bootMachines(system, formats.length, fill, customize);
+  const { folder, machines, net } = await bootMachines(system, formats.length, async (machines, dir) => {
+    for (const format of distinct) buildPackage(dir, { format, revision: 1, patch: patchWith(SLIM) });
+    await writeImages(dir);
+    for (const [index, format] of formats.entries())
+      await machines[index]?.editDisk(`cp ${process.execPath} opt/node
+        cp --archive ${haproxyBundle(hostTarget().architecture)} opt/haproxy
+        install -d -m 700 var/lib/tsswarm; cp --archive ${dir}/images var/lib/tsswarm
+        cp ${dir}/1.${format} root; chroot . sh -ec '${INSTALL[format]}'`);
+  });
   const [manager = assert.fail(), last = manager] = machines;
   const rows = new Rows(net);
   afterEach(async (t) => {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after } from "node:test";
 import { onInterrupt } from "../../support/interrupt.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
-import { programDisk, systemDisk, writePackages } from "./disks.ts";
+import { programDisk, systemDisk } from "./disks.ts";
 import { Machine, PATIENCE_MS } from "./machine.ts";
 import { Wire } from "./network.ts";
 import { RECIPES, type SystemName } from "./systems.ts";
@@ -27,14 +27,13 @@ export interface Pair {
 }
 
 /**
- * Call it at the top of a test file. The machines run Debian, without tsswarm. `fill` writes their second disk, and
- * `customize` can change each one before it boots.
+ * Call it at the top of a test file. The machines run Debian, without tsswarm. Their second disk has the packages, unless
+ * `prepare` writes to their own disks before they boot, which takes seconds instead of minutes.
  */
 export async function bootMachines(
   name: SystemName,
   count: number,
-  fill = (dir: string): unknown => writePackages(dir, RECIPES[name]),
-  customize?: (machine: Machine, index: number) => Promise<void>,
+  prepare?: (machines: readonly Machine[], folder: string) => Promise<void>,
 ): Promise<{ folder: string; net: Wire; machines: Machine[] }> {
   const folder = mkdtempSync(join(tmpdir(), "tsswarm-vm-"));
   const opened: { close(): Promise<void> }[] = [];
@@ -43,10 +42,12 @@ export async function bootMachines(
     rmSync(folder, { recursive: true, force: true });
   };
   after(close);
+  // No hook runs if the file's setup throws.
+  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
   onInterrupt(close);
 
   const system = await systemDisk(name);
-  const program = await programDisk(folder, fill);
+  const program = prepare === undefined ? await programDisk(folder, RECIPES[name]) : undefined;
   const net = await Wire.open(count);
   opened.push(net);
   const machines: Machine[] = [];
@@ -54,8 +55,8 @@ export async function bootMachines(
     const machine = await Machine.create({ number, wire: net, system, program, folder });
     machines.push(machine);
     opened.push(machine);
-    await customize?.(machine, number - 1);
   }
+  await prepare?.(machines, folder);
   await Promise.all(machines.map((machine) => machine.powerOn()));
   return { folder, net, machines };
 }
