@@ -1,10 +1,12 @@
 // The only manager, which no other node can help, loses power in each phase of an upgrade while PostgreSQL writes.
 
 import assert from "node:assert/strict";
+import { dirname } from "node:path";
 import { test } from "node:test";
 import { SLIM, bootCluster } from "./support/maintenance.ts";
 
 const UNPACKS = "compgen -G '/usr/lib/tsswarm/dist/*.dpkg-new'";
+const HOOK = "/etc/dpkg/dpkg.cfg.d/wait";
 const WENT_BACK = /was rolled back: node n1: /;
 
 const cluster = await bootCluster({ formats: ["deb"] });
@@ -15,8 +17,8 @@ async function start(flags: string): Promise<void> {
   assert.match(await cluster.run(`system upgrade -d --no-backup --force --timeout 10m ${next} ${flags}`), /exit 0$/);
 }
 
-async function cutPowerWhen(condition: string): Promise<void> {
-  await manager.must(`until ${condition}; do sleep 0.5; done`);
+async function cutPowerWhen(condition: string, first = ":"): Promise<void> {
+  await manager.must(`${first}; until ${condition}; do sleep 0.5; done`);
   await manager.powerCycle();
 }
 
@@ -31,10 +33,13 @@ test("it continues after a cut while preparing, and goes back after one while in
 });
 
 test("it goes back after a cut while verifying, and another during the rollback", async () => {
+  // The rollback starts at boot, and would unpack the package before the machine accepts commands.
+  const wait = `while [ -L /var/lib/tsswarm/installer/verdict ] && [ -e ${HOOK} ]; do sleep 1; done`;
+  await manager.must(`echo 'pre-invoke=${wait}' > ${HOOK}; sync -f ${HOOK}`);
   await rows.during(manager, async () => {
     await start("--monitor 5m");
     await cutPowerWhen("test -e /var/lib/tsswarm/installer/installed");
-    await cutPowerWhen(UNPACKS);
+    await cutPowerWhen(UNPACKS, `rm ${HOOK}; sync ${dirname(HOOK)}`);
     await cluster.untilStatus(WENT_BACK);
   });
   await cluster.assertSettledAt(1);
