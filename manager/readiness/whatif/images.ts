@@ -12,16 +12,14 @@ import { type Outage, runningTasks } from "./outage.ts";
 
 export type Images = Pick<ImageLocations, "mayBeOnlyLocal" | "nodesStoring">;
 
-export function lostImages(
-  images: Images,
-  container: ContainerSpec,
-  failedIds: readonly string[],
-): readonly ServiceImage[] {
-  return imagesOf(container).filter((image) => {
-    if (!images.mayBeOnlyLocal(image)) return false;
-    const holders = images.nodesStoring(imageDigestOf(image) ?? "").filter((node) => !isDown(node));
-    return holders.length > 0 && holders.every(({ id }) => failedIds.includes(id));
-  });
+export function hasImages(images: Images, container: ContainerSpec, failedIds: readonly string[]): boolean {
+  return !imagesOf(container).some((image) => isLost(images, image, failedIds));
+}
+
+function isLost(images: Images, image: ServiceImage, failedIds: readonly string[]): boolean {
+  if (!images.mayBeOnlyLocal(image)) return false;
+  const holders = images.nodesStoring(imageDigestOf(image) ?? "");
+  return holders.length > 0 && holders.every((node) => isDown(node) || failedIds.includes(node.id));
 }
 
 export function imageImpacts(
@@ -29,7 +27,10 @@ export function imageImpacts(
   { id, spec }: NormalizedService,
   images: Images,
 ): readonly Impact[] {
-  return lostImages(images, spec.task.container, failedIds).map((image) => {
+  const lost = imagesOf(spec.task.container).filter(
+    (image) => isLost(images, image, failedIds) && !isLost(images, image, []),
+  );
+  return lost.map((image) => {
     const isNeeded = runningTasks(before, id).length > 0 || scheduleOf(spec) !== undefined;
     return Impact.create({
       kind: "image",

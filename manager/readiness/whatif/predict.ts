@@ -17,7 +17,7 @@ import { simulateOutage } from "../../leader/dry-run-outage.ts";
 import { type DryRunOptions, copyState } from "../../leader/dry-run.ts";
 import { Tables } from "../../store/tables.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { type Images, imageImpacts, lostImages } from "./images.ts";
+import { type Images, hasImages, imageImpacts } from "./images.ts";
 import { type Measured, measure, memoryImpacts } from "./memory.ts";
 import { relayImpact, routerImpact } from "./network.ts";
 import { type Outage, nodeNames } from "./outage.ts";
@@ -39,7 +39,7 @@ export interface WhatIfDeps extends DryRunOptions {
 /** What all scenarios of a request share. */
 interface Present extends Pick<Outage, "before" | "baseline" | "now"> {
   readonly measured: Measured;
-  readonly isSound: (task: NormalizedTask) => boolean;
+  readonly canStart: (task: NormalizedTask, failedIds: readonly string[]) => boolean;
 }
 
 interface Manner {
@@ -87,8 +87,14 @@ async function observe(deps: WhatIfDeps, signal: AbortSignal): Promise<Present> 
   const joining = tables.reads.nodes.all().filter((node) => !hasRegistered(node));
   const before = withNodes({ ...tables.reads, version: 0 }, new Map(joining.map(({ id }) => [id, undefined])));
   const isSound = soundVersions(before);
-  const baseline = await simulateOutage({ ...deps, view: before, startAtMs: now }, isSound, signal);
-  return { before, baseline, now, measured, isSound };
+  const canStart: Present["canStart"] = (task, failedIds) =>
+    isSound(task) && hasImages(deps.images, task.spec.container, failedIds);
+  const baseline = await simulateOutage(
+    { ...deps, view: before, startAtMs: now },
+    (task) => canStart(task, []),
+    signal,
+  );
+  return { before, baseline, now, measured, canStart };
 }
 
 /** After an election, a node that has not reconnected may already be dead, so it cannot count as a survivor. */
@@ -107,7 +113,7 @@ async function untilNodesAreKnown({ clock, view }: WhatIfDeps, signal: AbortSign
 }
 
 /** A version of a service that has failed, and runs nowhere, is not expected to start. */
-function soundVersions(view: ReadTx): Present["isSound"] {
+function soundVersions(view: ReadTx): (task: NormalizedTask) => boolean {
   const versionOf = ({ serviceId, specVersion }: NormalizedTask): string => `${serviceId} ${specVersion}`;
   const failed = new Set(
     view.tasks
@@ -124,7 +130,7 @@ async function scenarioOf(
   input: Present & Selection & Manner,
   signal: AbortSignal,
 ): Promise<Scenario> {
-  const { before, baseline, isSound, name, nodeIds, now } = input;
+  const { before, baseline, name, nodeIds, now } = input;
   const quorum = quorumImpact(deps.members(), nodeIds);
   const keepsQuorum = quorum?.outcome !== Impact_Outcome.LOST;
   const hasQuorum = keepsQuorum || input.isShutdown === true;
@@ -135,8 +141,7 @@ async function scenarioOf(
     before,
     new Map(failed.map((node) => [node.id, { ...node, status: { ...node.status, ...down } }])),
   );
-  const canStart = (task: NormalizedTask): boolean =>
-    isSound(task) && lostImages(deps.images, task.spec.container, failedIds).length === 0;
+  const canStart = (task: NormalizedTask): boolean => input.canStart(task, failedIds);
   const after = hasQuorum ? await simulateOutage({ ...deps, view: cut, startAtMs: now }, canStart, signal) : cut;
   const outage = { now, failedIds, hasQuorum, before, baseline, cut, after };
   const impacts = [

@@ -233,6 +233,16 @@ test("a task does not start without its image", async () => {
   await check(cluster, "ab", [/^lost service web 1>0>0/, /^lost image db:1/], { images });
 });
 
+test("a service whose image is already lost does not depend on another node", async () => {
+  const cluster = new VolumeCluster();
+  cluster.start("web", [], { constraints: ["node.id!=c"] });
+  const images = { mayBeOnlyLocal: () => true, nodesStoring: () => [cluster.view.nodes.get("a") ?? assert.fail()] };
+  cluster.lose("a");
+  while (cluster.run());
+  assert.equal(cluster.wanted("web")[0]?.nodeId, "b");
+  await check(cluster, "b", [], { images });
+});
+
 test("without a replica, the last backup remains", async () => {
   const cluster = new VolumeCluster();
   cluster.start("db", [local("data")]);
