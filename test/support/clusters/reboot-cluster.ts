@@ -134,9 +134,9 @@ export class RebootCluster extends EpochCluster {
       random: this.#random,
       leaderId: this.managers[0] ?? "",
       whatIf,
-      workloadsOf: async () => {
+      workloadsOf: () => {
         this.afterPrediction();
-        return Workloads.create(this.workloads);
+        return Promise.resolve(Workloads.create(this.workloads));
       },
     };
   }
