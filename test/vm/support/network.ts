@@ -1,20 +1,18 @@
 // The network between the VMs: an isolated network namespace with a bridge and one tap device per VM. The host's end
 // acts as an ordinary client.
 
-import { existsSync, readdirSync } from "node:fs";
 import { type Ran, type RunOptions, runProgram } from "../../cluster/support/program.ts";
+import { RUN_NAME, staleEntries } from "./run-name.ts";
 
 const NAMESPACES = "/run/netns";
-/** The name includes the PID of the process that created it. */
-const OURS = /^tsvm-(\d+)$/;
 
 export class Wire {
   /** The host's address on this network. */
   readonly address = "10.99.0.1";
-  readonly #name = `tsvm-${process.pid}`;
+  readonly #name = RUN_NAME;
 
   static async open(machines: number): Promise<Wire> {
-    await removeStale();
+    for (const stale of staleEntries(NAMESPACES)) await runProgram(["ip", "netns", "del", stale]);
     const wire = new Wire();
     const taps = Array.from({ length: machines }, (_, index) => tapOf(index + 1));
     await wire.#must(
@@ -50,13 +48,4 @@ export class Wire {
 
 export function tapOf(machine: number): string {
   return `tap${machine}`;
-}
-
-/** Removes the namespaces of killed runs, whose VMs died with them. */
-async function removeStale(): Promise<void> {
-  if (!existsSync(NAMESPACES)) return;
-  for (const name of readdirSync(NAMESPACES)) {
-    const pid = OURS.exec(name)?.[1];
-    if (pid !== undefined && !existsSync(`/proc/${pid}`)) await runProgram(["ip", "netns", "del", name]);
-  }
 }

@@ -1,7 +1,7 @@
 // The virtual machines of one test file, usually two, and the network between them. They are removed when the file ends.
 
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
@@ -10,6 +10,7 @@ import { eventually } from "../../cluster/support/timeouts.ts";
 import { programDisk, systemDisk } from "./disks.ts";
 import { Machine, PATIENCE_MS } from "./machine.ts";
 import { Wire } from "./network.ts";
+import { RUN_NAME, staleEntries } from "./run-name.ts";
 import { RECIPES, type SystemName } from "./systems.ts";
 
 export const INSTALL = "/root/tsswarm-*/install.sh";
@@ -35,15 +36,15 @@ export async function bootMachines(
   count: number,
   prepare?: (machines: readonly Machine[], folder: string) => Promise<void>,
 ): Promise<{ folder: string; net: Wire; machines: Machine[] }> {
-  const folder = mkdtempSync(join(tmpdir(), "tsswarm-vm-"));
+  for (const stale of staleEntries(tmpdir())) rmSync(join(tmpdir(), stale), { recursive: true, force: true });
+  const folder = join(tmpdir(), RUN_NAME);
+  mkdirSync(folder, { mode: 0o700 });
   const opened: { close(): Promise<void> }[] = [];
   const close = async (): Promise<void> => {
     for (const each of opened.splice(0).reverse()) await each.close();
     rmSync(folder, { recursive: true, force: true });
   };
   after(close);
-  // No hook runs if the file's setup throws.
-  process.once("exit", () => rmSync(folder, { recursive: true, force: true }));
   onInterrupt(close);
 
   const system = await systemDisk(name);
