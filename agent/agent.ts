@@ -82,6 +82,8 @@ export interface AgentOptions {
   readonly volumes?: VolumeFollower;
   /** Runs the volume jobs that the leader assigns. */
   readonly volumeJobs?: VolumeJobFollower;
+  /** Arms and disarms the leases of this node's volumes. */
+  readonly volumeLeases?: Pick<VolumeFollower, "run">;
   readonly reportHost?: ReportHost | undefined;
   /** Serves this node's resource usage. */
   readonly stats?: ServeStats;
@@ -370,6 +372,7 @@ export class Agent {
             images,
             volumes: this.#options.volumes,
             volumeJobs: this.#options.volumeJobs,
+            volumeLeases: this.#options.volumeLeases,
             reportHost: this.#options.reportHost,
             logins: this.#options.logins,
             onRedis: this.#options.onRedis,

@@ -23,7 +23,7 @@ export async function findContainer(deps: ContainerDeps, id: string, signal: Abo
   const record = read === "damaged" ? undefined : read;
   const made = record?.made ?? false;
   const health = await readHealth(dir);
-  const adopted = await runtime.adopt({ id, dir, runDir, cgroupParent }, signal);
+  const adopted = await runtime.adopt({ id, dir, runDir, cgroupParent: record?.fence ?? cgroupParent }, signal);
   switch (adopted.kind) {
     case "created":
     case "running":

@@ -67,8 +67,12 @@ export async function createContainer(options: CreateContainerOptions, signal: A
     hasOnlyLoopback: reservation.namespace === "none",
   });
   const held = await withVolumes(options.request, { image, volumes: deps.volumes }, signal);
+  const hasOwnCgroup = held.options.cgroupParent !== "";
+  const fence = await deps.leases?.admit({ mounts: spec.mounts, hasOwnCgroup }, signal);
+  if (fence !== undefined) await note({ fence });
   const mounts = withLayers(await withDockerPaths(held.spec.mounts, deps), { dir, image });
-  const request = { ...held, spec: { ...held.spec, mounts } };
+  const cgroupParent = fence ?? held.options.cgroupParent;
+  const request = { ...held, options: { ...held.options, cgroupParent }, spec: { ...held.spec, mounts } };
   const runtimeSpec = await prepareContainer({ ...options, request }, reservation);
   // A standalone container got the node's default when it was created.
   const sizeBytes = parseStorageOptions(

@@ -5,6 +5,7 @@ import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Strict } from "../../proto/model/strict.ts";
 import type { ReportProgress } from "../../proto/model/task/status.ts";
+import type { VolumeLeases } from "../volume/lease/leases.ts";
 import type { LocalVolumes } from "../volume/local.ts";
 import type { RequestedImage } from "../image/provide.ts";
 import type { NetworkAttachRequest, NetworkRequest, Reservation } from "../network/request.ts";
@@ -25,6 +26,8 @@ export interface ContainerDeps {
   readonly images: ContainerImages;
   readonly network: ContainerNetwork;
   readonly volumes: ContainerVolumes;
+  /** Needed only for volumes with automatic failover. */
+  readonly leases?: Pick<VolumeLeases, "admit" | "release">;
   readonly logs: Pick<ContainerLogs, "prepare" | "pathOf" | "dirOf" | "ended" | "remove" | "allowJson">;
   /** What binds of Docker's directories get. Defaults to the directories next to `dir`. */
   readonly dockerPaths?: DockerPaths | undefined;

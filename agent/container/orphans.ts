@@ -8,6 +8,7 @@ import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText, hasErrno } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import { FENCE_PREFIX } from "../volume/lease/leases.ts";
 
 const CONTAINER_ID = /^[0-9a-f]{64}$/;
 /** How long to wait for one container's processes to exit. */
@@ -26,8 +27,9 @@ export async function killOrphans(options: OrphansOptions, signal: AbortSignal):
   const { cgroupParent, clock, dirs, logger } = options;
   const cgroups = openCgroups();
   for (const id of cgroups.children(cgroupParent)) {
-    if (!CONTAINER_ID.test(id) || dirs.some((dir) => existsSync(join(dir, id)))) continue;
     const path = `${cgroupParent}/${id}`;
+    if (id.startsWith(FENCE_PREFIX)) await killOrphans({ ...options, cgroupParent: path }, signal);
+    if (!CONTAINER_ID.test(id) || dirs.some((dir) => existsSync(join(dir, id)))) continue;
     const pids = cgroups.find(path)?.procs() ?? [];
     const dir = pids.map(dirOf).find((found) => found !== undefined);
     if (dir !== undefined && existsSync(dir)) {

@@ -20,6 +20,8 @@ export interface ContainerRecord {
   readonly mountedImageIds?: readonly string[] | undefined;
   /** The range of its user namespace, if it has one. */
   readonly idMap?: IdMap | undefined;
+  /** The cgroup parent through which a volume's guard can freeze it. */
+  readonly fence?: string;
   /** The signal number for a graceful stop. */
   readonly stopSignal: number;
   /** In CIDR notation. */

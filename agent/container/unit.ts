@@ -252,12 +252,13 @@ export class ContainerUnit {
    * released. Idempotent.
    */
   async #releaseResources(): Promise<void> {
-    const { clock, network, volumes } = this.#options.deps;
+    const { clock, leases, network, volumes } = this.#options.deps;
     const existing = this.#existing;
     const container = "container" in existing ? existing.container : undefined;
     // Uses its own deadline, so that cleanup finishes even while the agent is stopping.
     await withDeadline({ clock, ms: CLEANUP_TIMEOUT_MS, what: "cleaning up a container" }, async (signal) => {
       if (container !== undefined) await abortable(container.remove(signal), signal);
+      if (this.#record?.fence !== undefined) await leases?.release(this.#record.fence, signal);
       this.#options.deps.logs.ended(this.id);
       await network.detach(this.id, signal);
       await volumes.release(this.id, signal);

@@ -6,6 +6,7 @@ import { invalid } from "../../proto/base/errors.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { IMAGE_VOLUMES_MAX, uncoveredPaths } from "../../proto/model/image/volumes.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
+import { storedOptions } from "../../proto/model/volume/sized.ts";
 import { ANONYMOUS_LABEL } from "../volume/record.ts";
 import { type VolumeUse, anonymousVolumeName } from "../volume/request.ts";
 import type { ContainerImage, ContainerVolumes } from "./deps.ts";
@@ -73,9 +74,10 @@ function useOf(mount: Mount, { layers, seeds }: ContainerImage): VolumeUse {
   return {
     name,
     target,
+    readOnly: mount.readOnly,
     driver,
     labels,
-    options,
+    options: isPlugin(driver) ? options : storedOptions(options),
     subpath: mount.volumeSubpath,
     stack: mount.volumeStack,
     createsSubpath: mount.volumeCreateSubpath,

@@ -84,6 +84,7 @@ export function createContainers(options: SubsystemOptions, resources: Resources
     defaultStorageOptions: options.defaultStorageOptions,
     images: resources.imageProvider,
     volumes,
+    leases: resources.volumeLeases,
     logs,
     userns,
     runDir: join(runDir, "s"),

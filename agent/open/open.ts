@@ -13,6 +13,7 @@ import type { Strict } from "../../proto/model/strict.ts";
 import { parseStorageOptions } from "../../proto/parse/storage-options.ts";
 import { isImageMount } from "../container/image-mounts.ts";
 import { testCommandRunner } from "../engine/test-command.ts";
+import { refuseConnections } from "../network/refuse-connections.ts";
 import { RedisSink } from "../redis/sink.ts";
 import { CacheRecords } from "../builder/cache/records.ts";
 import { openBuilder } from "../builder/open.ts";
@@ -81,6 +82,12 @@ export async function openAgentComponents(
   });
   const volumeParts: VolumeComponents = createVolumes(options, events, {
     containers: () => engine.list(),
+    setRefusing: async ({ id, pid }, refuses) => {
+      // Any other namespace may have programs that still run.
+      if (refuses && networks.clusterNetworks.taskNetworkState(id)?.namespace !== "own") return false;
+      await refuseConnections(networks.bridge.worker, pid, refuses);
+      return true;
+    },
     fetchSeed: async (seed, until) =>
       (await imageParts.imageProvider.provide(seedImageOf(seed), () => undefined, until)).layers,
     removeImages: (images, until) => imageParts.images.removeBuilt(images, until),
@@ -103,6 +110,7 @@ export async function openAgentComponents(
   await records.open();
   await images.open(signal);
   await volumes.open();
+  await volumeParts.volumeLeases.open();
   await localNetworks.open(signal);
   await networks.bridge.firewalld.start(signal);
   await logs.recover([join(stateDir, "containers"), join(stateDir, "engine")]);

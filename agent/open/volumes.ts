@@ -5,6 +5,7 @@ import type { Repositories } from "../../proto/model/volume/repository.ts";
 import type { EventBus } from "../engine/events.ts";
 import { jobHandlers } from "../volume/jobs/handlers.ts";
 import { VolumeJobs } from "../volume/jobs/jobs.ts";
+import { type LeasesOptions, VolumeLeases } from "../volume/lease/leases.ts";
 import { LocalVolumes } from "../volume/local.ts";
 import { VolumePlugins } from "../volume/plugins/plugins.ts";
 import { VolumeReporter } from "../volume/reporter.ts";
@@ -17,13 +18,15 @@ export interface VolumeComponents {
   readonly volumes: LocalVolumes;
   readonly volumeReporter: VolumeReporter;
   readonly volumeJobs: VolumeJobs;
+  readonly volumeLeases: VolumeLeases;
   readonly volumePlugins: VolumePlugins;
 }
 
 type ContainerAccess = Pick<
   Parameters<typeof jobHandlers>[0],
   "containers" | "fetchSeed" | "removeImages" | "runTestCommand"
->;
+> &
+  Pick<LeasesOptions, "setRefusing">;
 
 export function createVolumes(options: SubsystemOptions, events: EventBus, access: ContainerAccess): VolumeComponents {
   const { clock, isMember, random, runDir, signal, stateDir } = options;
@@ -48,10 +51,12 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
   });
   const { environment } = options.registries;
   const { repositories, restic } = lazyRestic({ dir: join(stateDir, "restic"), environment, clock, random });
-  const jobDeps = { ...access, volumes, restic, stateDir, runDir, clock, random, logger };
+  const leases = new VolumeLeases({ ...options, setRefusing: access.setRefusing, volumes, logger });
+  const jobDeps = { ...access, volumes, leases, restic, stateDir, runDir, clock, random, logger };
   return {
     repositories,
     volumes,
+    volumeLeases: leases,
     volumePlugins: plugins,
     volumeReporter: new VolumeReporter({ volumes, clock, logger }),
     volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging }),

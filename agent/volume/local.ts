@@ -25,6 +25,7 @@ import {
   type VolumeUse,
   anonymous,
   anonymousVolumeName,
+  checkNoFailover,
   checkSameDriver,
   checkStack,
   mayBeOnPlugin,
@@ -125,6 +126,7 @@ export class LocalVolumes {
 
   /** Returns the volume, and creates it if it does not exist. Throws InvalidArgument for an invalid request. */
   async create(request: VolumeRequest, signal: AbortSignal): Promise<Volume> {
+    checkNoFailover(request);
     const ownName = Buffer.from(this.#options.random.bytes(32)).toString("hex");
     const named = request.name === "" ? anonymous(request, ownName) : request;
     await this.#withLock(named.name, () => this.#ensure(named, "", signal), signal);
@@ -154,6 +156,11 @@ export class LocalVolumes {
       await this.#removeVolume(volume, signal);
     };
     await this.#withLock(name, remove, signal);
+  }
+
+  /** The containers that can write to the volume, or are about to. */
+  writersOf(name: string): readonly VolumeUser[] {
+    return this.#users.of(name).filter(({ hasEnded, written }) => !hasEnded && written?.includes(name) !== false);
   }
 
   hasStandaloneUser(name: string): boolean {
@@ -239,7 +246,8 @@ export class LocalVolumes {
       const record = this.#catalog.get(name)?.record;
       if (record !== undefined && stack !== undefined) checkStack(record, stack);
     }
-    await this.#users.put({ containerId, task, volumes, hasEnded: false });
+    const written = named.flatMap(({ name, readOnly }) => (readOnly === true ? [] : name));
+    await this.#users.put({ containerId, task, volumes, written, hasEnded: false });
     for (const name of required) await this.#withLock(name, () => this.#require(name), signal);
     for (const name of volumes) await this.#passGate(name, signal);
     const dirs = [];

@@ -1,11 +1,12 @@
 // What callers request of a node's volumes, and the checks of an existing volume against a request.
 
 import type { ImageDirectory } from "../../native/index.ts";
-import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError } from "../../proto/base/errors.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
 import type { MountedImage } from "../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
-import { hasOnlySizedOptions } from "../../proto/model/volume/sized.ts";
+import { isPlugin } from "../../proto/model/volume/drivers.ts";
+import { FAILOVER_OPTION, hasOnlySizedOptions } from "../../proto/model/volume/sized.ts";
 import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
 import { ANONYMOUS_LABEL, type VolumeRecord } from "./record.ts";
 
@@ -28,6 +29,7 @@ export interface VolumeSeed extends MountedImage {
 export interface VolumeUse extends VolumeRequest {
   /** The path in the container. */
   readonly target: string;
+  readonly readOnly?: boolean;
   /** The directory in the volume that is mounted. Empty or absent for all of it. */
   readonly subpath?: string;
   readonly createsSubpath?: boolean | undefined;
@@ -63,6 +65,12 @@ export function checkSameDriver({ driver = VOLUME_DRIVER, name }: VolumeRecord, 
   throw preconditionError(
     `volume ${name} already exists on this node with driver ${driver}, not ${requested}: use another name, or remove it with "tsswarm volume rm ${name}"`,
   );
+}
+
+/** For a volume or a standalone container, where the option would have no effect. */
+export function checkNoFailover({ driver, options }: Pick<VolumeRequest, "driver" | "options">): void {
+  if (isPlugin(driver) || !(FAILOVER_OPTION in options)) return;
+  throw invalid(`only a service can fail over: set ${FAILOVER_OPTION} in its --mount or in a stack file instead`);
 }
 
 /** Whether the request leaves the storage open. A stack's own volume without a driver is local. */

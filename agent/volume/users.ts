@@ -14,6 +14,8 @@ export interface VolumeUser {
   readonly task: string;
   /** Volume names. */
   readonly volumes: readonly string[];
+  /** Those that it can write to. Absent means all. */
+  readonly written?: readonly string[];
   readonly hasEnded: boolean;
 }
 

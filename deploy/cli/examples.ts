@@ -41,6 +41,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Move a volume and its tasks", "tsswarm volume move data w2"],
   ],
   "volume backups": [["Show whether the scheduled backups work", "tsswarm volume backups --schedules"]],
+  "volume unfence": [["Resume a frozen database whose standby is off", "tsswarm volume unfence data --force"]],
   "volume snapshots": [["Find the data that a failover left behind", "tsswarm volume snapshots data"]],
   "volume restore": [
     ["Restore a lost volume from its newest backup", "tsswarm volume restore data"],

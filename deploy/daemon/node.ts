@@ -306,6 +306,7 @@ export class SwarmNode {
       if (this.#membership === undefined && !existsSync(this.#nodeDir))
         throw preconditionError("This node is not part of a swarm", because("not-in-cluster"));
       if (!force) checkUnforcedLeave(this.#locked === undefined ? manager : "locked");
+      await this.#options.components.volumeLeases.disarmAll("the home is leaving the cluster");
       const parts = { agent: this.#agent, manager, close: () => this.close() };
       const warnings = await leaveCluster(this.#options, parts, this.#stopping);
       // A node that failed to start has no agent to stop its tasks.

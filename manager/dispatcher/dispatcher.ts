@@ -27,6 +27,7 @@ import { checkReport } from "../routing/check-report.ts";
 import { FallbackRouters } from "../routing/fallback-routers.ts";
 import type { StoreCommit } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { armLease, disarmLease } from "../volumes/failover/leases.ts";
 import { lostHomes } from "../volumes/remedies/lost-homes.ts";
 import { AssignmentSet } from "./assignment-set.ts";
 import { detachContainer } from "./network/attachments.ts";
@@ -138,6 +139,12 @@ export class Dispatcher {
         reportVolumes(store, request, () => this.#sessions.current(caller, request.sessionId).nodeId),
       neededVolumes: ({ names }, { caller }) =>
         Promise.try(() => neededVolumes(store.view(), this.#sessions.node(nodeOf(caller).nodeId), names)),
+      armVolumeLease: async (request, { caller }) => {
+        await store.update((tx) => armLease(tx, this.#sessions.current(caller, request.sessionId).nodeId, request));
+        return {};
+      },
+      disarmVolumeLease: (request, { caller }) =>
+        store.update((tx) => disarmLease(tx, this.#sessions.current(caller, request.sessionId).nodeId, request)),
       reportVolumeJobs: async ({ reports, sessionId }, { caller }) => {
         await this.#writer.write(jobReports(this.#sessions.current(caller, sessionId).nodeId, reports));
         return {};

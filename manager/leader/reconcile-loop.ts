@@ -48,6 +48,7 @@ import type { Store } from "../store/store.ts";
 import { EpochPass } from "../volumes/epochs/epoch-pass.ts";
 import { BackupPass } from "../volumes/backups/backup-pass.ts";
 import { VolumeRestorePass } from "../volumes/backups/restore-pass.ts";
+import { FailoverPass } from "../volumes/failover/pass.ts";
 import { HomePass } from "../volumes/home-pass.ts";
 import { NeedsPass } from "../volumes/placement/needs-pass.ts";
 import { ReplicaPass } from "../volumes/replicas/replica-pass.ts";
@@ -86,6 +87,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new HomePass(),
     new NeedsPass(),
     new ReplicaPass(newTaskId),
+    new FailoverPass(newTaskId),
     new BackupPass(newTaskId),
     // After the backups, so that a test waits for one that is due at the same time.
     new RestoreTestPass(newTaskId),

@@ -15,6 +15,7 @@ import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { awaitsPorts } from "../../proto/model/routes/closed-ports.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { awaitsShutdownMove } from "../volumes/failover/shutdown.ts";
 import { staysForReboot } from "../volumes/reboot-hold.ts";
 import { hasStaticAddress } from "./new-task.ts";
 import { slotOf } from "./slots.ts";
@@ -37,6 +38,7 @@ export function canMoveBeforeShutdown(task: NormalizedTask, service: NormalizedS
 /** Whether the node should delay stopping its tasks, because one is moving and its successor can still start. */
 export function hasMovingTasks(tx: ReadTx, node: NormalizedNode): boolean {
   if (!node.description.shuttingDown) return false;
+  if (awaitsShutdownMove(tx, node)) return true;
   return tx.tasks.byNode(node.id).some((task) => {
     const service = tx.services.get(task.serviceId);
     if (service === undefined || service.pendingDelete || !movesBeforeShutdown(tx, task, service)) return false;

@@ -42,6 +42,8 @@ export const ACCESS: AccessTable = {
     reportVolumes: NODES,
     neededVolumes: NODES,
     reportVolumeJobs: NODES,
+    armVolumeLease: NODES,
+    disarmVolumeLease: NODES,
     reportHost: NODES,
     leave: NODES,
   },

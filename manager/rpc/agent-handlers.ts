@@ -48,6 +48,9 @@ export function dispatcherHandlers({ leadership, managers }: AgentHandlersOption
     neededVolumes: (request, context) => Promise.try(() => leader(context).handlers.neededVolumes(request, context)),
     reportVolumeJobs: (request, context) =>
       Promise.try(() => leader(context).handlers.reportVolumeJobs(request, context)),
+    armVolumeLease: (request, context) => Promise.try(() => leader(context).handlers.armVolumeLease(request, context)),
+    disarmVolumeLease: (request, context) =>
+      Promise.try(() => leader(context).handlers.disarmVolumeLease(request, context)),
     reportHost: (request, context) => Promise.try(() => leader(context).handlers.reportHost(request, context)),
     leave: (request, context) => Promise.try(() => leader(context).handlers.leave(request, context)),
   };

@@ -12,13 +12,17 @@ import { withStoppedMaintenance, withoutPendingOrder } from "../maintenance/aban
 import type { LogStorage } from "../replication/replicated-log-storage.ts";
 import { loggedChanges } from "../replication/storage/logged-changes.ts";
 import { Store } from "../store/store.ts";
+import { isLease } from "../volumes/failover/leases.ts";
 
 /** For a restored backup, before it becomes the new cluster's log. */
 export async function suspendRestoredUsers(draft: Store): Promise<void> {
   for (const user of suspendedUsers(draft)) await draft.update((tx) => tx.users.update(user));
 }
 
-/** For a forced new cluster: the entries that suspend users, revoke tokens and withdraw orders in a stopped log. */
+/**
+ * For a forced new cluster: the entries that suspend users, revoke tokens and withdraw orders in a stopped log. They also
+ * end the volumes' leases, because the log may lack that one was disarmed, or that its standby took over.
+ */
 export async function revocationEntries(storage: LogStorage, atMs: UnixMs): Promise<readonly StoreChanges[]> {
   const store = new Store({ now: () => atMs });
   const snapshot = await storage.loadSnapshot();
@@ -34,11 +38,17 @@ export async function revocationEntries(storage: LogStorage, atMs: UnixMs): Prom
     .view()
     .joinTokens.all()
     .flatMap((token) => (token.revokedBy === "" ? [revoked(token, "a forced new cluster")] : []));
+  const leases = store.view().volumeJobs.all().filter(isLease);
+  const standbys = new Set(leases.map(({ nodeId }) => nodeId));
   const nodes = store
     .view()
     .nodes.all()
-    .filter(({ certificate, hostOrder }) => certificate !== undefined || hostOrder !== undefined)
-    .map((node) => ({ ...withoutPendingOrder(node), certificate: undefined }));
+    .filter(({ certificate, hostOrder, id }) => (certificate ?? hostOrder) !== undefined || standbys.has(id))
+    .map((node) => ({
+      ...withoutPendingOrder(node),
+      certificate: undefined,
+      volumesUnreported: node.volumesUnreported || standbys.has(node.id),
+    }));
   const clusters = withStoppedMaintenance(store.view(), "a new cluster was forced", atMs);
   const objects: readonly StoreChange["object"][] = [
     ...suspendedUsers(store).map((user) => ({ $case: "user", value: touched(user) }) as const),
@@ -47,7 +57,11 @@ export async function revocationEntries(storage: LogStorage, atMs: UnixMs): Prom
     ...nodes.map((node) => ({ $case: "node", value: touched(node) }) as const),
   ];
   const { needsLevel } = store;
-  return objects.map((object) => ({ changes: [{ action: StoreChange_Action.UPDATE, object }], atMs, needsLevel }));
+  const changes: readonly StoreChange[] = [
+    ...objects.map((object) => ({ action: StoreChange_Action.UPDATE, object })),
+    ...leases.map((value) => ({ action: StoreChange_Action.REMOVE, object: { $case: "volumeJob", value } }) as const),
+  ];
+  return changes.map((change) => ({ changes: [change], atMs, needsLevel }));
 }
 
 /** Users whom an admin suspended stay as they are, so that confirming the others does not resume them. */

@@ -6,6 +6,7 @@ import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { SwarmError, isSwarmError, notFound, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import { execCgroupDir } from "../cgroup/exec.ts";
+import { isFenced } from "../cgroup/fence.ts";
 import type { Cgroup } from "../cgroup/types.ts";
 import type { ThawControl } from "../cgroup/types.ts";
 import type { CgroupUsage, ControlReader } from "../cgroup/usage.ts";
@@ -32,6 +33,13 @@ export interface ShimContainerOptions {
 const RECONNECTS_MAX = 5;
 const REPLY_TIMEOUT_MS = 10_000;
 const SHUTDOWN_MS = 15_000;
+
+export function checkUnfenced(container: Pick<Container, "id" | "isFenced">): void {
+  if (!container.isFenced()) return;
+  throw preconditionError(
+    `container ${container.id} is frozen, because the lease of its volume has expired: reconnect this node to the managers, or see "tsswarm volume unfence --help"`,
+  );
+}
 
 export class ShimContainer implements Container {
   readonly id: string;
@@ -84,6 +92,10 @@ export class ShimContainer implements Container {
     return this.#options.cgroup?.isFrozen() ?? false;
   }
 
+  isFenced(): boolean {
+    return this.#options.cgroup !== undefined && isFenced(this.#options.cgroup);
+  }
+
   pauseCount(): number {
     return this.#pauseCount;
   }
@@ -97,6 +109,7 @@ export class ShimContainer implements Container {
   }
 
   async exec(options: ExecOptions, signal: AbortSignal): Promise<ExecSession> {
+    checkUnfenced(this);
     if (this.isPaused()) {
       throw preconditionError(`container ${this.id} is paused; unpause it before running commands in it`);
     }

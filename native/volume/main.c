@@ -16,8 +16,8 @@
  *     See tree.h.
  *   project-check ..., project-limit ..., qgroup-enable ..., qgroup-limit ..., qgroup-sweep ...
  *     See project-quota.h and qgroup.h.
- *   confine ..., thaw ...
- *     See confine.h and thaw.h.
+ *   confine ..., guard ..., thaw ...
+ *     See confine.h, guard.h and thaw.h.
  * These commands print errors on stderr instead:
  *   measure ..., scan ..., prune ...
  *     See manifest.h.
@@ -42,6 +42,7 @@
 #include "../common/util.h"
 #include "confine.h"
 #include "fill.h"
+#include "guard.h"
 #include "manifest.h"
 #include "project-quota.h"
 #include "qgroup.h"
@@ -163,6 +164,8 @@ int main(int argc, char **argv) {
     struct rlimit files;
     struct error err;
     prctl(PR_SET_NAME, "tsswarm-volume");
+    if (argc == 3 && strcmp(argv[1], "guard") == 0)
+        return guard(argv[2]);
     /* Exit with the daemon. The next daemon cleans up any partial work. */
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     umask(0);
@@ -187,6 +190,6 @@ int main(int argc, char **argv) {
         return result < 0;
     }
     fprintf(stderr, "usage: tsswarm-volume fill|fill-subpath|mkdir|mount|unmount|subvolume|copy|remove|"
-                    "project-*|qgroup-*|confine|thaw|measure|scan|prune|sync ...\n");
+                    "project-*|qgroup-*|confine|guard|thaw|measure|scan|prune|sync ...\n");
     return 2;
 }

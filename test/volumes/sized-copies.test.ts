@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 import { replicateHandler } from "../../agent/volume/btrfs/jobs.ts";
+import { LeaseGrantor } from "../../agent/volume/lease/grantor.ts";
 import { spaceOf } from "../../agent/volume/btrfs/image.ts";
 import type { JobHandler } from "../../agent/volume/types.ts";
 import { type Clock, systemClock } from "../../proto/base/clock.ts";
@@ -297,7 +298,10 @@ test("the job reports failures, recovers, and grows the replica with the home", 
   const work = { $case: "replicate", value: { lineage: LINEAGE, epoch: 2, intervalMs: 10_000 } } as const;
   const sized = await home.volumes.sized();
   const run = testJobRun({ volume: NAME, work }, { peer: replicateHandler(sized), signal: stop.signal });
-  const ended = assert.rejects(replicateHandler(await replica.volumes.sized()).run(run), { name: "AbortError" });
+  const target = await replica.volumes.sized();
+  const ended = assert.rejects(replicateHandler(target, new LeaseGrantor(target.deps.clock)).run(run), {
+    name: "AbortError",
+  });
   try {
     await until(() => run.reported.some(({ error = "" }) => error.includes("has epoch 1, not 2")));
     await home.activate(2);

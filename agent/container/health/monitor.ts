@@ -58,17 +58,21 @@ export class HealthMonitor {
   }
 
   /** Checks until `signal` aborts, then rejects. As in Docker, a paused container is not checked. Only one run may be active. */
-  async run(container: Pick<Container, "exec" | "isPaused" | "pauseCount">, signal: AbortSignal): Promise<never> {
+  async run(
+    container: Pick<Container, "exec" | "isFenced" | "isPaused" | "pauseCount">,
+    signal: AbortSignal,
+  ): Promise<never> {
     const { check, clock, onChange } = this.#options;
+    const isFrozen = (): boolean => container.isPaused() || container.isFenced();
     for (;;) {
       await clock.sleep(this.#firstDelayFactor * untilNextMs(this.#state, check, this.#sinceStartMs()), signal);
       this.#firstDelayFactor = 1;
-      if (container.isPaused()) continue;
+      if (isFrozen()) continue;
       const sinceStartMs = this.#sinceStartMs();
       const pauseCount = container.pauseCount();
       const result = await runHealthCheck({ container, check, clock }, signal);
       // A pause that has already ended may have used up the check's time.
-      if (container.isPaused() || (result.exitCode !== 0 && container.pauseCount() !== pauseCount)) continue;
+      if (isFrozen() || (result.exitCode !== 0 && container.pauseCount() !== pauseCount)) continue;
       const state = afterCheck(this.#state, check, { ok: result.exitCode === 0, sinceStartMs });
       const isNew = state.health !== this.#state.health;
       if (isNew && state.health === ContainerStatus_Health.UNHEALTHY) await clock.sleep(EXIT_GRACE_MS, signal);

@@ -1,7 +1,7 @@
 // Operations common to task and standalone containers: signals, pause, attach, exec, wait and events. The owner reports
 // when the container starts, exits and is removed.
 
-import { type Container, type LogLineRecord, readLogs } from "../../../native/index.ts";
+import { type Container, type LogLineRecord, checkUnfenced, readLogs } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { invalid, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { signalNumber } from "../../../proto/base/signals.ts";
@@ -198,6 +198,7 @@ export class LiveContainer {
   }
 
   async unpause(): Promise<void> {
+    if (this.#running !== undefined) checkUnfenced(this.#running);
     if (!this.#isPaused) throw preconditionError(`Container ${this.#view().id} is not paused`);
     await this.thaw();
     this.publish("unpause");

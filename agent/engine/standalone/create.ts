@@ -19,6 +19,7 @@ import { specMounts } from "../../container/spec/mounts.ts";
 import { checkUserNamespace } from "../../container/userns/conflicts.ts";
 import { idMapFor } from "../../container/userns/node.ts";
 import { namedMounts, withVolumes } from "../../container/volumes.ts";
+import { checkNoFailover } from "../../volume/request.ts";
 import { checkConfig, peerOf, normalizeConfig, withImage } from "../config.ts";
 import { checkName } from "../container-index.ts";
 import { type EngineDeps, longId } from "../deps.ts";
@@ -43,6 +44,7 @@ export async function createStandalone(
     );
   const image = await deps.image(request.config.container?.image ?? "");
   const own = withMappedBinds(normalizeConfig(request.config).container);
+  for (const { volumeDriver: driver, volumeOptions: options } of own) checkNoFailover({ driver, options });
   const mounts = await withImageIds(deps, withMountsFrom(deps, own, request.volumesFrom ?? []));
   const id = longId(random);
   const requested: Stored = {

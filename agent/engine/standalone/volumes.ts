@@ -36,7 +36,8 @@ export function retainVolumes(
   { hasEnded }: { readonly hasEnded: boolean },
 ): void {
   const names = volumeMounts(stored).map(({ source }) => source);
-  if (names.length > 0) volumes.keep({ containerId: stored.id, task: stored.id, volumes: names, hasEnded });
+  const written = volumeMounts(stored).flatMap(({ readOnly, source }) => (readOnly ? [] : source));
+  if (names.length > 0) volumes.keep({ containerId: stored.id, task: stored.id, volumes: names, written, hasEnded });
 }
 
 /** With `remove`, anonymous volumes are deleted unless another container uses them. */

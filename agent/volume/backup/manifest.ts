@@ -5,7 +5,7 @@ import { type SwarmError, preconditionError } from "../../../proto/base/errors.t
 import { isStringRecord } from "../../../proto/base/json.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { SIZED_OPTIONS, sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { SIZED_OPTIONS, sizedOptions, storedOptions } from "../../../proto/model/volume/sized.ts";
 import type { VolumeTemplate } from "../types.ts";
 
 type Strings = Readonly<Record<string, string>>;
@@ -46,7 +46,7 @@ export function restoredVolume(
 }
 
 function onlySized(options: Strings): Strings {
-  return Object.fromEntries(Object.entries(options).filter(([key]) => SIZED_OPTIONS.includes(key)));
+  return Object.fromEntries(Object.entries(storedOptions(options)).filter(([key]) => SIZED_OPTIONS.includes(key)));
 }
 
 function objectIn(text: string): Readonly<Record<string, unknown>> {

@@ -9,6 +9,7 @@ import type { ReplicateWork } from "../../../proto/gen/volume-jobs.ts";
 import { sizeOption } from "../../../proto/model/volume/sized.ts";
 import { kindOf } from "../backends.ts";
 import { checkMountable, isSpare } from "../copy-rules.ts";
+import type { LeaseGrantor } from "../lease/grantor.ts";
 import type { JobHandler, JobRun, LockedVolume } from "../types.ts";
 import { growVolume } from "./growth.ts";
 import { pullCopy, pullReplica } from "./pull.ts";
@@ -36,12 +37,12 @@ export function copyHandler(sized: SizedVolumes): JobHandler {
   };
 }
 
-export function replicateHandler(sized: SizedVolumes): JobHandler {
+export function replicateHandler(sized: SizedVolumes, grantor: LeaseGrantor): JobHandler {
   return {
     run: (run) => {
       const { work } = run.job;
       assert(work?.$case === "replicate", "the job is a replication");
-      return replicate(sized, run, work.value);
+      return replicate(sized, grantor, run, work.value);
     },
     serve: (job, pipe, signal) => serve(sized, job, pipe, signal),
   };
@@ -70,7 +71,7 @@ export function resizeHandler(sized: SizedVolumes): JobHandler {
 }
 
 /** Runs until the job is removed. */
-async function replicate(sized: SizedVolumes, run: JobRun, work: ReplicateWork): Promise<never> {
+async function replicate(sized: SizedVolumes, grantor: LeaseGrantor, run: JobRun, work: ReplicateWork): Promise<never> {
   const { clock, logger, random } = sized.deps;
   const { job, signal } = run;
   const delay = new Backoff({ firstMs: RETRY_FIRST_MS, maxMs: Math.min(RETRY_MAX_MS, work.intervalMs), random });
@@ -83,9 +84,9 @@ async function replicate(sized: SizedVolumes, run: JobRun, work: ReplicateWork):
   const progress: JobRun["progress"] = (done) => (done.totalBytes === 0 ? undefined : run.progress(done));
   const round = async (): Promise<void> => {
     const startMs = clock.monotonicMs();
-    await pullReplica(sized, { ...run, progress }, work);
+    await grantor.transfer(job.volume, work.epoch, () => pullReplica(sized, { ...run, progress }, work));
     run.progress({ error: "", doneBytes: 0, totalBytes: 0 });
-    await clock.sleep(Math.max(REST_MS_MIN, startMs + work.intervalMs - clock.monotonicMs()), signal);
+    await grantor.rest(job.volume, Math.max(REST_MS_MIN, startMs + work.intervalMs - clock.monotonicMs()), signal);
   };
   for (;;) await retry({ clock, signal, delay, onRetry }, round);
 }

@@ -6,10 +6,8 @@ import { kindOf } from "../backends.ts";
 import { copyOf } from "../record.ts";
 import type { LockedVolume, StoredVolume } from "../types.ts";
 import type { SizedVolumes } from "./sized-volumes.ts";
-import type { Snapshot } from "./snapshots.ts";
+import { idOf } from "./snapshots.ts";
 import { dataIn } from "./subvolumes.ts";
-
-const ID_LENGTH = 12;
 
 export function listVolumeSnapshots(
   sized: SizedVolumes,
@@ -55,8 +53,4 @@ function find(sized: SizedVolumes, name: string): StoredVolume {
   const volume = sized.deps.copies.find(name);
   if (kindOf(volume.record) === "sized") return volume;
   throw preconditionError(`volume ${name} has no snapshots: only volumes with the option size do`);
-}
-
-function idOf({ uuid }: Snapshot): string {
-  return uuid.replaceAll("-", "").slice(0, ID_LENGTH);
 }

@@ -17,6 +17,7 @@ import { IMAGE, createImage, imageBytes, isMountPoint, poolOf, spaceOf } from ".
 import { createLive, deleteLive, keepLive, promote, snapshotLive } from "./live.ts";
 import { Pool, type PoolDeps } from "./pool.ts";
 import { Sender } from "./sender.ts";
+import { idOf } from "./snapshots.ts";
 import { dataIn } from "./subvolumes.ts";
 
 export interface SizedDeps extends PoolDeps {
@@ -24,6 +25,7 @@ export interface SizedDeps extends PoolDeps {
   readonly staging: VolumeStaging;
 }
 
+const KEPT_REPORTED_MAX = 8;
 const NEW = "new";
 const REPLICATED = "replicated";
 
@@ -108,10 +110,17 @@ export class SizedVolumes implements VolumeBackend {
   async describe({ path, record }: StoredVolume): Promise<Partial<VolumeDisk>> {
     const { replicatedAtMs = 0, state } = copyOf(record);
     const nearlyFull = !isSpare(record) && (await this.#pools.get(path)?.isNearlyFull()) === true;
+    // The pool may not be mounted, and one broken volume must not fail the node's whole report.
+    const snapshots = await this.#pools
+      .get(path)
+      ?.snapshots()
+      .catch(() => undefined);
+    const kept = snapshots?.filter(({ kind }) => kind === "kept").slice(-KEPT_REPORTED_MAX);
     return {
       ...optionsOf(record),
       replicatedAtMs: state === "replica" ? replicatedAtMs : 0,
       ...(nearlyFull && { nearlyFull }),
+      ...(kept && { kept: { ids: Object.fromEntries(kept.map((each) => [each.epoch, idOf(each)])) } }),
     };
   }
 

@@ -22,6 +22,7 @@ export interface Snapshot extends SnapshotInfo {
   readonly dir: string;
 }
 
+const ID_LENGTH = 12;
 const NAME = /^(\d+)\.(kept|received|sent)\.(\d+)\.(\d+)\.([0-9a-f-]{36})$/;
 
 export function snapshotIn(parent: string, sequence: number, info: SnapshotInfo): Snapshot {
@@ -38,4 +39,9 @@ export async function listSnapshots(parent: string): Promise<readonly Snapshot[]
     return [snapshotIn(parent, Number(sequence), info)];
   });
   return found.sort((a, b) => a.sequence - b.sequence);
+}
+
+/** The ID that users see. */
+export function idOf({ uuid }: Snapshot): string {
+  return uuid.replaceAll("-", "").slice(0, ID_LENGTH);
 }

@@ -6,7 +6,9 @@ import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { type SwarmError, invalid, unavailable } from "../../../proto/base/errors.ts";
 import { isStringRecord } from "../../../proto/base/json.ts";
+import type { Grant } from "../../../proto/model/volume/lease.ts";
 import { CAPACITY_BYTES_MAX, sizedOptions } from "../../../proto/model/volume/sized.ts";
+import type { Renewal } from "../lease/types.ts";
 import { ANONYMOUS_LABEL } from "../record.ts";
 import { UUID } from "./subvolumes.ts";
 
@@ -54,7 +56,7 @@ export class Wire {
     pipe.on("error", () => undefined);
   }
 
-  send(message: Hello | Offer | Plan, signal: AbortSignal): Promise<void> {
+  send(message: Hello | Offer | Plan | Renewal | Partial<Grant>, signal: AbortSignal): Promise<void> {
     return this.write(Buffer.from(`${JSON.stringify(message)}\n`), signal);
   }
 
@@ -71,7 +73,7 @@ export class Wire {
   }
 
   async hello(signal: AbortSignal): Promise<Hello> {
-    const { isReplicated, labels, lineage, options, usedBytes } = await this.#message(signal);
+    const { isReplicated, labels, lineage, options, usedBytes } = await this.message(signal);
     if (!isStringRecord(labels) || !isStringRecord(options) || sizedOptions(options) === undefined) throw malformed();
     if (typeof lineage !== "string" || typeof usedBytes !== "number") throw malformed();
     if (usedBytes < 0 || usedBytes > CAPACITY_BYTES_MAX) throw malformed();
@@ -81,19 +83,20 @@ export class Wire {
   }
 
   async offer(signal: AbortSignal): Promise<Offer> {
-    const { newest, uuids } = await this.#message(signal);
+    const { newest, uuids } = await this.message(signal);
     if (!Array.isArray(uuids) || uuids.length > OFFER_MAX || !uuids.every(isUuid)) throw malformed();
     if (newest !== "" && !isUuid(newest)) throw malformed();
     return { uuids, newest };
   }
 
   async plan(signal: AbortSignal): Promise<Plan> {
-    const { isIncremental, uuid } = await this.#message(signal);
+    const { isIncremental, uuid } = await this.message(signal);
     if (!isUuid(uuid)) throw malformed();
     return { uuid, isIncremental: isIncremental === true };
   }
 
-  async #message(signal: AbortSignal): Promise<Readonly<Record<string, unknown>>> {
+  /** Reads the next line, which the caller must validate. */
+  async message(signal: AbortSignal): Promise<Readonly<Record<string, unknown>>> {
     const pieces: Buffer[] = [];
     for (let bytes = 0; bytes <= MESSAGE_BYTES_MAX;) {
       const piece = await this.read(signal);

@@ -6,6 +6,7 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import type { VolumeLeases } from "../lease/leases.ts";
 import type { LocalVolumes } from "../local.ts";
 import type { Writer } from "../rsync/freeze.ts";
 import type { Restic } from "../restic/restic.ts";
@@ -15,6 +16,7 @@ import type { RemoveImages } from "../remove-job.ts";
 
 export interface JobDeps {
   readonly volumes: LocalVolumes;
+  readonly leases: VolumeLeases;
   readonly containers: () => readonly Writer[];
   readonly restic: () => Promise<Restic>;
   readonly runTestCommand: RunTestCommand;
@@ -36,13 +38,17 @@ const LOADERS: { readonly [K in JobKind]?: (deps: JobDeps) => Promise<JobHandler
   replace: async (deps) => (await import("../seed.ts")).replaceHandler(deps),
   restoreTest: async (deps) => (await import("../backup/restore-test.ts")).restoreTestHandler(deps),
   copy: async (deps) => (await import("../rsync/copy-job.ts")).createCopyHandler(deps),
-  activate: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).activate,
-  retire: async ({ volumes }) => (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies).retire,
+  activate: async ({ leases, volumes }) =>
+    (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies, leases.grantor).activate,
+  retire: async ({ leases, volumes }) =>
+    (await import("../epoch-jobs.ts")).createEpochHandlers(volumes.copies, leases.grantor).retire,
   reserve: async ({ volumes }) => (await import("../reserve-job.ts")).reserveHandler(volumes),
   remove: async (deps) => (await import("../remove-job.ts")).removeHandler(deps),
   removeImages: async (deps) => (await import("../remove-job.ts")).removeImagesHandler(deps.removeImages),
   sizedCopy: async ({ volumes }) => (await import("../btrfs/jobs.ts")).copyHandler(await volumes.sized()),
-  replicate: async ({ volumes }) => (await import("../btrfs/jobs.ts")).replicateHandler(await volumes.sized()),
+  replicate: async ({ leases, volumes }) =>
+    (await import("../btrfs/jobs.ts")).replicateHandler(await volumes.sized(), leases.grantor),
+  lease: async ({ clock, leases }) => (await import("../lease/job.ts")).leaseHandler(leases, clock),
   resize: async ({ volumes }) => (await import("../btrfs/jobs.ts")).resizeHandler(await volumes.sized()),
 };
 

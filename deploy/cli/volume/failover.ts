@@ -1,4 +1,4 @@
-// `tsswarm volume failover`.
+// `tsswarm volume failover` and `tsswarm volume unfence`.
 
 import type { Command } from "commander";
 import { printDuration } from "../../../proto/base/units.ts";
@@ -20,6 +20,16 @@ export function addFailover(command: Command, context: Context): void {
     .option("--plan", "Show what would be promoted and lost, without changing anything")
     .option("-d, --detach", "Exit immediately instead of waiting for the tasks to run")
     .action((volume: string, options: Omit<FailoverRequest, "volume">) => failover(context, { ...options, volume }));
+
+  command
+    .command("unfence")
+    .description("Resume the frozen containers of a volume on this node, which has lost its standby and the managers")
+    .argument("<volume>")
+    .option("-f, --force", "Confirm that the standby is off, so that it cannot have taken over")
+    .action(async (name: string, { force = false }: { readonly force?: boolean }) => {
+      await (await context.local()).unfenceVolume({ name, force }, { signal: context.signal });
+      print(context, name);
+    });
 }
 
 async function failover(context: Context, request: FailoverRequest): Promise<void> {

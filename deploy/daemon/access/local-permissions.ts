@@ -44,5 +44,6 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   removeVolume: ["deploy", "volume rm", "volumes"],
   pruneVolumes: ["admin", "volume prune", "volumes"],
   listVolumeSnapshots: ["admin", "volume snapshots", "volumes"],
+  unfenceVolume: ["admin", "volume unfence", "volumes"],
   removeVolumeSnapshot: ["admin", "volume snapshots", "volumes"],
 };

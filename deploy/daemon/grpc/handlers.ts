@@ -50,7 +50,8 @@ export function localHandlers(
     kernelWarning,
     repositories,
     strict,
-  }: Pick<AgentComponents, "images" | "kernelWarning" | "repositories" | "strict">,
+    volumeLeases,
+  }: Pick<AgentComponents, "images" | "kernelWarning" | "repositories" | "strict" | "volumeLeases">,
   audit: AuditLog,
 ): Handlers<typeof LocalService> {
   const withKernelWarning = async <T>(response: Promise<T>): Promise<T> => {
@@ -62,6 +63,7 @@ export function localHandlers(
   return {
     ...node.imageHandlers,
     ...node.volumeHandlers,
+    unfenceVolume: (request) => Promise.try(() => volumeLeases.unfence(request)).then(() => ({})),
     ...recoveryHandlers(repositories, images),
     diskUsage: (_request, { signal }) => node.diskUsage(signal),
     version: () => Promise.resolve(versionResponse()),

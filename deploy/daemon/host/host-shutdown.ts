@@ -26,7 +26,10 @@ export async function shutDownNode(context: ShutdownContext, membership: Member 
   // Not tied to the caller: once traffic is withdrawn, the stop must finish even if the client disconnects.
   const { signal } = new AbortController();
   logger.info("the host is shutting down; stopping all containers");
-  await membership?.agent.prepareShutdown(signal);
+  await Promise.all([
+    components.volumeLeases.disarmAll("the home is shutting down"),
+    membership?.agent.prepareShutdown(signal),
+  ]);
   try {
     // A build step that exits with 0 on its stop signal must not be cached as a success.
     await components.endBuilds();

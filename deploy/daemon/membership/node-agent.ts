@@ -117,6 +117,7 @@ export class NodeAgent {
       },
       volumes: components.volumeReporter,
       volumeJobs: components.volumeJobs,
+      volumeLeases: components.volumeLeases.leader,
       reportHost: this.#host?.report,
       logins: components.logins,
       onRedis: (setting) => components.redis.use(setting),

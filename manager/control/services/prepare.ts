@@ -21,6 +21,7 @@ import { routeWarnings } from "../routes/sources.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { validateServiceSpec } from "../validate/service.ts";
+import { checkFailover } from "../validate/failover.ts";
 import { checkVolumeSizes } from "../validate/volume-sizes.ts";
 import { allowListWarnings } from "./allow-warnings.ts";
 import { autoscaleWarnings } from "./autoscale.ts";
@@ -72,6 +73,7 @@ export function checkAgainstCluster(
   checkSidecars(view, spec, before?.spec);
   checkHostSysctls(view, spec, before?.spec);
   checkVolumeSizes(view, spec, before);
+  checkFailover(view, spec, before?.spec);
 }
 
 /** Returns warnings about settings that are valid but may be unexpected. */

@@ -22,7 +22,7 @@ import { type Run, current, isStalled, progressOf, setMaintenance, setOrder, set
 import { isAway, servicesToRecover, whyBusy, whyNotRecovered, whyUnable } from "./conditions.ts";
 import { type Prediction, effectsOf } from "./effects.ts";
 import { type RebootDeps, openWindow } from "./start.ts";
-import { type Switch, replicaNodeIds, switchesOn } from "./switches.ts";
+import { type Switch, replicaNodeIds, switchesOn } from "../../volumes/moves/switches.ts";
 
 const RETURN_MINUTES = 15;
 /** A node is skipped after waiting this long for other work, for its switches, or for downtime to become avoidable. */

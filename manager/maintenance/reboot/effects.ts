@@ -15,7 +15,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { copyOn, isHome } from "../../volumes/copies.ts";
 import { servicesOf } from "../../volumes/moves/group.ts";
 import { mountedBy } from "../../../proto/model/volume/storage.ts";
-import { switchesOn } from "./switches.ts";
+import { switchesOn } from "../../volumes/moves/switches.ts";
 import { workloadEffects } from "./workloads.ts";
 
 export interface Prediction {

@@ -26,7 +26,7 @@ import { checkNoMaintenance } from "../busy.ts";
 import { setMaintenance } from "../run.ts";
 import { isAway, whyUnable } from "./conditions.ts";
 import { type PredictionDeps, effectsOf, predictReboot } from "./effects.ts";
-import { switchesOn } from "./switches.ts";
+import { switchesOn } from "../../volumes/moves/switches.ts";
 
 const MONITOR_MS = 60_000;
 const MONITOR_MAX_MS = 3_600_000;

@@ -6,11 +6,19 @@ import type { ManagerPolicyStatus, ManagerReplacement, ManagerVacancy } from "..
 import type * as Objects from "../../../proto/gen/objects.ts";
 import type { TunnelSupport } from "../../../proto/gen/tunnel.ts";
 import type { Deployment, DeploymentStep, StackExpiry } from "../../../proto/gen/stacks.ts";
-import type { VolumeActivation, VolumeCopy, VolumeDisk, VolumeRetirement } from "../../../proto/gen/volumes.ts";
+import type {
+  LostWrites,
+  VolumeActivation,
+  VolumeCopy,
+  VolumeDisk,
+  VolumeProtection,
+  VolumeRetirement,
+} from "../../../proto/gen/volumes.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { type Mask, maskOf, omitted } from "./mask.ts";
 import { clusterSpec, fileSpec, ipam, networkSpec, nodeSpec, platform, resources, serviceSpec } from "./specs.ts";
 import { progressText, reasonMask } from "./text.ts";
+import { withoutCause } from "../../../proto/model/users/hidden.ts";
 
 export const meta: Mask<Objects.Meta> = maskOf<Objects.Meta>()(["version", "createdAtMs", "updatedAtMs"], {});
 
@@ -151,9 +159,17 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
         "diverged",
         "nearlyFull",
       ],
+      { kept: omitted },
+    ),
+    activation: maskOf<VolumeActivation>()(["lineage", "epoch", "stagedId", "overwrite", "awaitsLease"], {}),
+    protection: maskOf<VolumeProtection>()(
+      ["maxLossMs", "standbyNodeId", "standbyHostname", "sinceMs", "lost", "failoverAtMs", "shuttingDown"],
+      { problem: withoutCause },
+    ),
+    lostWrites: maskOf<LostWrites>()(
+      ["fromMs", "toMs", "failedOverAtMs", "standbyHostname", "epoch", "snapshotId"],
       {},
     ),
-    activation: maskOf<VolumeActivation>()(["lineage", "epoch", "stagedId", "overwrite"], {}),
     retirement: maskOf<VolumeRetirement>()(["lineage", "epoch", "diverged"], {}),
   },
 );

@@ -35,7 +35,7 @@ export const volumeMove: Mask<VolumeMove> = maskOf<VolumeMove>()(
 );
 
 export const volumeJob: Mask<Jobs.VolumeJob> = maskOf<Jobs.VolumeJob>()(
-  ["id", "volume", "nodeId", "peerNodeId", "ownerId"],
+  ["id", "volume", "nodeId", "peerNodeId", "ownerId", "armed"],
   {
     meta,
     work: (work) => {

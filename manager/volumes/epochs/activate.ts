@@ -21,6 +21,8 @@ export interface ActivateOptions {
   /** The staged copy to install. The activate job names it from this transaction on. */
   readonly stagedId?: string;
   readonly overwrite?: boolean;
+  /** As in ActivateWork. */
+  readonly awaitsLease?: boolean | undefined;
   /** The lineage and epoch, if they follow from an earlier `plannedActivation`. */
   readonly assigned?: Pick<VolumeActivation, "epoch" | "lineage">;
   /** Copies that this one replaces, besides the homes of `services`: the source of a move that no service uses. */
@@ -58,7 +60,16 @@ export function activationWrites(
 function plan(
   tx: ReadTx,
   copy: NormalizedVolumeCopy,
-  { assigned, now, overwrite = false, replaces = [], services, stagedId = "", undoneEpoch }: ActivateOptions,
+  {
+    assigned,
+    awaitsLease,
+    now,
+    overwrite = false,
+    replaces = [],
+    services,
+    stagedId = "",
+    undoneEpoch,
+  }: ActivateOptions,
 ): { readonly activation: VolumeActivation; readonly copies: readonly NormalizedVolumeCopy[] } {
   const others = tx.volumes.byName(copy.name).filter(({ id }) => id !== copy.id);
   const previous = others.filter(
@@ -69,7 +80,7 @@ function plan(
   // The data decides the lineage: a staged copy continues what it replaces, and an existing one continues itself.
   const heirs = stagedId === "" ? [copy, ...previous] : [...(isRecoveryRestore(tx, stagedId) ? [] : previous), copy];
   const lineage = assigned?.lineage ?? heirs.map(lineageOf).find((each) => each !== "") ?? `${copy.nodeId}${epoch}`;
-  const activation = { lineage, epoch, stagedId, overwrite };
+  const activation = { lineage, epoch, stagedId, overwrite, ...(awaitsLease === true && { awaitsLease }) };
   const replaced = others.filter(
     (other) => previous.includes(other) || (lineageOf(other) === lineage && isCurrent(other)),
   );

@@ -107,7 +107,7 @@ export function moversOf(tx: ReadTx, { members }: MoveGroup, node: NormalizedNod
 }
 
 /** A node that has yet to report to a new leader is presumed to be up. */
-function presumedUp(node: NormalizedNode): NormalizedNode {
+export function presumedUp(node: NormalizedNode): NormalizedNode {
   const isSilent = node.status.state === NodeStatus_State.UNKNOWN;
   return isSilent ? { ...node, status: { ...node.status, state: NodeStatus_State.READY } } : node;
 }

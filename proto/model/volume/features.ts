@@ -208,7 +208,41 @@ export const DIRECTORY_VOLUMES: Feature = {
   onNodes: true,
 };
 
+const FAILOVER_MOUNTS: Feature = {
+  level: 4,
+  what: "the volume option failover-max-loss",
+  fields: [],
+  word: { list: "TaskSpec.container.mounts.volumeOptions.failover-max-loss", pattern: /^/ },
+  otherwise: "refuse",
+  onNodes: true,
+};
+
+const AUTOMATIC_FAILOVER: Feature = {
+  level: 4,
+  what: "automatic failover",
+  fields: [
+    "Volume.protection?",
+    "Volume.lostWrites?",
+    "Volume.activation.awaitsLease?",
+    "VolumeJob.armed?",
+    "VolumeJob.work.lease",
+    "VolumeJob.work.activate.awaitsLease?",
+  ],
+  otherwise: "refuse",
+};
+
+/** An older manager drops them, and the node reports them again. */
+const KEPT_SNAPSHOTS: Feature = {
+  level: 4,
+  what: "a volume's kept snapshots",
+  fields: ["Volume.disk.kept?"],
+  otherwise: "store",
+};
+
 export const VOLUME_FEATURES: readonly Feature[] = [
+  FAILOVER_MOUNTS,
+  AUTOMATIC_FAILOVER,
+  KEPT_SNAPSHOTS,
   DIRECTORY_VOLUMES,
   SINGLE_COPY,
   VOLUME_SUPPORT,

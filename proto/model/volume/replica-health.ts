@@ -65,10 +65,12 @@ export function desiredOptions(copy: VolumeCopy, services: readonly Service[]): 
   if (requested.length === 0 && capacityBytes === 0) return undefined;
   const own = { replicas: replicas || 1, replicaIntervalMs: replicaIntervalMs || REPLICA_INTERVAL_DEFAULT_MS };
   const sources = requested.length > 0 ? requested : [own];
+  const losses = requested.flatMap(({ maxLossMs }) => maxLossMs ?? []);
   return {
     capacityBytes: Math.max(capacityBytes, ...requested.map((each) => each.capacityBytes)),
     replicas: Math.max(...sources.map((each) => each.replicas)),
     replicaIntervalMs: Math.min(...sources.map((each) => each.replicaIntervalMs)),
+    ...(losses.length > 0 && { maxLossMs: Math.min(...losses) }),
   };
 }
 

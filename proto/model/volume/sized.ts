@@ -1,13 +1,16 @@
-// Parses the local driver's options `size`, `replicas` and `replica-interval`. A volume with a size is a btrfs file
-// system in a preallocated file.
+// Parses the local driver's options `size`, `replicas`, `replica-interval` and `failover-max-loss`. A volume with a size
+// is a btrfs file system in a preallocated file.
 
 import { type SwarmError, invalid, unlessInvalid } from "../../base/errors.ts";
 import { parseBytes, parseDuration, printBytes, printDuration } from "../../base/units.ts";
 import { type Mount, Mount_Type } from "../../gen/specs.ts";
+import { leastMaxLossMs } from "./lease.ts";
 
 type Options = Readonly<Record<string, string>>;
 
-export const SIZED_OPTIONS: readonly string[] = ["size", "replicas", "replica-interval"];
+/** It belongs to a service's mount. Volumes and backups do not store it, so older releases can still read them. */
+export const FAILOVER_OPTION = "failover-max-loss";
+export const SIZED_OPTIONS: readonly string[] = ["size", "replicas", "replica-interval", FAILOVER_OPTION];
 
 /** A little more than mkfs.btrfs needs. */
 export const CAPACITY_BYTES_MIN: number = 128 * 2 ** 20;
@@ -17,13 +20,16 @@ export const REPLICAS_MAX = 5;
 export const REPLICA_INTERVAL_DEFAULT_MS = 60_000;
 export const REPLICA_INTERVAL_MIN_MS = 10_000;
 export const REPLICA_INTERVAL_MAX_MS = 86_400_000;
+const MAX_LOSS_MAX_MS = 3 * REPLICA_INTERVAL_MAX_MS;
 
-/** The field names are those of VolumeDisk. */
+/** The names of the stored fields are those of VolumeDisk. */
 export interface SizedOptions {
   readonly capacityBytes: number;
   /** Includes the home, so 1 means that it is not replicated. */
   readonly replicas: number;
   readonly replicaIntervalMs: number;
+  /** Set if the volume fails over automatically. */
+  readonly maxLossMs?: number;
 }
 
 /** Returns undefined if none of the options is set. Throws InvalidArgument for invalid ones. */
@@ -36,15 +42,26 @@ export function sizedOptions(options: Options): SizedOptions | undefined {
     throw invalid(
       `option ${given} cannot be combined with ${JSON.stringify(other.slice(0, 80))}: a volume with a size accepts only ${SIZED_OPTIONS.join(", ")}; to limit a tmpfs, use o=size=SIZE`,
     );
-  const { size, replicas, "replica-interval": interval } = options;
+  const { size, replicas, "replica-interval": interval, [FAILOVER_OPTION]: maxLoss } = options;
   if (size === undefined) throw invalid(`option ${given} needs the option size, such as size=10G`);
   if (interval !== undefined && replicas === undefined)
     throw invalid("option replica-interval needs the option replicas, such as replicas=2");
-  return {
+  const stored = {
     capacityBytes: parseCapacity(size),
     replicas: replicas === undefined ? 1 : parseReplicas(replicas),
     replicaIntervalMs: interval === undefined ? REPLICA_INTERVAL_DEFAULT_MS : parseInterval(interval),
   };
+  return maxLoss === undefined ? stored : { ...stored, maxLossMs: parseMaxLoss(maxLoss, stored) };
+}
+
+/** The options of a service's mount that its volume is created with. */
+export function storedOptions({ [FAILOVER_OPTION]: _, ...stored }: Options): Options {
+  return stored;
+}
+
+/** Whether the mount requests automatic failover. */
+export function failsOver(mount: Mount): boolean {
+  return sizedOptionsOf(mount)?.maxLossMs !== undefined;
 }
 
 /** Like `sizedOptions`, for a mount that has been validated. A plugin's options mean something else. */
@@ -91,6 +108,18 @@ function parseInterval(text: string): number {
   if (ms >= REPLICA_INTERVAL_MIN_MS && ms <= REPLICA_INTERVAL_MAX_MS) return ms;
   const range = `from ${printDuration(REPLICA_INTERVAL_MIN_MS)} to ${printDuration(REPLICA_INTERVAL_MAX_MS)}`;
   throw invalidOption({ key: "replica-interval", text }, `a duration ${range}, such as 60s`);
+}
+
+function parseMaxLoss(text: string, { replicaIntervalMs, replicas }: SizedOptions): number {
+  if (replicas < 2) throw invalid(`option ${FAILOVER_OPTION} needs a replica to fail over to: add replicas=2`);
+  const ms = unlessInvalid(() => parseDuration(text)) ?? 0;
+  const leastMs = leastMaxLossMs(replicaIntervalMs);
+  if (ms >= leastMs && ms <= MAX_LOSS_MAX_MS) return Math.floor(ms);
+  const range = `from ${printDuration(leastMs)} to ${printDuration(MAX_LOSS_MAX_MS)}`;
+  throw invalidOption(
+    { key: FAILOVER_OPTION, text },
+    `a duration ${range}; the minimum is twice the replica-interval of ${printDuration(replicaIntervalMs)}, plus ${printDuration(leastMaxLossMs(0))}`,
+  );
 }
 
 function invalidOption({ key, text }: { readonly key: string; readonly text: string }, expected: string): SwarmError {

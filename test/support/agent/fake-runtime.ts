@@ -222,6 +222,7 @@ export class FakeTaskHost {
       },
       exec: ({ args }) => Promise.resolve(this.check === undefined ? session(args) : checkSession(this.check())),
       attach: () => Promise.resolve(session(["live"])),
+      isFenced: () => false,
       isPaused: () => this.isPaused,
       pauseCount: () => this.pauseCount,
       thawControl: () => ({ file: "/dev/null", text: "" }),

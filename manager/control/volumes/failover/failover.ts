@@ -16,14 +16,13 @@ import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../../store/tx.ts";
 import { claimantsOf } from "../../../volumes/admission.ts";
 import { hostOf, isHome } from "../../../volumes/copies.ts";
-import { activateCopy } from "../../../volumes/epochs/activate.ts";
 import { relativesOf } from "../../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../../volumes/epochs/busy.ts";
 import { whyWritersUnknown } from "../../../volumes/epochs/conflicts.ts";
 import { choices } from "../../../volumes/remedies/options.ts";
 import { adviceText } from "../../../volumes/remedies/remedies.ts";
 import { linkedHomes, withCompanions } from "../../../volumes/replicas/companions.ts";
-import { isReplicaJob } from "../../../volumes/replicas/jobs.ts";
+import { promote } from "../../../volumes/replicas/promote.ts";
 import { type Promotion, promotable, promotionsOn } from "../../../volumes/replicas/promotion.ts";
 import { findNode } from "../../nodes/nodes.ts";
 import { findSource, unconfirmedExit } from "./source.ts";
@@ -55,14 +54,7 @@ export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): Fai
     needsForce,
     warnings: warningsOf(tx, first, promotions),
   };
-  for (const { replica, source } of dryRun ? [] : promotions) {
-    for (const { id } of tx.volumeJobs.byOwner(source.id).filter(isReplicaJob)) tx.volumeJobs.remove(id);
-    activateCopy(tx, replica, {
-      services: servicesOf(source),
-      replaces: isReplica(source) ? [] : [source],
-      now: tx.atMs,
-    });
-  }
+  for (const promotion of dryRun ? [] : promotions) promote(tx, promotion, servicesOf(promotion.source));
   return response;
 }
 

@@ -1,13 +1,13 @@
-// Finds the volumes that can switch to a replica before their node reboots. A switch is an ordinary move.
+// Finds the volumes that can switch to a replica before their host shuts down. A switch is an ordinary move.
 
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/volume/replica-health.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { copyOn } from "../../volumes/copies.ts";
-import { type MoveGroup, desiredTasksOf } from "../../volumes/moves/group.ts";
-import { whyStuck } from "../../volumes/moves/source.ts";
-import { homeGroupsOn } from "../../volumes/moves/start.ts";
-import { whyUnfit } from "../../volumes/moves/target.ts";
+import { copyOn } from "../copies.ts";
+import { type MoveGroup, desiredTasksOf } from "./group.ts";
+import { whyStuck } from "./source.ts";
+import { homeGroupsOn } from "./start.ts";
+import { whyUnfit } from "./target.ts";
 
 export interface Switch {
   readonly group: MoveGroup;

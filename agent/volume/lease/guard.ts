@@ -1,0 +1,84 @@
+// Watches one volume's fence from the daemon: it restarts a guard process that was killed, and makes frozen containers
+// refuse connections, which the kernel would otherwise accept and leave hanging.
+
+import type { Fence } from "../../../native/index.ts";
+import { BoundedMap } from "../../../proto/base/bounded-map.ts";
+import type { Clock } from "../../../proto/base/clock.ts";
+import { errorText } from "../../../proto/base/errors.ts";
+import type { Logger } from "../../../proto/base/log.ts";
+import { retry } from "../../../proto/base/retry.ts";
+import type { Guard } from "./types.ts";
+
+const CHECK_MS = 500;
+const CONTAINERS_MAX = 256;
+
+/** Resolves with false if it does not apply to the container, or not yet. */
+export type SetRefusing = (
+  container: { readonly id: string; readonly pid: number },
+  refuses: boolean,
+) => Promise<boolean>;
+
+interface GuardDeps {
+  readonly volume: string;
+  readonly fence: Fence;
+  readonly setRefusing: SetRefusing;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class FenceGuard implements Guard {
+  readonly #deps: GuardDeps;
+  /** By container ID. One that is not listed may still be refusing for an earlier daemon. */
+  readonly #refusing = new BoundedMap<string, boolean>(CONTAINERS_MAX);
+  #stop = new AbortController();
+  #watched: Promise<unknown> = Promise.resolve();
+  #wasExpired = false;
+
+  constructor(deps: GuardDeps) {
+    this.#deps = deps;
+  }
+
+  setDeadline(bootMs: number): void {
+    this.#deps.fence.setDeadline(bootMs);
+  }
+
+  async start(): Promise<void> {
+    const { clock, fence, logger, volume } = this.#deps;
+    const { signal } = (this.#stop = new AbortController());
+    const onRetry = (error: unknown, attempt: number): void => {
+      if (attempt === 1) logger.error("failed to guard a volume; retrying", { volume, error: errorText(error) });
+    };
+    const watch = async (): Promise<never> => {
+      for (;;) {
+        await clock.sleep(CHECK_MS, signal);
+        await retry({ clock, signal, delay: CHECK_MS, onRetry }, async () => {
+          await fence.enforce();
+          await this.#follow(fence.isExpired);
+        });
+      }
+    };
+    // The watch rejects only when it is stopped.
+    await fence.enforce().finally(() => void (this.#watched = watch().catch(() => undefined)));
+  }
+
+  kill(): void {
+    this.#deps.fence.kill();
+  }
+
+  async lift(signal: AbortSignal): Promise<void> {
+    this.#stop.abort();
+    await this.#watched;
+    await this.#deps.fence.lift(signal);
+    await this.#follow(false);
+  }
+
+  async #follow(isExpired: boolean): Promise<void> {
+    const { fence, logger, setRefusing, volume } = this.#deps;
+    if (isExpired && !this.#wasExpired) logger.warn("a volume's lease has expired; its writers are frozen", { volume });
+    if (!isExpired && this.#wasExpired) logger.info("a volume's writers are no longer frozen", { volume });
+    this.#wasExpired = isExpired;
+    for (const { id, pid } of fence.members())
+      if (pid !== undefined && this.#refusing.get(id) !== isExpired && (await setRefusing({ id, pid }, isExpired)))
+        this.#refusing.set(id, isExpired);
+  }
+}
