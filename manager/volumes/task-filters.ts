@@ -4,6 +4,7 @@ import type { Obstacle } from "../../proto/model/volume/wait.ts";
 import { type Filter, type PlacementRequest, filtersFor } from "../placement/filters.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { failoverRoomFilter } from "./failover/room.ts";
 import { type VolumeFilter, volumeFilter } from "./filter.ts";
 import { followingFilters } from "./links/following.ts";
 
@@ -19,7 +20,7 @@ export interface TaskFilters {
 export function taskFilters(tx: ReadTx, book: LoadBook, request: PlacementRequest): TaskFilters {
   const { task } = request;
   const following = followingFilters(tx, task);
-  const general = [...filtersFor(request), ...following];
+  const general = [...filtersFor(request), ...following].concat(failoverRoomFilter(tx, task) ?? []);
   const ofVolumes = volumeFilter({ tx, book, task, filters: general });
   const obstacle = (): Obstacle | undefined =>
     following.flatMap((filter) => filter.obstacle() ?? [])[0] ?? ofVolumes?.obstacle();
