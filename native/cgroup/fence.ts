@@ -2,17 +2,18 @@
 // own cgroup does not undo that, and a container that is created meanwhile starts frozen. It uses the v2 freezer, also on
 // hybrid hosts, because SIGKILL then works without a thaw.
 
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Clock } from "../../proto/base/clock.ts";
 import { preconditionError } from "../../proto/base/errors.ts";
 import { defaultVolumePath } from "../binaries.ts";
 import { bootTimeMs } from "../boot-clock.ts";
 import { signalSupervisor, startSupervisor, supervisorPid } from "../supervisor.ts";
-import { readNumber, writeControl } from "./files.ts";
+import { readControl, readNumber, writeControl } from "./files.ts";
 import type { Cgroup, CgroupDriver } from "./types.ts";
 
 const FREEZE = "cgroup.freeze";
+const DEADLINE = "deadline";
 const POLL_MS = 20;
 
 export interface FenceOptions {
@@ -36,15 +37,14 @@ export async function removeEmptyFence(cgroups: CgroupDriver, path: string, sign
 export class Fence {
   readonly #options: FenceOptions;
   readonly #file: string;
-  #deadlineMs = 0;
 
   constructor(options: FenceOptions) {
     this.#options = options;
-    this.#file = join(options.dir, "deadline");
+    this.#file = join(options.dir, DEADLINE);
   }
 
   get isExpired(): boolean {
-    return bootTimeMs() >= this.#deadlineMs;
+    return !(bootTimeMs() < Number(readControl(this.#options.dir, DEADLINE)));
   }
 
   /** The containers inside it, with one process of each that has any. */
@@ -55,8 +55,7 @@ export class Fence {
 
   /** Takes over from an earlier daemon. Without a running guard, the deadline may be from an earlier boot. */
   adopt(): void {
-    const isGuarded = supervisorPid(this.#options.dir) !== undefined && existsSync(this.#file);
-    if (isGuarded) this.#deadlineMs = Number(readFileSync(this.#file, "utf8")) || 0;
+    if (supervisorPid(this.#options.dir) === undefined) rmSync(this.#file, { force: true });
   }
 
   /** Takes a reading of `bootTimeMs`. It is synchronous, because a busy disk can occupy every thread of the pool. */
@@ -64,7 +63,6 @@ export class Fence {
     mkdirSync(this.#options.dir, { recursive: true, mode: 0o700 });
     writeFileSync(`${this.#file}.tmp`, `${Math.floor(ms)}\n`);
     renameSync(`${this.#file}.tmp`, this.#file);
-    this.#deadlineMs = ms;
   }
 
   /** Starts the guard if it is not running, and stands in for one that is late. Calls must not overlap with `lift`. */
@@ -74,7 +72,7 @@ export class Fence {
     if (v2Dir === undefined) throw preconditionError("the host has no cgroup v2 hierarchy; boot it with cgroup v2");
     if (this.isExpired) writeControl(v2Dir, FREEZE, "1");
     if (signalSupervisor(dir, "retry")) return;
-    this.setDeadline(this.#deadlineMs);
+    mkdirSync(dir, { recursive: true, mode: 0o700 });
     await startSupervisor(dir, [defaultVolumePath(), "guard", join(v2Dir, FREEZE)]);
   }
 

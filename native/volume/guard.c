@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -33,6 +34,12 @@ static void set_state(const char *path, const char *state) {
         write_file(path, state, &ignored);
 }
 
+/* Nothing could renew or stop the guard any more. */
+static bool is_directory_removed(void) {
+    struct stat dir;
+    return stat(".", &dir) == 0 && dir.st_nlink == 0;
+}
+
 int guard(const char *freeze_path) {
     struct error ignored;
     sigset_t stops;
@@ -46,7 +53,7 @@ int guard(const char *freeze_path) {
     setpriority(PRIO_PROCESS, 0, -20);
     do
         set_state(freeze_path, is_live() ? "0" : "1");
-    while (sigtimedwait(&stops, NULL, &PERIOD) < 0);
+    while (sigtimedwait(&stops, NULL, &PERIOD) < 0 && !is_directory_removed());
     set_state(freeze_path, "1");
     return 0;
 }

@@ -53,7 +53,7 @@ export class FenceGuard implements Guard {
         await clock.sleep(CHECK_MS, signal);
         await retry({ clock, signal, delay: CHECK_MS, onRetry }, async () => {
           await fence.enforce();
-          await this.#follow(fence.isExpired);
+          await this.#follow(fence.isExpired && fence.members().length > 0);
         });
       }
     };

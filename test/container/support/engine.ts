@@ -55,6 +55,7 @@ export interface TestEngine {
 
 interface Surroundings
   extends Pick<EngineOptions, "dockerPaths" | "storage" | "userns">, Partial<Pick<ContainerLogsOptions, "isMember">> {
+  readonly leasesOf?: (volumes: LocalVolumes) => EngineOptions["leases"];
   readonly shimPath?: string;
   /** Returns further images by name or ID. */
   readonly find?: (ref: string) => ContainerImage | undefined;
@@ -67,6 +68,7 @@ export async function openEngine(
   {
     dockerPaths,
     find,
+    leasesOf,
     shimPath = defaultShimPath(),
     storage = defaultStorage,
     userns,
@@ -85,6 +87,7 @@ export async function openEngine(
     network,
     random,
     volumes,
+    leases: leasesOf?.(volumes),
     sizeLimits: new SizeLimits({ driver: storage.name, stateDir: join(bed.base, state), clock }),
     runtime: openContainerRuntime({ storage, clock, shimPath }),
     ...(userns && { userns }),

@@ -50,6 +50,7 @@ export class FakeTaskHost {
     Promise.resolve({ ports: [], listeners: [] });
   /** Applies to every container. */
   isPaused = false;
+  isFenced = false;
   pauseCount = 0;
   readonly processes: Map<string, Process> = new Map();
   /** Container ids with an address. */
@@ -222,7 +223,7 @@ export class FakeTaskHost {
       },
       exec: ({ args }) => Promise.resolve(this.check === undefined ? session(args) : checkSession(this.check())),
       attach: () => Promise.resolve(session(["live"])),
-      isFenced: () => false,
+      isFenced: () => this.isFenced,
       isPaused: () => this.isPaused,
       pauseCount: () => this.pauseCount,
       thawControl: () => ({ file: "/dev/null", text: "" }),

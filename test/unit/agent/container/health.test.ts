@@ -306,31 +306,32 @@ test("a check that times out is a failure, and a success resets the failure coun
   });
 });
 
-test("a paused task is not checked, and a check that the pause interrupts does not count", async () => {
-  await withTask(async (bench) => {
-    let checks = 0;
-    bench.ground.check = () => 0;
-    await begun(bench);
-    await bench.clock.advance(1_100);
-    await until(bench, ({ status }) => status.state === TaskState.RUNNING);
-    bench.ground.check = () => {
-      checks += 1;
-      bench.ground.isPaused = true;
-      return new Promise(() => undefined);
-    };
-    await bench.clock.advance(60_000);
-    assert.equal(checks, 1);
-    assert.deepEqual([bench.last().status.state, healthOf(bench.last())], [TaskState.RUNNING, Health.HEALTHY]);
-    assert.deepEqual(
-      bench.controller()?.healthResults.map(({ exitCode }) => exitCode),
-      [0],
-    );
-    bench.ground.check = () => 1;
-    bench.ground.isPaused = false;
-    await bench.clock.advance(5_000);
-    await until(bench, ({ status }) => status.state === TaskState.FAILED);
+for (const state of ["isPaused", "isFenced"] as const)
+  test(`a task that ${state} is not checked, and a check that this interrupts does not count`, async () => {
+    await withTask(async (bench) => {
+      let checks = 0;
+      bench.ground.check = () => 0;
+      await begun(bench);
+      await bench.clock.advance(1_100);
+      await until(bench, ({ status }) => status.state === TaskState.RUNNING);
+      bench.ground.check = () => {
+        checks += 1;
+        bench.ground[state] = true;
+        return new Promise(() => undefined);
+      };
+      await bench.clock.advance(60_000);
+      assert.equal(checks, 1);
+      assert.deepEqual([bench.last().status.state, healthOf(bench.last())], [TaskState.RUNNING, Health.HEALTHY]);
+      assert.deepEqual(
+        bench.controller()?.healthResults.map(({ exitCode }) => exitCode),
+        [0],
+      );
+      bench.ground.check = () => 1;
+      bench.ground[state] = false;
+      await bench.clock.advance(5_000);
+      await until(bench, ({ status }) => status.state === TaskState.FAILED);
+    });
   });
-});
 
 test("a check that fails after a short pause does not count", async () => {
   await withTask(async (bench) => {

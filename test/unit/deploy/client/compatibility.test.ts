@@ -156,6 +156,7 @@ const REQUESTS: Record<string, Call[]> = {
   "a limit on a user's volumes, backups or builds": ["volumeBytes", "backups", "builds"].flatMap((key) =>
     calls(["createUser", "updateUser"], { spec: { limits: { [key]: 1 } } }),
   ),
+  "the volume option failover-max-loss": mount({ volumeOptions: { "failover-max-loss": "1m" } }),
   "a Raft setting": cluster({ raft: {} }),
 };
 
@@ -175,6 +176,7 @@ const OWN_CALLS: Record<string, string> = {
 
 /** No client's request asks for these: a manager or an agent that supports them chooses to store them. */
 const NOT_REQUESTED = [
+  "automatic failover",
   "removing a volume from another node",
   "storing registry credentials per service",
   "a certificate for a route",

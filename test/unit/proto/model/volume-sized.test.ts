@@ -24,6 +24,12 @@ test("invalid and conflicting options are rejected", () => {
     [{ size: "1G", replicas: "6" }, /from 1 to 5/],
     [{ size: "1G", "replica-interval": "1m" }, /needs the option replicas/],
     [{ size: "1G", replicas: "2", "replica-interval": "9s" }, /a duration from 10s/],
+    [{ size: "1G", "failover-max-loss": "5m" }, /needs a replica to fail over to: add replicas=2/],
+    [
+      { size: "1G", replicas: "2", "failover-max-loss": "1m" },
+      /from 2m30s .* twice the replica-interval of 1m0s, plus 30s/,
+    ],
+    [{ size: "1G", replicas: "2", "failover-max-loss": "soon" }, /invalid option failover-max-loss "soon"/],
     [{ size: "1G", type: "none", device: "/srv", o: "bind" }, /option size cannot be combined with "type"/],
     [{ size: "1G", colour: "red" }, /invalid option: "colour"/],
   ];
