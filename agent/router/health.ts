@@ -26,6 +26,10 @@ export class RouterHealth {
     this.#options = options;
   }
 
+  get isCutOff(): boolean {
+    return this.#failures >= FAILURES_MAX;
+  }
+
   async check(connectivity: Connectivity, signal: AbortSignal): Promise<void> {
     const { clock, logger, process } = this.#options;
     await this.#set(HEALTH_KEYS.lease, Math.ceil((clock.now() + LEASE_MS) / 1_000), signal);
@@ -34,7 +38,7 @@ export class RouterHealth {
     if (this.#failures === FAILURES_MAX) logger.warn(`the router's health URL fails, because ${problem}`);
     // In between, an earlier daemon's result stays.
     if (problem === undefined) await process.worker(`del map ${MAP} ${HEALTH_KEYS.failing}`, signal);
-    else if (this.#failures >= FAILURES_MAX) await this.#fail(signal);
+    else if (this.isCutOff) await this.#fail(signal);
   }
 
   async #problem(

@@ -77,7 +77,8 @@ class LazyRouter implements Router {
     if (table?.router !== undefined) {
       this.#mayExist = true;
       await this.#startLogins();
-      this.#serving ??= new (await import("./serving.ts")).Serving(this.#options, table);
+      const isCutOff = (): boolean => this.#health?.isCutOff === true;
+      this.#serving ??= new (await import("./serving.ts")).Serving(this.#options, table, isCutOff);
       this.#serving.update(table);
     } else if (this.#mayExist) {
       await this.#serving?.close();

@@ -25,6 +25,7 @@ export class Serving {
   readonly #reporter: Reporter;
   readonly #meter: Meter;
   readonly #lostTasks: LostTasks;
+  readonly #isCutOff: () => boolean;
   readonly #wake = new Notifier();
   readonly #abort = new AbortController();
   readonly #running: Promise<unknown>;
@@ -39,9 +40,10 @@ export class Serving {
   #pollMs = DRAIN_POLL_MS.min;
   #closeWakeSocket: (() => Promise<void>) | undefined;
 
-  constructor(options: RouterOptions, table: RoutingTable) {
+  constructor(options: RouterOptions, table: RoutingTable, isCutOff: () => boolean) {
     this.#options = options;
     this.#table = table;
+    this.#isCutOff = isCutOff;
     this.#meter = new Meter(options.clock);
     this.#lostTasks = new LostTasks(options, () => this.#table);
     this.#reconciler = new Reconciler({
@@ -176,7 +178,7 @@ export class Serving {
     const known = new Set(this.#status.routeErrors.map(({ message }) => message));
     for (const message of new Set(status.routeErrors.map((each) => each.message)))
       if (!known.has(message)) this.#options.logger.warn(message);
-    this.#status = { ...status, error };
+    this.#status = { ...status, error, failing: this.#applied === undefined || this.#isCutOff() };
     this.#reporter.offer(this.#status, measurement);
   }
 }

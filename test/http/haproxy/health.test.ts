@@ -96,3 +96,12 @@ test("without a quorum, any one of a route's many tasks keeps a router healthy",
     assert.equal(await after(4, NO_QUORUM), 200);
   }
 });
+
+test("a router reports that it is failing for as long as it is cut off", async (t) => {
+  const { a, after, f } = await open(t);
+  f.unreachable.add(`127.0.0.1:${a.port}`);
+  await after(4, ISOLATED);
+  await f.untilReport(({ failing }) => failing === true);
+  await after(1, FOLLOWING);
+  await f.untilReport(({ failing }) => failing === false);
+});

@@ -38,12 +38,14 @@ test("a port in use is reported and retried, and tasks are followed on the old p
   const sequence = f.update({ routes, config: { httpPort: first.port } });
   const report = await f.untilReport(({ error }) => error !== "");
   assert.match(report.error, new RegExp(`^port ${first.port} is in use; .*--router-http-port`));
+  assert.equal(report.failing, true);
   assert.equal(report.appliedSequence, 0);
   first.server.close();
   await f.untilReport(({ appliedSequence, error }) => appliedSequence === sequence && error === "");
 
   const endpoints = [endpoint("a", await fakeTask(t, "task"))];
   await f.serve({ routes, endpoints, config: { httpPort: second.port } }, /is in use/);
+  assert.equal(f.reports.at(-1)?.failing, false);
   assert.equal((await f.http("a.test", "/", { port: first.port })).body, "task");
   second.server.close();
   await f.untilReport(({ error }) => error === "");
