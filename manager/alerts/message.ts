@@ -6,8 +6,9 @@ import { createHmac } from "node:crypto";
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import type { Alert, WebhookMessage } from "../../proto/gen/alerts.ts";
-import { signingKey } from "../../proto/model/monitoring/webhook.ts";
+import { ROUTERS_EVENT, signingKey } from "../../proto/model/monitoring/webhook.ts";
 import { withBackupAges } from "../../proto/model/volume/backup-age.ts";
+import type { HealthyRouter } from "../routing/healthy-routers.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export interface AlertNotification {
@@ -56,13 +57,29 @@ export function firingPhrase(event: string): string {
   return PHRASES[event]?.firing ?? event;
 }
 
-export function messageBody(view: ReadTx, { alerts, atMs, event, status }: AlertNotification): string {
+export function messageBody(view: ReadTx, notification: AlertNotification): string {
+  return JSON.stringify(payload(view, notification));
+}
+
+export function routersBody(view: ReadTx, routers: readonly HealthyRouter[], atMs: UnixMs): string {
+  const lines = routers
+    .slice(0, LINES_MAX)
+    .map(({ addresses, name }) => `${quoted(name)}: ${quoted(addresses.join(", ") || "no valid address")}`);
+  if (routers.length > LINES_MAX) lines.push(`and ${routers.length - LINES_MAX} more`);
+  return JSON.stringify({
+    ...payload(view, { event: ROUTERS_EVENT, status: "firing", alerts: [], atMs }),
+    text: [`[ROUTERS] ${routers.length} healthy`, ...lines].join("\n"),
+    routers,
+  });
+}
+
+function payload(view: ReadTx, { alerts, atMs, event, status }: AlertNotification): object {
   const lines = alerts.slice(0, LINES_MAX).map(({ objectName, objectType, reason }) => {
     const why = status === "firing" && reason !== "" ? `: ${quoted(withBackupAges(reason, atMs))}` : "";
     return `[${status.toUpperCase()}] ${objectType} ${quoted(objectName)} ${PHRASES[event]?.[status] ?? event}${why}`;
   });
   if (alerts.length > LINES_MAX) lines.push(`and ${alerts.length - LINES_MAX} more`);
-  return JSON.stringify({
+  return {
     text: event === "test" ? "[TEST] tsswarm alerts will be delivered here" : lines.join("\n"),
     event,
     status,
@@ -74,7 +91,7 @@ export function messageBody(view: ReadTx, { alerts, atMs, event, status }: Alert
       reason,
       since: new Date(meta?.createdAtMs ?? atMs).toISOString(),
     })),
-  });
+  };
 }
 
 export function signedHeaders({ body, id }: Message, secret: string, atMs: UnixMs): Record<string, string> {

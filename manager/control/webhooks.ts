@@ -13,7 +13,7 @@ import {
 import type { RemoveResponse } from "../../proto/gen/control.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { withMeta } from "../../proto/model/service/stack.ts";
-import { URL_LOST, type NormalizedWebhook, checkWebhook } from "../../proto/model/monitoring/webhook.ts";
+import { ROUTERS_EVENT, URL_LOST, type NormalizedWebhook, checkWebhook } from "../../proto/model/monitoring/webhook.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -36,17 +36,19 @@ export async function setWebhook(
   context: CallContext,
 ): Promise<SetWebhookResponse> {
   const { href: url, origin } = checkWebhook(request);
-  const { caPem, events, keepSecret, secret } = request;
+  const { caPem, keepSecret, secret } = request;
   const { created, id } = await store.update((tx) => {
     const all = tx.webhooks.all();
     const same = all.find((each) => each.url === url);
     const before = same ?? all.find((each) => each.url === "" && each.origin === origin);
+    const events = request.events.length > 0 ? storedEvents(request.events) : (before?.events ?? []);
     const webhook = {
       ...(before ?? withMeta(Webhook.create({ id: newId(random), origin }))),
       url,
       secret: keepSecret ? (same?.secret ?? secret) : secret,
       error: same?.error ?? "",
-      ...(events.length > 0 && { events: events.includes("all") ? [] : [...new Set(events)] }),
+      events,
+      routersDigest: events.includes(ROUTERS_EVENT) ? "" : undefined,
       ...(caPem !== "" && { caPem }),
     };
     if (before !== undefined) tx.webhooks.update(webhook);
@@ -56,6 +58,12 @@ export async function setWebhook(
     return { id: webhook.id, created: same === undefined };
   });
   return { webhook: redactFor(context, "webhook", findWebhook(store.view(), id)), created };
+}
+
+/** Older managers know "all" only as an empty list. */
+function storedEvents(events: readonly string[]): readonly string[] {
+  if (!events.includes("all")) return [...new Set(events)];
+  return events.includes(ROUTERS_EVENT) ? ["all", ROUTERS_EVENT] : [];
 }
 
 export function listWebhooks(view: ReadTx, context: CallContext): ListWebhooksResponse {

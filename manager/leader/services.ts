@@ -17,6 +17,7 @@ import { isRehearsal } from "../../proto/model/recovery.ts";
 import type { Alerts } from "../alerts/alerts.ts";
 import { getQuotaUse } from "../users/deployer/quotas/use.ts";
 import { checkHandlers } from "../alerts/handlers.ts";
+import { announceRouters } from "../alerts/announce-routers.ts";
 import { Advisor } from "../autoscale/advisor.ts";
 import { nodeCaHandlers } from "../ca/handlers.ts";
 import { driveRotations, prepareRotation } from "../ca/rotation.ts";
@@ -333,6 +334,7 @@ export class LeaderServices {
     group.spawn((stop) => checkClusterDaily({ ...this.#clusterChecks, logger }, stop));
     group.spawn((stop) => sendHeartbeats(this.#options, stop));
     group.spawn((stop) => checkImagesDaily(this.#imageChecks, stop));
+    group.spawn((stop) => announceRouters({ ...this.#options, routers: this.dispatcher.routerReports }, stop));
     group.spawn(async (stop) => this.#options.alerts?.lead(stop));
     try {
       await group.join();

@@ -2,7 +2,7 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { Risk } from "../../proto/gen/readiness.ts";
-import { URL_LOST } from "../../proto/model/monitoring/webhook.ts";
+import { ROUTERS_EVENT, URL_LOST } from "../../proto/model/monitoring/webhook.ts";
 import { backupSummaries } from "../../proto/model/volume/backup-summary.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isHomeInUse } from "../volumes/copies.ts";
@@ -43,7 +43,7 @@ export function* backupRisks(view: ReadTx, now: UnixMs): Generator<Risk> {
 export function* monitoringRisks(view: ReadTx): Generator<Risk> {
   const { daily, heartbeatOrigin } = storedCheck(view);
   const heartbeatError = heartbeatProblem(storedCheck(view));
-  if (view.webhooks.count() === 0)
+  if (view.webhooks.all().every(({ events }) => events.length === 1 && events[0] === ROUTERS_EVENT))
     yield unprotected("no-webhook", {
       detail: "alerts are not sent anywhere",
       remedy: 'run "tsswarm swarm update --webhook URL"',

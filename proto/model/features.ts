@@ -398,6 +398,13 @@ const USAGE_ALERTS: Feature = {
   otherwise: "store",
 };
 
+const ROUTERS_WEBHOOK: Feature = {
+  level: 4,
+  what: "--webhook-events routers",
+  fields: ["Webhook.routersDigest?"],
+  otherwise: "refuse",
+};
+
 const IMAGE_CHECK: Feature = {
   level: 4,
   what: "--image-check",
@@ -430,6 +437,7 @@ export const FEATURES: readonly Feature[] = [
   NEARLY_FULL,
   SHUTTING_DOWN,
   WEBHOOKS,
+  ROUTERS_WEBHOOK,
   USAGE_ALERTS,
   IMAGE_CHECK,
   CLUSTER_CHECK,

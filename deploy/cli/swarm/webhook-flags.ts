@@ -42,7 +42,7 @@ export function addWebhookFlags(command: Command): Command {
     .option("--webhook <url>", 'Post alerts to this URL ("-" reads it from STDIN)', collect)
     .option(
       "--webhook-events <list>",
-      `Alerts to send to the webhook (${ALERT_EVENTS.join(", ")}) (default all)`,
+      `Alerts to send to the webhook (${ALERT_EVENTS.join(", ")}) (default all); add "routers" for the list of healthy routers`,
       collect,
     )
     .option(

@@ -34,6 +34,9 @@ export const ALERT_EVENTS = [
   "risk",
 ] as const;
 export type AlertEvent = (typeof ALERT_EVENTS)[number];
+/** It is not an alert, and "all" excludes it, because receivers of alerts do not expect its payload. */
+export const ROUTERS_EVENT = "routers";
+const EVENT_CHOICES: readonly string[] = ["all", ...ALERT_EVENTS, ROUTERS_EVENT];
 
 export const SECRET_PREFIX = "whsec_";
 export const CA_BYTES_MAX = 16_384;
@@ -41,7 +44,8 @@ export const URL_LOST = "its URL was not in the backup: add it again";
 const URL_LENGTH_MAX = 4_096;
 
 export function subscribesTo({ events, url }: Webhook, event: string): boolean {
-  return url !== "" && (events.length === 0 || events.includes(event));
+  const hasAllAlerts = events.length === 0 || events.includes("all");
+  return url !== "" && (events.includes(event) || (hasAllAlerts && event !== ROUTERS_EVENT));
 }
 
 export function signingKey(secret: string): Buffer {
@@ -51,12 +55,9 @@ export function signingKey(secret: string): Buffer {
 /** Returns the parsed URL. Throws InvalidArgument. */
 export function checkWebhook({ caPem, events, secret, url }: SetWebhookRequest): URL {
   const parsed = checkEndpoint({ caPem, url }, "webhook");
-  const unknown = events.find((event) => !["all", ...ALERT_EVENTS].includes(event));
+  const unknown = events.find((event) => !EVENT_CHOICES.includes(event));
   if (unknown !== undefined)
-    throw invalid(
-      `webhook event ${JSON.stringify(unknown.slice(0, 40))}`,
-      `choose from all, ${ALERT_EVENTS.join(", ")}`,
-    );
+    throw invalid(`webhook event ${JSON.stringify(unknown.slice(0, 40))}`, `choose from ${EVENT_CHOICES.join(", ")}`);
   const key = signingKey(secret);
   if (secret !== SECRET_PREFIX + key.toString("base64") || key.length < 24 || key.length > 64)
     throw invalid(

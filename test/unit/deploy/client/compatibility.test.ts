@@ -181,6 +181,8 @@ const NOT_REQUESTED = [
   "storing registry credentials per service",
   "a certificate for a route",
   "a standalone container on a cluster network",
+  // Older managers reject unknown events themselves.
+  "--webhook-events routers",
 ];
 
 function hasCall(level: number, name: string) {
