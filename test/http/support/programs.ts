@@ -41,6 +41,10 @@ export function bindDirectory(): string {
   return unpacked("bind", "http");
 }
 
+export function keepalivedDirectory(): string {
+  return unpacked("keepalived", "http");
+}
+
 export function caddyPath(): string {
   return unpacked("caddy/usr/bin/caddy", "bench");
 }
