@@ -5,13 +5,24 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Ran } from "../../cluster/support/program.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { clientProgram } from "../../stateful/support/postgres-image.ts";
-import { type Machine, PATIENCE_MS } from "./machine.ts";
+import { PATIENCE_MS } from "./machine.ts";
 import type { Wire } from "./network.ts";
 
 const PAUSE_MS = 3000;
 
+interface Server {
+  readonly address: string;
+  readonly port?: number;
+}
+
+interface Row {
+  readonly id: number;
+  /** A reading of `performance.now`. */
+  readonly acknowledgedMs: number;
+}
+
 export class Rows {
-  readonly acknowledged: number[] = [];
+  readonly acknowledged: Row[] = [];
   readonly failures: string[] = [];
   readonly #net: Wire;
   #lastId = 0;
@@ -20,15 +31,21 @@ export class Rows {
     this.#net = net;
   }
 
-  /** Inserts through the machine's published port until `work` ends. */
-  async during<T>(machine: Machine, work: () => Promise<T>): Promise<T> {
+  /** Returns whether the server acknowledged the row. */
+  async insert(server: Server): Promise<boolean> {
+    const id = ++this.#lastId;
+    const { code, stderr } = await this.#query(server, `INSERT INTO ledger VALUES (${id}, '')`);
+    if (code === 0) this.acknowledged.push({ id, acknowledgedMs: performance.now() });
+    else this.failures.push(`${new Date().toISOString()} ${stderr}`);
+    return code === 0;
+  }
+
+  /** Inserts through the server's published port until `work` ends. */
+  async during<T>(server: Server, work: () => Promise<T>): Promise<T> {
     const done = new AbortController();
     const write = async (): Promise<void> => {
       while (!done.signal.aborted) {
-        const id = ++this.#lastId;
-        const { code, stderr } = await this.#query(machine, `INSERT INTO ledger VALUES (${id}, '')`);
-        if (code === 0) this.acknowledged.push(id);
-        else this.failures.push(`${new Date().toISOString()} ${stderr}`);
+        await this.insert(server);
         await sleep(PAUSE_MS);
       }
     };
@@ -37,10 +54,10 @@ export class Rows {
   }
 
   /** Waits until the database responds. */
-  stored(machine: Machine): Promise<ReadonlySet<number>> {
+  stored(server: Server): Promise<ReadonlySet<number>> {
     return eventually(
       async () => {
-        const { code, stdout } = await this.#query(machine, "SELECT id FROM ledger");
+        const { code, stdout } = await this.#query(server, "SELECT id FROM ledger");
         return code === 0 ? new Set(stdout.split("\n").map(Number)) : undefined;
       },
       () => "the database responds",
@@ -48,14 +65,19 @@ export class Rows {
     );
   }
 
-  async assertNoneLost(machine: Machine): Promise<void> {
+  /** The acknowledged rows that the server lacks, oldest first. */
+  async lost(server: Server): Promise<readonly Row[]> {
     assert.notEqual(this.acknowledged.length, 0);
-    const stored = await this.stored(machine);
-    const lost = this.acknowledged.filter((id) => !stored.has(id));
-    assert.deepEqual(lost, []);
+    const stored = await this.stored(server);
+    return this.acknowledged.filter(({ id }) => !stored.has(id));
   }
 
-  #query({ address }: Machine, sql: string): Promise<Ran> {
-    return this.#net.run(["timeout", "30", clientProgram("psql"), "-XAtc", sql, `postgres://postgres@${address}`]);
+  async assertNoneLost(server: Server): Promise<void> {
+    assert.deepEqual(await this.lost(server), []);
+  }
+
+  #query({ address, port = 5432 }: Server, sql: string): Promise<Ran> {
+    const url = `postgres://postgres@${address}:${port}`;
+    return this.#net.run(["timeout", "30", clientProgram("psql"), "-XAtc", sql, url]);
   }
 }
