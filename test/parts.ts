@@ -124,10 +124,13 @@ export const PARTS: readonly Part[] = [
     core: { "upgrade/rolling.test.ts": "a rolling upgrade from the latest release, under traffic" },
   }),
   suite("stateful", {
-    timeoutMinutes: 60,
+    timeoutMinutes: 75,
     core: { "stateful/local-volume.test.ts": "PostgreSQL keeps its rows through random operations" },
     coreEnv: { ...FAST_LABS, TSSWARM_TEST_OPERATIONS: "4" },
-    alone: { "stateful/rabbitmq.test.ts": "three brokers take minutes to start on a busy host" },
+    alone: {
+      "stateful/rabbitmq.test.ts": "three brokers take minutes to start on a busy host",
+      "stateful/failover-load.test.ts": "it keeps the CPUs and the disk busy",
+    },
   }),
   suite("volumes", {
     core: {
@@ -135,6 +138,7 @@ export const PARTS: readonly Part[] = [
       "volumes/selinux-labels.test.ts": "SELinux labels do not travel with a volume",
       "volumes/restore-in-use.test.ts": "a backup and its restore",
       "volumes/failover.test.ts": "a failover to a replica, and the old node's return",
+      "volumes/automatic-failover.test.ts": "a home that is cut off freezes, and its standby takes over",
     },
   }),
   suite("maintenance", {
