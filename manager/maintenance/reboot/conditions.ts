@@ -12,6 +12,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isRunning } from "../../volumes/backups/runs.ts";
 import { mayRun } from "../../volumes/writers.ts";
 import { busyReasons } from "../busy.ts";
+import { isLease } from "../../volumes/failover/leases.ts";
 
 /** A task that follows quick failures counts as crashing until it has run this long. */
 const STABLE_MS = 60_000;
@@ -42,9 +43,8 @@ export function whyBusy(tx: ReadTx, { id, managerStatus }: NormalizedNode): stri
   if (tx.backupStates.all().some((state) => isRunning(state) && isHere(state.volume))) return "a backup is running";
   const work = tx.volumeJobs
     .all()
-    .find(
-      (each) => [each.nodeId, each.peerNodeId].includes(id) && each.work?.$case !== "replicate" && !isFinished(each),
-    );
+    .filter((each) => each.work?.$case !== "replicate" && !isLease(each))
+    .find((each) => [each.nodeId, each.peerNodeId].includes(id) && !isFinished(each));
   return busyReasons(tx)[0] ?? (work && `an operation on volume ${work.volume} is in progress`);
 }
 
