@@ -7,6 +7,7 @@ import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, diskStateOf, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
+import { failoverText } from "../../../proto/model/volume/protection.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome, isHomeInUse } from "../copies.ts";
 import { awaitsOperation, relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
@@ -46,6 +47,8 @@ export function remediesFor(tx: ReadTx, copy: NormalizedVolumeCopy, situation: S
     const harmless = isDraining ? [draining(tx, copy)] : withoutLoss(tx, copy, nodes);
     return [...harmless, ...choices(tx, others), ...leavingBehind(tx, service)];
   }
+  if (copy.protection?.failoverAtMs !== undefined)
+    return [...waiting(tx, copy), { kind: "wait", action: `wait until it ${failoverText(copy.protection)}` }];
   const rejoined = choices(tx, [rejoinedCopyOf(tx, copy) ?? []].flat());
   // A restored state follows no sealed copy. A newer one is named even if its node takes no tasks.
   const newer = tx.volumes

@@ -1,0 +1,42 @@
+// The texts about a volume's automatic failover. They do not depend on the current time, because alerts store them.
+// Invariant: no ": " precedes a problem, so `withoutCause` hides the same part of a text as of the problem itself.
+
+import { printUtc } from "../../base/timestamp.ts";
+import { printDuration } from "../../base/units.ts";
+import type { VolumeCopy, VolumeProtection } from "../../gen/volumes.ts";
+
+export type ProtectionState = "protected" | "unprotected" | "failing over";
+
+export function protectionState({ failoverAtMs, problem }: VolumeProtection): ProtectionState {
+  if (problem !== "") return "unprotected";
+  return failoverAtMs === undefined ? "protected" : "failing over";
+}
+
+/** False for a copy that does not use automatic failover. */
+export function isUnprotected({ protection }: VolumeCopy): boolean {
+  return protection !== undefined && protection.problem !== "";
+}
+
+/** Follows "it" or "volume data". */
+export function failoverText({ failoverAtMs, maxLossMs, problem, standbyHostname }: VolumeProtection): string {
+  if (problem !== "") return `cannot fail over by itself, because ${problem}`;
+  const when = failoverAtMs === undefined ? "" : ` at ${printUtc(failoverAtMs)}`;
+  return `fails over to ${standbyHostname} by itself${when}, losing at most ${printDuration(maxLossMs)} of writes`;
+}
+
+export function protectionNote({ name, protection }: VolumeCopy): string | undefined {
+  if (protection === undefined) return undefined;
+  const condition = protectionState(protection) === "protected" ? "is protected. If its node is lost, it " : "";
+  return `volume ${name} ${condition}${failoverText(protection)}`;
+}
+
+/** For the home that a failover replaced. */
+export function lostWritesNote({ hostname, lostWrites, name }: VolumeCopy): string | undefined {
+  if (lostWrites === undefined) return undefined;
+  const { fromMs, snapshotId, standbyHostname, toMs } = lostWrites;
+  const period = `between ${printUtc(fromMs)} and ${printUtc(Math.ceil(toMs / 1_000) * 1_000)}`;
+  const loss = `volume ${name} lost any writes ${period} in its failover to ${standbyHostname}`;
+  if (snapshotId === "") return `${loss}. When ${hostname} returns, it keeps them in a snapshot`;
+  const command = `tsswarm volume snapshots ${name}`;
+  return `${loss}. Snapshot ${snapshotId} on ${hostname} holds them. On that node, read it at the path that "${command}" shows, or delete it with "${command} --rm ${snapshotId}"`;
+}
