@@ -1,6 +1,6 @@
-// Completes the volume jobs of simulated moves, as their nodes would if nothing failed.
+// Completes the volume jobs of simulated moves and failovers, as their nodes would if nothing failed.
 
-import { VolumeJobStatus_State } from "../../proto/gen/volume-jobs.ts";
+import { type VolumeJob, VolumeJobStatus_State } from "../../proto/gen/volume-jobs.ts";
 import { VolumeDisk, VolumeDisk_State } from "../../proto/gen/volumes.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { isFinished } from "../../proto/model/volume/jobs.ts";
@@ -8,8 +8,9 @@ import type { WriteTx } from "../store/tx.ts";
 import { storeReports } from "../volumes/reports.ts";
 
 /** Returns true if any job finished. */
-export function finishMoveJobs(tx: WriteTx, isSilent?: (nodeId: string) => boolean): boolean {
-  if (tx.volumeMoves.count() === 0) return false;
+export function finishVolumeJobs(tx: WriteTx, isSilent?: (nodeId: string) => boolean): boolean {
+  const isFailover = ({ work }: VolumeJob): boolean => work?.$case === "activate" && work.value.awaitsLease === true;
+  if (tx.volumeMoves.count() === 0 && !tx.volumeJobs.all().some(isFailover)) return false;
   const responds = (nodeId: string): boolean => isSilent?.(nodeId) !== true;
   const moves = tx.volumeMoves.all().filter((move) => responds(move.sourceNodeId) && responds(move.targetNodeId));
   const ofMoves = new Set(moves.flatMap(({ jobIds }) => jobIds));

@@ -14,7 +14,7 @@ const SKIPPED_PASSES = ["jobs", "autoscale", "replicas", "stacks", "prune", "cer
 
 /** Returns the state in which the cluster settles. The failed nodes must be down in `options.view`. */
 export async function simulateOutage(
-  options: DryRunOptions,
+  options: DryRunOptions & { readonly isShutdown?: boolean },
   canStart: (task: NormalizedTask) => boolean,
   signal: AbortSignal,
 ): Promise<ReadTx> {
@@ -22,7 +22,8 @@ export async function simulateOutage(
   const value = { ...options.view.services, all: () => services };
   const view = Object.create(options.view, { services: { value } }) as ReadTx;
   const simulation = new Simulation({ ...options, view }, new Set(services.map(({ id }) => id)), {
-    skippedPasses: SKIPPED_PASSES,
+    // A planned stop causes no failover.
+    skippedPasses: options.isShutdown === true ? [...SKIPPED_PASSES, "failover"] : SKIPPED_PASSES,
     isSilent: (nodeId) => isDown(options.view.nodes.get(nodeId)),
     canStart,
     awaitsTimer,

@@ -14,7 +14,7 @@ import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { drainMovesVolumes, isMoveActive } from "../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../proto/model/volume/objects.ts";
 import type { DrainOutcome } from "../control/plan/drain.ts";
-import { finishMoveJobs } from "./dry-run-jobs.ts";
+import { finishVolumeJobs } from "./dry-run-jobs.ts";
 import { leaderPasses } from "./reconcile-loop.ts";
 import { PassRunner } from "./pass-runner.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -114,10 +114,11 @@ export class Simulation {
     this.#serviceIds = serviceIds;
     this.#faults = faults;
     this.#now = options.startAtMs ?? clock.now();
+    // A plan's state lacks the leases, so every volume would lose its protection.
+    const skipped = faults?.skippedPasses ?? ["failover"];
     // A backup schedule always has a next run, so the simulation would never come to rest.
     this.#passes = leaderPasses(() => newId(random)).filter(
-      ({ name }) =>
-        !["backups", "restore tests", "expiry", "expired data", ...(faults?.skippedPasses ?? [])].includes(name),
+      ({ name }) => !["backups", "restore tests", "expiry", "expired data", ...skipped].includes(name),
     );
     this.#runner = new PassRunner({ passes: this.#passes, logger, strict: true });
   }
@@ -200,7 +201,7 @@ export class Simulation {
   async play(signal: AbortSignal): Promise<readonly NormalizedTask[]> {
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       const { changed, next } = this.#transact((tx) => this.#runner.run(tx, this.#now));
-      const stepped = this.#transact((tx) => this.#step(tx) || finishMoveJobs(tx, this.#faults?.isSilent));
+      const stepped = this.#transact((tx) => this.#step(tx) || finishVolumeJobs(tx, this.#faults?.isSilent));
       if (!changed && !stepped && (next === null || next > this.#now)) {
         if (next === null || next - this.#now > HORIZON_MS || !this.#isInProgress()) break;
         this.#now = next;
@@ -210,13 +211,14 @@ export class Simulation {
     return this.#desiredTasks();
   }
 
-  /** Whether an update, move or task is waiting for a timer. */
+  /** Whether an update, move, failover or task is waiting for a timer. */
   #isInProgress(): boolean {
     if (this.moves.values().some(isMoveActive)) return true;
     const [tasks, faults] = [this.#desiredTasks(), this.#faults];
     if (tasks.some(({ notBeforeMs }) => notBeforeMs > this.#now)) return true;
-    if (faults !== undefined) return tasks.some((task) => faults.awaitsTimer(this.view, task, this.#now));
-    return this.#serviceIds.values().some((id) => isUpdating(this.view.services.get(id)));
+    if (faults === undefined) return this.#serviceIds.values().some((id) => isUpdating(this.view.services.get(id)));
+    if (this.view.volumes.all().some(({ protection }) => (protection?.failoverAtMs ?? 0) > this.#now)) return true;
+    return tasks.some((task) => faults.awaitsTimer(this.view, task, this.#now));
   }
 
   /** Moves each task to its desired state, as its agent would. Returns true if any task moved. */

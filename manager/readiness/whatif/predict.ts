@@ -130,10 +130,10 @@ async function scenarioOf(
   input: Present & Selection & Manner,
   signal: AbortSignal,
 ): Promise<Scenario> {
-  const { before, baseline, name, nodeIds, now } = input;
+  const { before, baseline, isShutdown = false, name, nodeIds, now } = input;
   const quorum = quorumImpact(deps.members(), nodeIds);
   const keepsQuorum = quorum?.outcome !== Impact_Outcome.LOST;
-  const hasQuorum = keepsQuorum || input.isShutdown === true;
+  const hasQuorum = keepsQuorum || isShutdown;
   const failed = before.nodes.all().filter((node) => nodeIds.includes(node.id) && !isDown(node));
   const failedIds = failed.map(({ id }) => id);
   const down = { state: NodeStatus_State.DOWN, downAtMs: now };
@@ -142,7 +142,9 @@ async function scenarioOf(
     new Map(failed.map((node) => [node.id, { ...node, status: { ...node.status, ...down } }])),
   );
   const canStart = (task: NormalizedTask): boolean => input.canStart(task, failedIds);
-  const after = hasQuorum ? await simulateOutage({ ...deps, view: cut, startAtMs: now }, canStart, signal) : cut;
+  const after = hasQuorum
+    ? await simulateOutage({ ...deps, view: cut, startAtMs: now, isShutdown }, canStart, signal)
+    : cut;
   const outage = { now, failedIds, hasQuorum, before, baseline, cut, after };
   const impacts = [
     quorum,

@@ -7,6 +7,7 @@ import { Impact, Impact_Outcome } from "../../../proto/gen/whatif.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isGlobal, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
+import { failsOver } from "../../../proto/model/volume/sized.ts";
 import { whyNotPlaced } from "../../control/why/placement.ts";
 import { LoadBook } from "../../placement/load-book.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -14,6 +15,7 @@ import { awaitedData } from "../../volumes/per-node.ts";
 import { plannedTask } from "../../volumes/placement/slots.ts";
 import { type Outage, replacementOf, runningTasks } from "./outage.ts";
 import { emptiedVolumes } from "./volumes.ts";
+import { frozenVolumeOf } from "./failover.ts";
 
 const { DEGRADED, LOST, RECOVERS } = Impact_Outcome;
 const books = new WeakMap<ReadTx, LoadBook>();
@@ -29,7 +31,9 @@ export function serviceImpacts(outage: Outage, service: NormalizedService): read
   const running = runningTasks(outage.before, service.id);
   const tasksBefore = running.length;
   const tasksSurviving = runningTasks(outage.cut, service.id).length;
-  const tasksAfter = runningTasks(outage.after, service.id).length;
+  const tasksAfter = runningTasks(outage.after, service.id).filter(
+    (task) => frozenVolumeOf(outage, task) === undefined,
+  ).length;
   const expected = outage.hasQuorum ? runningTasks(outage.baseline, service.id).length : tasksBefore;
   // A service that is between two tasks, as in a move or a restart, has none to lose but may not come back.
   if (tasksSurviving === tasksBefore && tasksAfter >= Math.min(expected, tasksBefore || 1))
@@ -61,7 +65,8 @@ function recovery(outage: Outage, running: readonly NormalizedTask[]): Pick<Impa
   const delayMs = Math.max(...lost.map((task) => replacementOf(outage, task)?.runningAtMs ?? 0)) - outage.now;
   const detail = delayMs < 1_000 ? restart : `${restart} after ${humanDuration(delayMs).toLowerCase()}`;
   if (lost.length < running.length) return { outcome: RECOVERS, detail, remedy: "" };
-  const remedy = "to avoid the downtime, run replicas on nodes that do not fail together";
+  const hasOneWriter = lost.some(({ spec }) => spec.container.mounts.some(failsOver));
+  const remedy = hasOneWriter ? "" : "to avoid the downtime, run replicas on nodes that do not fail together";
   return { outcome: RECOVERS, detail: `${detail}; the service is down until then`, remedy };
 }
 
@@ -69,6 +74,9 @@ function causeOf(outage: Outage, service: NormalizedService): Cause {
   const { id, spec } = service;
   if (isGlobal(spec))
     return { detail: "global tasks are not replaced", remedy: "to keep more tasks, let the service run on more nodes" };
+  const [frozen] = runningTasks(outage.after, id).flatMap((task) => frozenVolumeOf(outage, task) ?? []);
+  if (frozen !== undefined)
+    return { detail: `volume ${frozen} is frozen`, remedy: "keep the quorum or the volume's standby" };
   if (!outage.hasQuorum) return { detail: "there is no quorum to replace tasks", remedy: "keep the quorum" };
   if (spec.onDisconnect.action === DisconnectPolicy_Action.KEEP)
     return {

@@ -14,6 +14,7 @@ import { promotable } from "../../volumes/replicas/promotion.ts";
 import { writtenBy } from "../../volumes/uses.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import { type Outage, nodeNames, replacementOf } from "./outage.ts";
+import { failoverImpact, frozenImpact, losesStandby, unprotectedClause } from "./failover.ts";
 
 const { DEGRADED, LOST } = Impact_Outcome;
 
@@ -34,7 +35,10 @@ export function volumeImpacts(outage: Outage): readonly Impact[] {
   });
   const replicas = failedIds.flatMap((id) => before.volumes.byNode(id)).filter(isReplica);
   const relatives = new Set(replicas.flatMap(({ name }) => before.volumes.byName(name)));
-  return [...data, ...[...relatives].filter(isPrimary).flatMap((home) => replicaImpacts(outage, home))];
+  return [
+    ...data,
+    ...[...relatives].filter(isPrimary).flatMap((home) => frozenImpact(outage, home) ?? replicaImpacts(outage, home)),
+  ];
 }
 
 /** The names of the task's volumes whose data its replacement does not find. */
@@ -60,6 +64,8 @@ function dataImpacts(
   const { after, cut, hasQuorum } = outage;
   if (copy.shared || copy.missing || copy.stale || isReplica(copy)) return [];
   if (!copy.hasData && !isHome(copy) && !writers.some(isServing)) return [];
+  const failover = failoverImpact(outage, copy);
+  if (failover !== undefined) return [failover];
   const subject = { kind: "volume", objectId: copy.id, name: copy.name };
   const host = hostOf(cut, copy);
   const startsEmpty = writers.some((task) => isServing(task) && emptiedVolumes(outage, task).includes(copy.name));
@@ -80,7 +86,7 @@ function dataImpacts(
     ? ""
     : "keep a replica (volume-opt=replicas=2) on a node that does not fail with it; ";
   const remedy = `${prevention}${hasQuorum ? "after the failure" : "once there is a quorum"}, ${startsEmpty ? adviceFor(cut, copy, { startsEmpty }) : recoveryAdvice(after, copy)}`;
-  const detail = `${effect}it is on ${host}; ${whatRemains(outage, copy)}`;
+  const detail = `${effect}it is on ${host}; ${whatRemains(outage, copy)}${unprotectedClause(outage, copy)}`;
   return [Impact.create({ ...subject, outcome: LOST, detail, remedy })];
 }
 
@@ -109,17 +115,19 @@ function whatRemains({ cut, now }: Outage, home: NormalizedVolumeCopy): string {
   return `${replicas}, and ${backup === undefined ? "there is no backup" : `its last backup is ${age(now - backup.succeededAtMs)} old`}`;
 }
 
-function replicaImpacts({ before, cut }: Outage, home: NormalizedVolumeCopy): readonly Impact[] {
+function replicaImpacts(outage: Outage, home: NormalizedVolumeCopy): readonly Impact[] {
+  const { before, cut } = outage;
   const [had, left] = [liveReplicas(before, home).length, liveReplicas(cut, home).length];
   if (left === had || whyLost(before, home) !== whyLost(cut, home)) return [];
   const isHomeLost = whyLost(cut, home) !== undefined;
+  const standby = losesStandby(outage, home) ? "; it is unprotected until it has a standby again" : "";
   return [
     Impact.create({
       kind: "volume",
       objectId: home.id,
       name: home.name,
       outcome: isHomeLost && left === 0 ? LOST : DEGRADED,
-      detail: `it loses ${had - left} of ${had} replicas; its home on ${hostOf(cut, home)} ${isHomeLost ? "is already unavailable" : "remains"}`,
+      detail: `it loses ${had - left} of ${had} replicas; its home on ${hostOf(cut, home)} ${isHomeLost ? "is already unavailable" : "remains"}${standby}`,
       remedy: isHomeLost ? adviceFor(before, home) : "keep a spare node that can take a new replica",
     }),
   ];

@@ -141,7 +141,8 @@ export class EpochCluster extends VolumeCluster {
     const { FAILED, RUNNING, SUCCEEDED } = VolumeJobStatus_State;
     const isReserved = job.work?.$case === "reserve" && error === "";
     const doneBytes = isReserved ? 1 : job.status.doneBytes;
-    const state = job.work?.$case === "replicate" || isReserved ? RUNNING : error === "" ? SUCCEEDED : FAILED;
+    const isLasting = job.work?.$case === "replicate" || job.work?.$case === "lease";
+    const state = isLasting || isReserved ? RUNNING : error === "" ? SUCCEEDED : FAILED;
     if (state === job.status.state && error === job.status.error) return;
     this.commit((tx) =>
       tx.volumeJobs.update({ ...job, status: { ...job.status, state, error, doneBytes, changedAtMs: tx.atMs } }),
