@@ -30,6 +30,11 @@ import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
 import { shortList } from "../../proto/base/text.ts";
 import { redactReason } from "../../proto/model/monitoring/redact-reason.ts";
+import {
+  nextUnprotected,
+  volumeFailedOver,
+  volumeUnprotected,
+} from "../../proto/model/monitoring/failover-conditions.ts";
 import { certificateTrouble, nextTrouble } from "../certificates/health.ts";
 import { deploymentOf } from "../control/stack/deployments.ts";
 import { maintenanceFailed, maintenanceRunning } from "../maintenance/alerts.ts";
@@ -124,6 +129,13 @@ export const CHECKS: readonly Check[] = [
   { event: "manager-missing", objectType: "cluster", find: managerMissing },
   { event: "manager-replacement", objectType: "cluster", find: managerReplaced, everyMs: 600_000 },
   { event: "volume-conflict", objectType: "volume", find: volumeConflict },
+  {
+    event: "volume-unprotected",
+    objectType: "volume",
+    find: (view, name, now) => volumeUnprotected(view.volumes.byName(name), now),
+    nextAtMs: (view, name, now) => nextUnprotected(view.volumes.byName(name), now),
+  },
+  { event: "volume-failover", objectType: "volume", find: (view, name) => volumeFailedOver(view.volumes.byName(name)) },
   {
     event: "replica",
     objectType: "volume",

@@ -47,6 +47,8 @@ const PHRASES: Readonly<Record<string, Readonly<Record<AlertNotification["status
     firing: "did not complete an upgrade or reboot",
     resolved: "has no recent failed upgrade or reboot",
   },
+  "volume-unprotected": { firing: "cannot fail over by itself", resolved: "is no longer reported as unprotected" },
+  "volume-failover": { firing: "failed over", resolved: "no longer has lost writes to recover" },
   "move-failed": { firing: "failed to move", resolved: "no longer has a failed move" },
   "restore-test-failed": { firing: "failed its restore test", resolved: "no longer has a failed restore test" },
   "volume-conflict": { firing: "has conflicting copies", resolved: "no longer has conflicting copies" },

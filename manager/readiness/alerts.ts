@@ -8,7 +8,7 @@ import { firingPhrase } from "../alerts/message.ts";
 import { broken, unknown, unprotected } from "./risk.ts";
 
 /** These report work in progress, or repeat a risk. */
-const IGNORED: ReadonlySet<string> = new Set<AlertEvent>(["risk", "maintenance"]);
+const IGNORED: ReadonlySet<string> = new Set<AlertEvent>(["risk", "maintenance", "volume-unprotected"]);
 
 /** With these, everything still runs. The others are errors. */
 const WARNINGS: ReadonlySet<string> = new Set<AlertEvent>([
@@ -17,6 +17,7 @@ const WARNINGS: ReadonlySet<string> = new Set<AlertEvent>([
   "backup-unscheduled",
   "update-failed",
   "move-failed",
+  "volume-failover",
   "manager-replacement",
   "maintenance-failed",
 ]);

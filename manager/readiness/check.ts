@@ -10,7 +10,7 @@ import type { MemberInfo } from "../control/nodes/members.ts";
 import type { NodeQueryDeps } from "../control/nodes/query-nodes.ts";
 import { compareText } from "../control/text.ts";
 import { alertRisks } from "./alerts.ts";
-import { failureRisks } from "./failures.ts";
+import { failoverRisks, failureRisks } from "./failures.ts";
 import { hostRisks, networkRisks } from "./hosts.ts";
 import { backupRisks, monitoringRisks } from "./protection.ts";
 import { unknown } from "./risk.ts";
@@ -60,6 +60,7 @@ export async function findRisks(deps: CheckDeps, signal: AbortSignal): Promise<r
     ...nodeRisks(view, deps.members()),
     ...expiryRisks(view, now),
     ...backupRisks(view, now),
+    ...failoverRisks(view),
     ...monitoringRisks(view),
   ];
   const rank = ({ accepted, severity }: Risk): number => (accepted ? ORDER.length : ORDER.indexOf(severity));

@@ -1,7 +1,9 @@
-// Condenses the scenarios of `whatif --each` into one risk per object that a single failure would take away.
+// Condenses the scenarios of `whatif --each` into one risk per object that a single failure would take away, and
+// lists the volumes whose automatic failover would not work.
 
 import type { Risk } from "../../proto/gen/readiness.ts";
 import { type Impact, Impact_Outcome, type Scenario } from "../../proto/gen/whatif.ts";
+import { isUnprotected, protectionNote } from "../../proto/model/volume/protection.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { whyLost } from "../volumes/remedies/remedies.ts";
 import { promotable } from "../volumes/replicas/promotion.ts";
@@ -23,6 +25,19 @@ export function failureRisks(view: ReadTx, scenarios: readonly Scenario[]): read
   });
 }
 
+/** Unlike the alert of the same name, it allows no time for a planned operation. */
+export function failoverRisks(view: ReadTx): readonly Risk[] {
+  return view.volumes
+    .all()
+    .filter(isUnprotected)
+    .map((home) =>
+      unprotected(`volume-unprotected/${home.name}`, {
+        detail: protectionNote(home) ?? "",
+        remedy: "correct the cause, or wait if the volume was just created or moved, or a node restarted",
+      }),
+    );
+}
+
 /** Leaves out services whose cause has its own line, and volumes that have all the protection there is. */
 function causes(view: ReadTx, { impacts, nodeIds }: Scenario): readonly Impact[] {
   const serious = impacts.filter(({ kind, outcome }) => outcome === Impact_Outcome.LOST || kind === "capacity");
@@ -32,6 +47,8 @@ function causes(view: ReadTx, { impacts, nodeIds }: Scenario): readonly Impact[]
     view.volumes.get(objectId)?.homeOf.includes(service.name) === true;
   const canFailOver = ({ objectId }: Impact): boolean => {
     const home = view.volumes.get(objectId);
+    // It is reported as protected, and yet this failure takes it away.
+    if (home?.protection?.problem === "") return false;
     // A task that does not wait for the failover starts without its data.
     const waits = impacts.every(
       ({ kind, name, tasksAfter, tasksBefore }) =>

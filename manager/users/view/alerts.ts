@@ -25,6 +25,7 @@ const PUBLIC_REASONS: ReadonlySet<string> = new Set<AlertEvent>([
   "volume-full",
   "replica",
   "volume-conflict",
+  "volume-failover",
   "image-outdated",
   "maintenance",
   "backup-overdue",
@@ -34,7 +35,10 @@ const PUBLIC_REASONS: ReadonlySet<string> = new Set<AlertEvent>([
 
 export function listedAlerts(reader: Reader): Mask<ListAlertsResponse> {
   const alert = maskOf<ActiveAlert>()(["event", "objectType", "objectId", "objectName", "unknown"], {
-    reason: (reason, listed) => (seesReason(reader, listed) ? reason : HIDDEN),
+    reason: (reason, listed) => {
+      if (listed.event === "volume-unprotected") return withoutCause(reason);
+      return seesReason(reader, listed) ? reason : HIDDEN;
+    },
   });
   // Only admins may check the cluster, and a risk's ID can name a user.
   return maskOf<ListAlertsResponse>()([], {

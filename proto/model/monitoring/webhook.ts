@@ -22,6 +22,8 @@ export const ALERT_EVENTS = [
   "backup-overdue",
   "replica",
   "volume-conflict",
+  "volume-unprotected",
+  "volume-failover",
   "move-failed",
   "restore-test-failed",
   "manager-missing",
