@@ -25,6 +25,8 @@ export interface VolumeRow {
   readonly services: readonly string[];
   /** The `size` option, or 0. */
   readonly capacityBytes: number;
+  /** Absent without automatic failover. */
+  readonly failover?: { readonly status: Status; readonly detail: string };
   /** Absent for shared storage. */
   readonly backup?: {
     readonly status: Status;

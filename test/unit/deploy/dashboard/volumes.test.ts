@@ -12,7 +12,7 @@ import { StoreChange } from "../../../../proto/gen/control.ts";
 import { RestoreTest } from "../../../../proto/gen/restore-tests.ts";
 import { CopyWork, VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../../proto/gen/volume-moves.ts";
-import { ClusterVolume, VolumeCopy } from "../../../../proto/gen/volumes.ts";
+import { ClusterVolume, VolumeCopy, VolumeProtection } from "../../../../proto/gen/volumes.ts";
 import { backupState, homeCopy, replicaCopy, volumeMove } from "../../../support/fixtures/volume-activity.ts";
 
 const NOW_MS = 100_000_000;
@@ -129,4 +129,19 @@ test("a volume's row follows its current copies, and tells separate data from co
   assert.deepEqual(shown(["local", {}], ["local", {}]), ["Available", true, "Of one node"]);
   assert.deepEqual(shown(["local", {}], ["node down", {}]), ["Node down", true, "Of one node"]);
   assert.deepEqual(shown(["shared", shared], ["node down", shared]), ["Shared", false, "Not tested"]);
+});
+
+test("a volume shows its protection, and the overview lists a lost one", () => {
+  const shown = (fields: Partial<VolumeProtection>): unknown[] => {
+    const protection = VolumeProtection.create({ standbyHostname: "w2", maxLossMs: 50_000, ...fields });
+    const snapshot = snapshotOf({ $case: "volume", value: volume({ ...homeCopy(), disk: undefined, protection }) });
+    const { failover } = volumeRows(snapshot, [ClusterVolume.create({ name: "data" })], NOW_MS)[0] ?? {};
+    return [failover?.status.label, failover?.detail, ...attentionOf(snapshot, NOW_MS).items.map(({ label }) => label)];
+  };
+  assert.deepEqual(shown({}), ["Protected", "It fails over to w2 by itself, losing at most 50s of writes"]);
+  assert.deepEqual(shown({ problem: "it has no lease: secret", lost: true }), [
+    "Unprotected",
+    "It cannot fail over by itself, because it has no lease: <hidden>",
+    "Volume unprotected",
+  ]);
 });

@@ -26,6 +26,7 @@ import { isJob } from "../../../../../proto/model/service/mode.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { isPaused, isRollback } from "../../../../../proto/model/service/update-plan.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../../../proto/model/task/state.ts";
+import { volumeFailedOver, volumeUnprotected } from "../../../../../proto/model/monitoring/failover-conditions.ts";
 import { failureOf, groupBySlot } from "../../../../client/operations/service/progress/view.ts";
 import type { AttentionItem, Tone } from "../../../api/common.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
@@ -46,6 +47,8 @@ const TONES = {
   "New backup series": "warning",
   "Backup schedule ended": "warning",
   "Backup overdue": "warning",
+  "Volume failed over": "warning",
+  "Volume unprotected": "warning",
   "Replica outdated or missing": "warning",
   "Disk nearly full": "warning",
   "Volume nearly full": "warning",
@@ -186,6 +189,8 @@ function* volumeProblems(snapshot: Snapshot, nowMs: number): Generator<Problem> 
   const jobs = Map.groupBy(volumeJobs.values(), ({ volume }) => volume);
   for (const [name, copies] of Map.groupBy(volumes.values(), (copy) => copy.name)) {
     yield* problem("Volume nearly full", volumeFull(copies), name);
+    yield* problem("Volume unprotected", volumeUnprotected(copies, nowMs), name);
+    yield* problem("Volume failed over", volumeFailedOver(copies), name);
     const users = copies.flatMap(({ homeOf }) => homeOf).flatMap((each) => named.get(each) ?? []);
     yield* problem(
       "Replica outdated or missing",

@@ -11,6 +11,12 @@ import {
 } from "../../../../../proto/model/volume/backup-summary.ts";
 import { currentAmong } from "../../../../../proto/model/volume/current.ts";
 import { isReplica } from "../../../../../proto/model/volume/replica-health.ts";
+import {
+  type ProtectionState,
+  failoverText,
+  isUnprotected,
+  protectionState,
+} from "../../../../../proto/model/volume/protection.ts";
 import type { Status } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
 import type { CopyRow, VolumeRow } from "../../../api/volumes.ts";
@@ -25,6 +31,11 @@ const SUMMARIES: Readonly<Record<SummaryStatus, Status>> = {
   "not scheduled": { tone: "warning", label: "Not scheduled" },
   "not tested": { tone: "neutral", label: "Not tested" },
   ok: { tone: "ok", label: "Tested" },
+};
+const PROTECTIONS: Readonly<Record<ProtectionState, Status>> = {
+  protected: { tone: "ok", label: "Protected" },
+  unprotected: { tone: "warning", label: "Unprotected" },
+  "failing over": { tone: "busy", label: "Failing over" },
 };
 
 export function volumeRows(snapshot: Snapshot, listed: readonly ClusterVolume[], nowMs: number): readonly VolumeRow[] {
@@ -55,6 +66,7 @@ export function volumeRows(snapshot: Snapshot, listed: readonly ClusterVolume[],
       status: restoring.includes(name) ? { tone: "busy", label: "Restoring" } : statusOf(copies, summary),
       services: [...new Set(own.flatMap(({ users }) => users))].sort(byText),
       capacityBytes: isSeparate ? 0 : (current[0]?.disk?.capacityBytes ?? 0),
+      ...failoverOf(records),
       ...(summary && { backup: backupOf(summary, states, isSeparate) }),
     };
   });
@@ -94,6 +106,12 @@ function statusOf(copies: readonly CopyRow[], summary: VolumeSummary | undefined
   const other = statuses.find((status) => status !== "home" && status !== "local");
   if (other === undefined) return { tone: "ok", label: "Available" };
   return { tone: other === "moving" || other === "activating" ? "busy" : "error", label: capitalize(other) };
+}
+
+function failoverOf(records: readonly VolumeCopy[]): Pick<VolumeRow, "failover"> {
+  const { protection } = records.find(isUnprotected) ?? records.find((copy) => copy.protection !== undefined) ?? {};
+  if (protection === undefined) return {};
+  return { failover: { status: PROTECTIONS[protectionState(protection)], detail: `It ${failoverText(protection)}` } };
 }
 
 function backupOf(

@@ -101,7 +101,14 @@ function Volumes(): VNode {
 function columnsFor(sizes: Sizes): readonly Column<VolumeRow>[] {
   return [
     { title: "Volume", cell: ({ name }) => <Link to={pathOf("volumes", name)}>{name}</Link> },
-    { title: "Status", cell: ({ status }) => <Badge {...status} /> },
+    {
+      title: "Status",
+      cell: ({ failover, status }) => (
+        <>
+          <Badge {...status} /> {failover && <Badge {...failover.status} />}
+        </>
+      ),
+    },
     { title: "Copies", cell: (row) => <Locations {...row} /> },
     { title: "Used by", cell: ({ copies, services }) => copies.length > 0 && <ServiceLinks names={services} /> },
     { title: "Size", class: "nowrap", cell: (row) => <Size volume={row} sizes={sizes} /> },

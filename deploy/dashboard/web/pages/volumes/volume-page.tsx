@@ -62,7 +62,7 @@ function Volume({ name }: { readonly name: string }): VNode {
 }
 
 function Summary({ sizes, volume }: { readonly volume: VolumeRow; readonly sizes: Sizes }): VNode {
-  const { backup, capacityBytes, services, stack } = volume;
+  const { backup, capacityBytes, failover, services, stack } = volume;
   return (
     <Card title="Summary" actions={<MeasureButton {...sizes} />}>
       <Properties
@@ -71,6 +71,14 @@ function Summary({ sizes, volume }: { readonly volume: VolumeRow; readonly sizes
           ["Used by", <ServiceLinks names={services} />],
           ["Size", <Size volume={volume} sizes={sizes} />],
           ["Size limit", capacityBytes > 0 && printBytes(capacityBytes)],
+          [
+            "Automatic failover",
+            failover && (
+              <>
+                <Badge {...failover.status} /> {failover.detail}
+              </>
+            ),
+          ],
           ["Last backup", <LastBackup {...volume} />],
           ["Last restore test", backup && <Last atMs={backup.testedAtMs} />],
           ["Test details", backup?.testDetail],
