@@ -33,7 +33,9 @@ export function addWhy(command: Command, context: Context): void {
 export function whyText(answer: WhyResponse, options: { readonly ref: string; readonly nowMs: number }): string {
   const parts = answer.tasks.map((task) => taskText(task, options.nowMs));
   if (answer.scaling.length > 0) parts.unshift(`${options.ref}: ${answer.scaling.join("\n  ")}\n`);
-  parts.unshift(...[...answer.routes, ...answer.certificates].map((note) => `${options.ref}: ${note}\n`));
+  parts.unshift(
+    ...[...answer.routes, ...answer.certificates, ...answer.volumes].map((note) => `${options.ref}: ${note}\n`),
+  );
   if (answer.reason !== "") parts.unshift(`${options.ref}: ${answer.reason}\n`);
   return parts.length === 0 ? `${options.ref} has no tasks` : parts.join("\n");
 }
@@ -87,12 +89,13 @@ function noTask(): never {
   throw new SwarmError("Internal", "the manager's response contains no task");
 }
 
-function whyJson({ certificates, reason, routes, scaling, tasks }: WhyResponse): Json {
+function whyJson({ certificates, reason, routes, scaling, tasks, volumes }: WhyResponse): Json {
   return {
     Reason: reason,
     ...(scaling.length > 0 && { Scaling: scaling }),
     ...(routes.length > 0 && { Routes: routes }),
     ...(certificates.length > 0 && { Certificates: certificates }),
+    ...(volumes.length > 0 && { Volumes: volumes }),
     Tasks: tasks.map((why) => {
       const task = normalizeTask(why.task ?? noTask());
       return {

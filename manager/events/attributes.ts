@@ -29,6 +29,7 @@ import { restoreTestStatusOf } from "../../proto/model/volume/restore-test.ts";
 import { type Note, noteOf } from "../../proto/model/note.ts";
 import type { Kind, Objects } from "../store/kinds.ts";
 import { expiryStatusOf, printLifetime } from "../../proto/model/service/expiry.ts";
+import { protectionState } from "../../proto/model/volume/protection.ts";
 
 /** Undefined and empty values are omitted. */
 export type Attributes = Readonly<Record<string, string | number | Note | undefined>>;
@@ -91,11 +92,15 @@ export const OUTLINES: { readonly [K in Kind]: (object: Objects[K], find: Find) 
     },
     facts: { addresses: addresses.join(" ") },
   }),
-  volume: ({ homeOf, hostname, missing, name, nodeId, stale }) => ({
+  volume: ({ homeOf, hostname, missing, name, nodeId, protection, stale }) => ({
     // Docker reserves the type "volume" for the local node's volumes.
     type: "volume_copy",
     about: { name, node: hostname, "node.id": nodeId },
-    facts: { home: homeOf.join(" "), state: missing ? "missing" : stale ? "stale" : "ok" },
+    facts: {
+      home: homeOf.join(" "),
+      state: missing ? "missing" : stale ? "stale" : "ok",
+      failover: protection && protectionState(protection),
+    },
     details: { home: homeOf.join(" ") },
   }),
   volumeMove: ({ error, phase, sourceHostname, targetHostname, volumes }) => ({

@@ -41,7 +41,7 @@ export function commitEvents(commit: HistoricalCommit): ClusterEvent[] {
   for (const change of changes) {
     if (change.kind === "cluster") drafts.push(...maintenanceEvents(change));
     if (isMaintenanceProgress(change)) continue;
-    if (isHidden(change) || isJobProgress(change) || isReplicaRefresh(change) || isCountdown(change)) continue;
+    if (isHidden(change) || isJobProgress(change) || isDiskRefresh(change) || isCountdown(change)) continue;
     const draft = draftOf(change, find);
     const stack = owningStack(view, { $case: change.kind, value: change.object } as never);
     drafts.push(stack === undefined ? draft : { ...draft, attributes: { ...draft.attributes, stack } });
@@ -77,10 +77,11 @@ function isCountdown({ action, kind, object, old }: StoreEvent): boolean {
   return old.renewals === object.renewals && expiryStatusOf(old) === expiryStatusOf(object);
 }
 
-function isReplicaRefresh({ action, kind, object, old }: StoreEvent): boolean {
-  if (kind !== "volume" || action !== "update" || old?.disk === undefined || old.disk.replicatedAtMs === 0)
-    return false;
-  const disk = object.disk && { ...object.disk, replicatedAtMs: old.disk.replicatedAtMs };
+/** A replica's transfer after its first, or a new list of kept snapshots. */
+function isDiskRefresh({ action, kind, object, old }: StoreEvent): boolean {
+  if (kind !== "volume" || action !== "update" || old?.disk === undefined) return false;
+  const { kept, replicatedAtMs } = old.disk;
+  const disk = object.disk && { ...object.disk, kept, ...(replicatedAtMs > 0 && { replicatedAtMs }) };
   return equalValues({ ...object, disk, meta: old.meta }, old);
 }
 

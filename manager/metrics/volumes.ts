@@ -8,12 +8,14 @@ import { type MetricFamily, type MetricLabels, type MetricPoint, gauge } from ".
 import { type BackupHealth, backupHealthOf } from "../../proto/model/volume/backup-health.ts";
 import { type VolumeSummary, backupSummaries } from "../../proto/model/volume/backup-summary.ts";
 import { replicaHealth } from "../../proto/model/volume/replica-health.ts";
+import { isUnprotected } from "../../proto/model/volume/protection.ts";
 import { liveServices } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export function volumeFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily[] {
   const all = [
     ...replicaFamilies(view, now),
+    ...failoverFamilies(view.volumes.all()),
     ...backupFamilies(view.backupStates.all(), now),
     moveFamily(view),
     ...summaryFamilies(view, now),
@@ -24,11 +26,6 @@ export function volumeFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily
 function replicaFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily[] {
   const services = liveServices(view);
   const volumes = replicaHealth({ copies: view.volumes.all(), services }, now);
-  const labelsOf = ({ hostname, name, nodeId }: VolumeCopy): MetricLabels => ({
-    volume: name,
-    node: hostname,
-    node_id: nodeId,
-  });
   // Two homes of one lineage, until one of them is retired, have the same replicas.
   const ages = new Map(volumes.flatMap(({ replicas }) => replicas.map(({ ageMs, copy }) => [copy, ageMs] as const)));
   return [
@@ -53,6 +50,29 @@ function replicaFamilies(view: ReadTx, now: UnixMs): readonly MetricFamily[] {
       })),
     ),
   ];
+}
+
+function failoverFamilies(copies: readonly VolumeCopy[]): readonly MetricFamily[] {
+  return [
+    gauge(
+      "tsswarm_volume_protected",
+      "1 if a volume with automatic failover would fail over now.",
+      copies.flatMap((copy) =>
+        copy.protection === undefined ? [] : { labels: labelsOf(copy), value: Number(!isUnprotected(copy)) },
+      ),
+    ),
+    gauge(
+      "tsswarm_volume_failover_timestamp_seconds",
+      "When a volume failed over automatically from a node that still has the lost writes.",
+      copies.flatMap((copy) =>
+        copy.lostWrites === undefined ? [] : { labels: labelsOf(copy), value: copy.lostWrites.failedOverAtMs / 1_000 },
+      ),
+    ),
+  ];
+}
+
+function labelsOf({ hostname, name, nodeId }: VolumeCopy): MetricLabels {
+  return { volume: name, node: hostname, node_id: nodeId };
 }
 
 function backupFamilies(states: readonly BackupState[], now: UnixMs): readonly MetricFamily[] {

@@ -5,6 +5,7 @@ import { printDecimalBytes, printDuration } from "../../../proto/base/units.ts";
 import type { ClusterVolume } from "../../../proto/gen/volumes.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
+import { protectionState } from "../../../proto/model/volume/protection.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print, warnAll } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
@@ -19,6 +20,12 @@ const COLUMNS: Columns = [
   ["STATUS", "Status"],
 ];
 
+/** Each is shown only if a volume has a value for it, or the format names it. */
+const OPTIONAL = [
+  { title: "REPLICA AGE", field: "ReplicaAge", cell: ageOf },
+  { title: "FAILOVER", field: "Failover", cell: failoverOf },
+];
+
 export async function listClusterVolumes(context: Context, options: ListOptions): Promise<void> {
   const control = await context.control();
   const { format = "table", quiet = false } = options;
@@ -27,10 +34,13 @@ export async function listClusterVolumes(context: Context, options: ListOptions)
   const request = { filters: filtersOf(options.filter), sizes };
   const { volumes, warnings } = await collectPages(control.listClusterVolumes(request, { signal: context.signal }));
   const shown = quiet ? [...new Map(volumes.map((volume) => [volume.name, volume])).values()] : volumes;
-  const hasReplicas = volumes.some(({ replicaAgeMs }) => replicaAgeMs !== undefined);
-  const columns: Columns = hasReplicas ? [...COLUMNS, ["REPLICA AGE", "ReplicaAge"]] : COLUMNS;
-  const showsAge = hasReplicas || format.includes("ReplicaAge");
-  const rows = shown.map((volume) => ({ ...rowOf(volume), ...(showsAge ? { ReplicaAge: ageOf(volume) } : {}) }));
+  const used = OPTIONAL.filter(({ cell }) => volumes.some((volume) => cell(volume) !== ""));
+  const fields = OPTIONAL.filter((each) => used.includes(each) || format.includes(each.field));
+  const columns: Columns = [...COLUMNS, ...used.map(({ field, title }) => [title, field] as const)];
+  const rows = shown.map((volume) => ({
+    ...rowOf(volume),
+    ...Object.fromEntries(fields.map(({ cell, field }) => [field, cell(volume)])),
+  }));
   printList(context, { rows, columns, id: "Name" }, options);
   warnAll(context, warnings);
 }
@@ -78,6 +88,10 @@ export function addHomeCommands(command: Command, context: Context): void {
 
 function ageOf({ replicaAgeMs }: ClusterVolume): string {
   return replicaAgeMs === undefined ? "" : printDuration(Math.ceil(replicaAgeMs / 1_000) * 1_000);
+}
+
+function failoverOf({ protection }: ClusterVolume): string {
+  return protection === undefined ? "" : protectionState(protection);
 }
 
 function rowOf({ driver, homeOf, hostname, name, nodeId, sizeBytes, status, users }: ClusterVolume): Row {

@@ -16,6 +16,7 @@ import { replicaAgeMs } from "../../../proto/model/volume/replica-health.ts";
 import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
+import { isUnprotected, lostWritesNote, protectionNote } from "../../../proto/model/volume/protection.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId, copyOn, isHome } from "../../volumes/copies.ts";
@@ -52,6 +53,8 @@ export async function* listClusterVolumes(
   const warnings = [
     ...answers.flatMap(({ warning }) => warning ?? []).sort(),
     ...lostHomes(view, listed).map((text) => withBackupAges(text, deps.clock.now())),
+    ...listed.filter(isUnprotected).flatMap((copy) => protectionNote(copy) ?? []),
+    ...listed.flatMap((copy) => lostWritesNote(copy) ?? []),
   ];
   const pages = paginate(rows, ClusterVolume).map((volumes, at) => ({ volumes, warnings: at === 0 ? warnings : [] }));
   yield* yieldBetweenPages(pages, { clock: deps.clock, signal });
@@ -134,6 +137,7 @@ function rowsOf(
       homeOf: copy.homeOf,
       status: statusOf(view, copy, homed),
       replicaAgeMs: replicaAgeMs(copy, now),
+      ...(copy.protection && { protection: copy.protection }),
     }));
   });
 }

@@ -8,11 +8,12 @@ import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isInMaintenance, routeName, routesOf } from "../../../proto/model/routes/routes.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
-import { isPerSlot } from "../../../proto/model/volume/storage.ts";
+import { isPerSlot, mountedBy } from "../../../proto/model/volume/storage.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../proto/model/task/state.ts";
 import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
 import { isPaused, probationSummary } from "../../../proto/model/service/update-plan.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { lostWritesNote, protectionNote } from "../../../proto/model/volume/protection.ts";
 import { LoadBook } from "../../placement/load-book.ts";
 import { displacedPredecessor } from "../../placement/standby.ts";
 import { resourceProblem } from "../../routing/resources.ts";
@@ -84,6 +85,7 @@ export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallC
     certificates,
     routes,
     scaling,
+    volumes: volumeNotes(view, found.tasks),
     reason: found.service === undefined ? "" : reasonOf(found.service),
   };
 }
@@ -145,6 +147,11 @@ export function reasonOf({ updateStatus }: NormalizedService): string {
   return isPaused(updateStatus)
     ? `the update is paused: ${updateStatus.message}`
     : probationSummary(updateStatus) || canarySummary(updateStatus);
+}
+
+function volumeNotes(view: ReadTx, tasks: readonly NormalizedTask[]): readonly string[] {
+  const copies = [...new Set(tasks.flatMap(mountedBy))].flatMap((name) => view.volumes.byName(name));
+  return [...copies.map(protectionNote), ...copies.map(lostWritesNote)].filter((note) => note !== undefined);
 }
 
 /** Explains for `tsswarm why` which of a service's routes turn requests away although its tasks may be serving. */

@@ -123,6 +123,11 @@ export const file: Mask<Objects.StoredFile> = maskOf<Objects.StoredFile>()(
   { meta, spec: fileSpec },
 );
 
+export const protection: Mask<VolumeProtection> = maskOf<VolumeProtection>()(
+  ["maxLossMs", "standbyNodeId", "standbyHostname", "sinceMs", "lost", "failoverAtMs", "shuttingDown"],
+  { problem: withoutCause },
+);
+
 export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
   [
     "id",
@@ -162,10 +167,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
       { kept: omitted },
     ),
     activation: maskOf<VolumeActivation>()(["lineage", "epoch", "stagedId", "overwrite", "awaitsLease"], {}),
-    protection: maskOf<VolumeProtection>()(
-      ["maxLossMs", "standbyNodeId", "standbyHostname", "sinceMs", "lost", "failoverAtMs", "shuttingDown"],
-      { problem: withoutCause },
-    ),
+    protection,
     lostWrites: maskOf<LostWrites>()(
       ["fromMs", "toMs", "failedOverAtMs", "standbyHostname", "epoch", "snapshotId"],
       {},

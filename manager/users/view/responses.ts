@@ -26,7 +26,7 @@ import { reasonOf } from "../../control/why/why.ts";
 import type { Kind } from "../../store/kinds.ts";
 import { checkedImages, listedAlerts } from "./alerts.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
-import { file, network, node, tunnelSupport } from "./objects.ts";
+import { file, network, node, tunnelSupport, protection } from "./objects.ts";
 import { listedBackupSummaries } from "./restore-tests.ts";
 import { certificateNote, listedRoutes } from "./routes.ts";
 import { type Reader, owns, visibleObject } from "./visible.ts";
@@ -79,7 +79,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
       volumes: each(
         maskOf<ClusterVolume>()(
           ["name", "nodeId", "hostname", "sizeBytes", "users", "homeOf", "status", "driver", "replicaAgeMs"],
-          {},
+          { protection },
         ),
       ),
       warnings: each(withoutCause),
@@ -165,6 +165,7 @@ function why(reader: Reader): Mask<Control.WhyResponse> {
   return maskOf<Control.WhyResponse>()(["scaling", "routes"], {
     certificates: each((note: string) => (isOwn() ? note : certificateNote(note))),
     tasks: each(whyTask),
+    volumes: each(withoutCause),
     reason: (reason, { tasks }) => {
       if (reason === "" || isOwn()) return reason;
       const service = view.services.get(tasks[0]?.task?.serviceId ?? "");
