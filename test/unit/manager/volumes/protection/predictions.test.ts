@@ -44,12 +44,21 @@ for (const [what, down, options, ...patterns] of [
     for (const pattern of patterns) assert.match(text, pattern);
   });
 
-test("a task that would take the standby's room first is a risk for a protected volume", async () => {
+test("a failover gets the standby's room before the home's other tasks, but needs that room", async () => {
   const cluster = protectedCluster({ memoryBytes: 4e9 });
   cluster.start("filler", [], { memoryBytes: 1e9, replicas: 2, constraints: ["node.id==b"] });
   assert.equal(cluster.start("web", [], { memoryBytes: 4e9, constraints: ["node.id!=c"] }).nodeId, "a");
-  const risks = failureRisks(cluster.view, [await scenario(cluster, "a")]);
-  assert.match(risks.map(({ detail, id }) => `${id} ${detail}`).join(), /^whatif\/volume\/data .*by itself.*memory/);
+  assert.match(textOf(await scenario(cluster, "a")), /^lost web.*^recovers db/ms);
+  cluster.start("large", [], { memoryBytes: 4e9, constraints: ["node.id==b"] });
+  assert.match(textOf(await scenario(cluster, "a")), /^lost data.*cannot fail over by itself/m);
+});
+
+test("a protected volume is a risk only if it would not fail over", async () => {
+  const cluster = protectedCluster();
+  const risks = async (down: string): Promise<readonly string[]> =>
+    failureRisks(cluster.view, [await scenario(cluster, down, { voters: "abc" })]).map(({ id }) => id);
+  assert.deepEqual(await risks("a"), []);
+  assert.deepEqual(await risks("ac"), ["whatif/quorum", "whatif/volume/data"]);
 });
 
 test("a plan does not take a pending failover for impossible", async () => {
