@@ -46,7 +46,8 @@ export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, times: Ti
   const kept = isSame && !isFinished(lease) && (isAbsent || lease.nodeId === standby?.id) ? lease : undefined;
   const problem = typeof choice === "string" ? choice : whyNotArmed(kept);
   const before = home.protection;
-  const isPlanned = shuttingDown || !isSame || operationOn(tx, home.name) !== undefined;
+  const isStopping = shuttingDown || tx.nodes.get(lease?.nodeId ?? "")?.description.shuttingDown === true;
+  const isPlanned = isStopping || !isSame || operationOn(tx, home.name) !== undefined;
   const isUnchanged = before !== undefined && (before.problem === "") === (problem === "");
   const protection = {
     maxLossMs,
