@@ -1,6 +1,6 @@
 // Maintains a second copy of every pinned image that is not in a registry, so that its service survives the loss of one
-// node. Project files go to every manager instead, and to no worker. Nothing is stored: each leader derives the missing
-// copies from the services and the nodes' reports.
+// node. Project files go to every manager instead, and to no worker. A volume's standby gets its services' images.
+// Nothing is stored: each leader derives the missing copies from the services and the nodes' reports.
 
 import { Backoff } from "../../proto/base/backoff.ts";
 import type { Logger } from "../../proto/base/log.ts";
@@ -12,22 +12,15 @@ import { levelOfVersion } from "../../proto/model/levels.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
+import { type ScarceImage, standbyImages } from "../images/standby-images.ts";
 import { REPORTS_MS, type TransferDeps, haveAllReported, transferImage } from "../images/transfer.ts";
 import { imageNeeds } from "../store/image-needs.ts";
 import { WorkerLoop } from "../store/worker-loop.ts";
+import { isLease } from "../volumes/failover/leases.ts";
 
 export interface ImageCopierOptions extends TransferDeps {
   readonly random: Random;
   readonly logger: Logger;
-}
-
-/** An image that too few running nodes can serve. */
-interface ScarceImage {
-  readonly digest: string;
-  readonly repository: string;
-  readonly holder: NormalizedNode;
-  /** The nodes that may get the next copy. */
-  readonly targets: readonly NormalizedNode[];
 }
 
 interface Attempts {
@@ -76,7 +69,7 @@ export class ImageCopier {
       onCommit: (events) => {
         for (const { kind, object } of events)
           if (kind === "service") this.wake(object.id);
-          else if (kind === "node" || kind === "deployment") this.wake();
+          else if (kind === "node" || kind === "deployment" || (kind === "volumeJob" && isLease(object))) this.wake();
       },
       step: async (stop) => {
         await clock.sleep(COLLECT_MS, stop);
@@ -137,8 +130,11 @@ export class ImageCopier {
         holders.every((each) => each.id !== id),
       );
       const repository = repositoryOfImage(container.image);
-      if (repository !== undefined && targets.length > 0) scarce.set(digest, { digest, repository, holder, targets });
+      if (repository !== undefined && targets.length > 0)
+        scarce.set(digest, { digest, repository, holder, targets, isReplica: true });
     }
+    for (const image of standbyImages(view, sources.locations))
+      if (!scarce.has(image.digest)) scarce.set(image.digest, image);
     return scarce;
   }
 
@@ -158,14 +154,18 @@ export class ImageCopier {
       .sort((a, b) => a.rank.map((value, at) => value - (b.rank[at] ?? 0)).find((step) => step !== 0) ?? 0)[0]?.node;
   }
 
-  async #copy({ digest, repository }: ScarceImage, node: NormalizedNode, signal: AbortSignal): Promise<void> {
+  async #copy(
+    { digest, isReplica, repository }: ScarceImage,
+    node: NormalizedNode,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { logger } = this.#options;
     // A reference by digest does not move any tag on the node.
-    const image = { digest, name: `${repository}@${digest}`, isReplica: true };
+    const image = { digest, name: `${repository}@${digest}`, isReplica };
     const error = await transferImage(this.#options, { image, node }, signal);
     const fields = { image: image.name, node: nodeName(node) };
-    if (error === "") logger.info("copied an image that is not in a registry to a second node", fields);
-    else
-      logger.warn("failed to copy an image that is not in a registry to a second node; retrying", { ...fields, error });
+    const what = isReplica ? "an image that is not in a registry to a second node" : "an image to a volume's standby";
+    if (error === "") logger.info(`copied ${what}`, fields);
+    else logger.warn(`failed to copy ${what}; retrying`, { ...fields, error });
   }
 }
