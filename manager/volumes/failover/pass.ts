@@ -14,7 +14,6 @@ import { WakeTimes } from "../../wake-times.ts";
 import { isHome } from "../copies.ts";
 import { activationWrites } from "../epochs/activate.ts";
 import { operationOn } from "../epochs/busy.ts";
-import { whyWritersUnknown } from "../epochs/conflicts.ts";
 import { createJob } from "../jobs.ts";
 import { promote } from "../replicas/promote.ts";
 import { promotionsOn } from "../replicas/promotion.ts";
@@ -101,10 +100,10 @@ export class FailoverPass implements Pass {
   }
 }
 
-/** Does nothing while the standby or another operation must be waited for. Returns false if the transaction is full. */
+/** Does nothing until the standby has reported and any move has failed. Returns false if the transaction is full. */
 function failOver(tx: WriteTx, home: NormalizedVolumeCopy, protection: VolumeProtection, { limit, now }: Run): boolean {
   const standby = tx.nodes.get(protection.standbyNodeId);
-  if (standby === undefined || (whyWritersUnknown(tx) ?? operationOn(tx, home.name)) !== undefined) return true;
+  if (standby === undefined || operationOn(tx, home.name) !== undefined) return true;
   const promotions = promotionsOn(tx, [home], standby);
   for (const promotion of typeof promotions === "string" ? [] : promotions) {
     const writes = activationWrites(tx, promotion.replica, { services: home.homeOf, now });

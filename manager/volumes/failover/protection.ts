@@ -12,7 +12,8 @@ import { isFinished } from "../../../proto/model/volume/jobs.ts";
 import { FAILOVER_AFTER_DAEMON_MS, FAILOVER_AFTER_MS } from "../../../proto/model/volume/lease.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { operationOn } from "../epochs/busy.ts";
+import { operationOn, restoreOrActivationOn } from "../epochs/busy.ts";
+import { whyWritersUnknown } from "../epochs/conflicts.ts";
 import { desiredOptionsOf } from "../replicas/desired.ts";
 import type { DesiredJob } from "../replicas/jobs.ts";
 import { NOT_ARMED, leaseOf } from "./leases.ts";
@@ -32,19 +33,21 @@ export interface Times {
 }
 
 export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, times: Times): Plan {
-  const maxLossMs = desiredOptionsOf(tx, home)?.maxLossMs;
-  if (maxLossMs === undefined) return {};
+  const desiredMs = desiredOptionsOf(tx, home)?.maxLossMs;
+  if (desiredMs === undefined) return {};
   const node = tx.nodes.get(home.nodeId);
   const shuttingDown = node?.description.shuttingDown === true;
   const choice = standbyFor(tx, home);
   const standby = typeof choice === "string" ? undefined : choice;
-  const work = { $case: "lease", value: { epoch: epochOf(home), maxLossMs } } as const;
   const lease = leaseOf(tx, home);
-  const isSame = lease !== undefined && equalValues(lease.work, work);
-  // An absent home cannot arm another lease, and its standby may yet become able to take over.
+  // An absent home cannot arm another lease, so this one stays whatever happens to the standby or the option's value.
   const isAbsent = node !== undefined && node.status.state !== NodeStatus_State.READY && !shuttingDown;
+  const maxLossMs = isAbsent && lease?.work?.$case === "lease" ? lease.work.value.maxLossMs : desiredMs;
+  const work = { $case: "lease", value: { epoch: epochOf(home), maxLossMs } } as const;
+  const isSame = lease !== undefined && equalValues(lease.work, work);
   const kept = isSame && !isFinished(lease) && (isAbsent || lease.nodeId === standby?.id) ? lease : undefined;
-  const problem = typeof choice === "string" ? choice : whyNotArmed(kept);
+  const delay = whyWritersUnknown(tx) ?? restoreOrActivationOn(tx, home.name)?.message;
+  const problem = typeof choice === "string" ? choice : (delay ?? whyNotArmed(kept));
   const before = home.protection;
   const isStopping = shuttingDown || tx.nodes.get(lease?.nodeId ?? "")?.description.shuttingDown === true;
   const isPlanned = isStopping || !isSame || operationOn(tx, home.name) !== undefined;

@@ -1,24 +1,36 @@
 // Keeps room on the standby for the tasks that are about to fail over. The home's other tasks are replaced first, and
 // would otherwise take it.
 
+import { isFixedPort } from "../../../proto/model/network/port.ts";
 import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
-import { isTerminal } from "../../../proto/model/task/state.ts";
+import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
 import type { Filter } from "../../placement/filters.ts";
-import type { NodeLoad } from "../../placement/node-load.ts";
+import { NodeLoad } from "../../placement/node-load.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { ruleOf } from "../placement/rule.ts";
-import { type ServiceSlot, needsTask, tasksOfSlot } from "../placement/slots.ts";
+import { type ServiceSlot, needsTask, plannedTask, tasksOfSlot, whyNoRoom } from "../placement/slots.ts";
 
 export function failoverRoomFilter(tx: ReadTx, task: NormalizedTask): Filter | undefined {
-  const own = task.spec.reservations;
-  if ((own.nanoCpus === 0 && own.memoryBytes === 0) || tx.volumes.count() === 0) return undefined;
+  const { generic, memoryBytes, nanoCpus } = task.spec.reservations;
+  const takesRoom = memoryBytes + nanoCpus + generic.length > 0 || task.ports.some(isFixedPort);
+  if (!takesRoom || tx.volumes.count() === 0) return undefined;
   const displaced = (load: NodeLoad): readonly ServiceSlot[] => {
-    const slots = arrivingOn(tx, load.node.id);
-    const exceeds = (key: "memoryBytes" | "nanoCpus", free: number): boolean =>
-      own[key] > 0 && slots.reduce((sum, { service }) => sum + service.spec.task.reservations[key], own[key]) > free;
-    if (slots.some(({ service }) => service.id === task.serviceId)) return [];
-    return exceeds("nanoCpus", load.cpus.free) || exceeds("memoryBytes", load.memory.free) ? slots : [];
+    const { node } = load;
+    const slots = arrivingOn(tx, node.id);
+    if (slots.length === 0 || !load.hasRoomFor(task) || slots.some(({ service }) => service.id === task.serviceId))
+      return [];
+    const planned = slots.map((slot) => plannedTask(slot, node.id));
+    const fitsBeside = (tasks: readonly NormalizedTask[]): boolean =>
+      whyNoRoom(tx, new NodeLoad(node, tasks), planned) === undefined;
+    // The filter serves a whole group, whose first task may already be on the node.
+    const placed = {
+      ...task,
+      id: "",
+      generic: load.chooseGeneric(task),
+      status: { ...task.status, state: TaskState.ASSIGNED },
+    };
+    return fitsBeside(load.all()) && !fitsBeside([...load.all(), placed]) ? slots : [];
   };
   return {
     accepts: (load) => displaced(load).length === 0,

@@ -11,9 +11,10 @@ import type { ReadTx } from "../../store/tx.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { presumedUp } from "../moves/target.ts";
+import { whyCannotTakeOver } from "../placement/rule.ts";
 import { linkedHomes } from "../replicas/companions.ts";
 import { promotionsOn } from "../replicas/promotion.ts";
-import { leaseOf } from "./leases.ts";
+import { isLease, leaseOf } from "./leases.ts";
 
 /** Returns the reason instead if there is none. It prefers the current standby, and then another zone. */
 export function standbyFor(tx: ReadTx, home: NormalizedVolumeCopy): NormalizedNode | string {
@@ -33,7 +34,9 @@ export function standbyFor(tx: ReadTx, home: NormalizedVolumeCopy): NormalizedNo
     .sort((a, b) => rank(a) - rank(b) || (a.id < b.id ? -1 : 1))
     .map((each) => {
       const promotions = promotionsOn(tx, [home], presumedUp(each));
-      return typeof promotions === "string" ? promotions : each;
+      if (typeof promotions === "string") return promotions;
+      const earlier = earlierClaims(tx, home, each);
+      return (earlier.length > 0 ? whyCannotTakeOver(tx, [home, ...earlier], presumedUp(each)) : undefined) ?? each;
     });
   return (
     results.find((result) => typeof result !== "string") ??
@@ -49,6 +52,17 @@ export function whyTooFewManagers(tx: ReadTx): string | undefined {
   return `automatic failover needs ${FAILOVER_MANAGERS_MIN} managers, so that a quorum survives the loss of a node, and the cluster has ${count}: add more with "tsswarm node promote"`;
 }
 
+/** The node's other volumes that would fail over to the same standby, and get its room first. */
+function earlierClaims(
+  tx: ReadTx,
+  home: NormalizedVolumeCopy,
+  standby: NormalizedNode,
+): readonly NormalizedVolumeCopy[] {
+  const leases = tx.volumeJobs.byNode(standby.id).filter((job) => isLease(job) && job.peerNodeId === home.nodeId);
+  const isNew = leases.every(({ ownerId }) => ownerId !== home.id);
+  return leases.flatMap(({ ownerId }) => (isNew || ownerId < home.id ? (tx.volumes.get(ownerId) ?? []) : []));
+}
+
 function whyNoFailover(tx: ReadTx, home: NormalizedVolumeCopy, node: NormalizedNode): string | undefined {
   if (node.description.shuttingDown) return `its node ${nodeName(node)} was shut down on purpose`;
   if (restoreHoldOf(tx) !== undefined) return `the cluster's state is being restored: finish with ${APPLY_COMMAND}`;
@@ -57,5 +71,6 @@ function whyNoFailover(tx: ReadTx, home: NormalizedVolumeCopy, node: NormalizedN
   const linked = linkedHomes(tx, home).find(({ id }) => id !== home.id);
   if (linked !== undefined)
     return `its services must stay with volume ${linked.name}, and only a single volume can fail over automatically: keep their data in one volume`;
-  return whyBlocked(tx, home) ?? whyTooFewManagers(tx);
+  // Demoting a dead home must not stop its failover.
+  return whyBlocked(tx, home) ?? (node.status.state === NodeStatus_State.READY ? whyTooFewManagers(tx) : undefined);
 }

@@ -19,6 +19,7 @@ import { hostOf, isHome } from "../../../volumes/copies.ts";
 import { relativesOf } from "../../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../../volumes/epochs/busy.ts";
 import { whyWritersUnknown } from "../../../volumes/epochs/conflicts.ts";
+import { leaseOf } from "../../../volumes/failover/leases.ts";
 import { choices } from "../../../volumes/remedies/options.ts";
 import { adviceText } from "../../../volumes/remedies/remedies.ts";
 import { linkedHomes, withCompanions } from "../../../volumes/replicas/companions.ts";
@@ -58,7 +59,10 @@ export function failoverVolume(tx: WriteTx, request: FailoverVolumeRequest): Fai
   return response;
 }
 
-/** Among the nodes that can take over, the one whose oldest replica is the freshest. */
+/**
+ * Among the nodes that can take over, the one whose oldest replica is the freshest. The standby of an armed lease comes
+ * first, because only it can wait until the home is frozen.
+ */
 function freshestNode(
   tx: ReadTx,
   first: NormalizedVolumeCopy,
@@ -74,7 +78,9 @@ function freshestNode(
     return [{ node, epoch: oldest("epoch"), atMs: oldest("replicatedAtMs") }];
   });
   const [best] = usable.sort((a, b) => b.epoch - a.epoch || b.atMs - a.atMs);
-  if (best !== undefined) return best.node;
+  const lease = leaseOf(tx, first);
+  const chosen = usable.find(({ node }) => lease?.armed === true && node.id === lease.nodeId) ?? best;
+  if (chosen !== undefined) return chosen.node;
   const reasons = choices.flatMap(({ promotions }) => (typeof promotions === "string" ? [promotions] : []));
   throw preconditionError(reasons.join("; ") || `the replicas of volume ${first.name} are on nodes that were removed`);
 }

@@ -6,10 +6,11 @@ import { hasMovingTasks } from "../../../../../manager/orchestrator/host-shutdow
 import { armLease, disarmLease, isLease } from "../../../../../manager/volumes/failover/leases.ts";
 import { cancelFailover } from "../../../../../manager/volumes/replicas/cancel-failover.ts";
 import { NodeStatus_State } from "../../../../../proto/gen/objects.ts";
+import { EndpointSpec, NodeRole, PortConfig, PortConfig_PublishMode } from "../../../../../proto/gen/specs.ts";
 import { VolumeLeaseRequest } from "../../../../../proto/gen/volume-jobs.ts";
 import { type EpochCluster, replicated } from "../../../../support/clusters/epoch-cluster.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
-import { protectedCluster, unarmedCluster } from "./cluster.ts";
+import { arm, protectedCluster, unarmedCluster } from "./cluster.ts";
 
 const copyOn = ({ view }: EpochCluster, node: string) => view.volumes.get(`${node}.data`) ?? assert.fail(node);
 const homeOf = ({ view }: EpochCluster) => view.volumes.byName("data").find((copy) => copy.homeOf.length > 0)?.nodeId;
@@ -86,6 +87,38 @@ test("other tasks leave room on the standby for a pending failover", () => {
   assert.match(cluster.reasonOf("web"), /resources kept for a failover on 1 node/);
   cluster.settle(30_000);
   assert.deepEqual([cluster.running("db").at(-1)?.nodeId, cluster.running("web").length], ["b", 1]);
+});
+
+test("a pending failover survives a demotion of the home, another maximum loss and a rival for its host port", () => {
+  const ports = [PortConfig.create({ publishedPort: 80, targetPort: 80, publishMode: PortConfig_PublishMode.HOST })];
+  const endpoint = EndpointSpec.create({ ports });
+  const cluster = protectedCluster({ endpoint });
+  lose(cluster, 0);
+  cluster.changeNode("a", (node) => ({ ...node, spec: { ...node.spec, role: NodeRole.WORKER } }));
+  cluster.updateService("db", () => specOf("db", [replicated("data", { "failover-max-loss": "5m" })], { endpoint }));
+  cluster.createService("web", specOf("web", [], { endpoint, constraints: ["node.id!=c"] }));
+  cluster.settle();
+  cluster.settle(30_000);
+  assert.equal(cluster.running("db").at(-1)?.nodeId, "b");
+});
+
+test("two volumes of one node do not count on the same room", () => {
+  const cluster = protectedCluster({ memoryBytes: 3e9 });
+  cluster.start("big", [], { memoryBytes: 3e9, constraints: ["node.id==b"] });
+  const mounts = [replicated("archive", { "failover-max-loss": "5m" })];
+  assert.equal(cluster.start("db2", mounts, { memoryBytes: 3e9, constraints: ["node.id!=c"] }).nodeId, "a");
+  assert.equal(copyOn(arm(cluster), "a").protection?.problem, "");
+  assert.match(cluster.view.volumes.get("a.archive")?.protection?.problem ?? "", /host-b cannot run service db2/);
+});
+
+test("a manual failover prefers the standby to a fresher replica", () => {
+  const cluster = protectedCluster();
+  cluster.updateService("db", () => specOf("db", [replicated("data", { replicas: "3", "failover-max-loss": "5m" })]));
+  cluster.settle();
+  lose(arm(cluster), 0);
+  cluster.setDisk("c.data", { replicatedAtMs: cluster.nowMs + 1 });
+  cluster.settle(1);
+  assert.equal(cluster.failover("data", { force: true }).nodeId, "b");
 });
 
 test("a volume that its standby could not take over has no lease, and says why", () => {
