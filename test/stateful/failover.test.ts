@@ -39,7 +39,8 @@ async function meet(kind: string): Promise<string> {
   assert.deepEqual(writers, stays ? [home] : [home, standby]);
   if (stays) assert.equal((await lab.untilRunning("db", 1))[0]?.id, before?.id);
   if (outcome !== "fails over") assert.deepEqual({ froze, lost }, { froze: outcome === "freezes", lost: [] });
-  else await deleteLostWrites(home);
+  if (await lab.until((view) => view.volumes("data").some((copy) => copy.lostWrites))) await deleteLostWrites(home);
+  else assert.notEqual(outcome, "fails over");
   const lastMs = clients.acks.findLast(({ node }) => node === home)?.atMs ?? NaN;
   const lossMs = lastMs - (lost[0]?.atMs ?? lastMs);
   assert.ok(lost.every(({ node }) => node === home) && lossMs <= MAX_LOSS_MS, `${lossMs} ms of writes were lost`);
@@ -59,7 +60,10 @@ test(`one copy accepts writes, and a failover loses at most a minute of them (se
   const kinds = [...KINDS];
   while (kinds.length > 0) {
     const [kind = ""] = kinds.splice(random.int(0, kinds.length), 1);
-    const result = await meet(kind).catch((cause: unknown) => Promise.reject(new Error(`fault ${kind}`, { cause })));
+    const result = await meet(kind).catch(async (cause: unknown) => {
+      const { stderr, stdout } = await lab.tsswarm("m2", ["why", "db"]);
+      throw new Error(`fault ${kind}:\n${stdout}${stderr}`, { cause });
+    });
     process.stdout.write(`${kind}: ${result}\n`);
   }
 });

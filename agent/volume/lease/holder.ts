@@ -38,6 +38,8 @@ interface Held {
   deadlineMs: number | undefined;
   /** Why the deadline is not later. */
   limit: string;
+  /** As in the latest grant. */
+  snapshotMs?: number;
   isReplaced?: true;
   end?: { readonly reason: string; readonly planned: boolean };
 }
@@ -67,6 +69,11 @@ export class LeaseHolder {
     return this.#held?.isReplaced === true;
   }
 
+  /** Whether an automatic failover could lose what was written before that time. */
+  mayLose(bootMs: number): boolean {
+    return this.#held !== undefined && (this.#held.snapshotMs ?? 0) < bootMs;
+  }
+
   renewal(): Renewal {
     return { clockId: this.#deps.clockId, sentMs: this.#deps.bootMs(), problem: this.#problem };
   }
@@ -84,7 +91,7 @@ export class LeaseHolder {
     } else if (held.lease.id !== lease.id) this.#end({ reason: "the leader has replaced the lease", planned: true });
     else if (held.deadlineMs !== undefined && deadlineMs >= held.deadlineMs) {
       guard.setDeadline(deadlineMs);
-      Object.assign(held, { deadlineMs, limit });
+      Object.assign(held, { deadlineMs, limit, snapshotMs: grant.snapshotMs });
     }
   }
 

@@ -110,6 +110,15 @@ export class VolumeLeases {
     await Promise.all(disarmed);
   }
 
+  /** After the writers have stopped: gives the standby of a lease that is still armed time to fetch their last writes. */
+  async flush(): Promise<void> {
+    const stoppedMs = bootTimeMs();
+    await this.#inTime(async (soon) => {
+      while (this.#homes.values().some(({ holder }) => holder.mayLose(stoppedMs)))
+        await this.#options.clock.sleep(POLL_MS, soon);
+    });
+  }
+
   unfence({ force, name }: UnfenceVolumeRequest): void {
     const { logger, volumes } = this.#options;
     const { state } = copyOf(volumes.get(name));

@@ -35,6 +35,7 @@ export async function shutDownNode(context: ShutdownContext, membership: Member 
     await components.endBuilds();
     await stopContainers(context, membership);
   } finally {
+    await components.volumeLeases.flush();
     await membership?.agent.untilReported(signal);
     // Last, because a new leader cannot withdraw tasks from nodes that have not reconnected yet.
     await membership?.manager?.handOver(AbortSignal.timeout(LEADERSHIP_TRANSFER_MS));

@@ -48,6 +48,9 @@ export class FailoverDatabase {
       ...["--health-interval", "3s", "--health-start-period", "2m", IMAGE],
     );
     await lab.untilRunning("db", 1);
+    // A replica from the middle of initdb is no database.
+    const startMs = Date.now();
+    await lab.until((view) => view.volumes("data").find(({ disk }) => (disk?.replicatedAtMs ?? 0) > startMs));
     return new FailoverDatabase(lab);
   }
 

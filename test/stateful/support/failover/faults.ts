@@ -111,10 +111,19 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     outcome: "moves",
     apply: (scene) => onHome(scene, "system", "shutdown").then(() => powerOff(scene, [scene.home])),
   },
+  "shutdown-without-quorum": {
+    outcome: "moves",
+    apply: async (scene) => {
+      await powerOff(scene, QUORUM);
+      await onHome(scene, "system", "shutdown");
+      await powerOff(scene, [scene.home]);
+      await bringBack(scene, QUORUM);
+    },
+  },
   drain: {
     outcome: "moves",
     apply: async ({ home, lab }) => {
-      await lab.run("node", "drain", "--move-volumes", home);
+      await lab.run("node", "drain", "--move-volumes", "--wait", home);
       await lab.run("node", "update", "--availability", "active", home);
     },
   },
