@@ -39,6 +39,8 @@ test("the standby takes over from a frozen home, whose last writes are kept in a
   const connect = async () => (await lab.on(home, ["curl", "--max-time", "2", `${lab.address(home)}:8080`])).code;
   assert.equal(await connect(), 0);
 
+  assert.match(await lab.run("volume", "ls", "--cluster"), /home +protected/);
+
   await lab.cut(home, "both");
   await eventually(() => isFrozen(lab, home) || undefined, undefined, { stepMs: 500 });
   const written = rowsOf(old);
@@ -50,6 +52,7 @@ test("the standby takes over from a frozen home, whose last writes are kept in a
   const id = await lab.until(
     (view) => view.volumes("shop_data").find((copy) => copy.lostWrites)?.lostWrites?.snapshotId || undefined,
   );
+  await eventually(async () => (await lab.run("alert", "ls")).includes(`Snapshot ${id} on ${home}`) || undefined);
   const listed = await lab.tsswarm(home, ["volume", "snapshots", "shop_data", "--format", "{{.ID}} {{.Path}}"]);
   const path = new RegExp(`^${id} (.*)`, "m").exec(listed.stdout)?.[1];
   assert.deepEqual([readFileSync(`${path}/rows`, "utf8"), isAlive(old)], [written, false]);
