@@ -63,7 +63,7 @@ const PACKAGES = {
   compose: TEST,
   docker: [...TEST, "python3-cryptography", "python3-docker", "python3-yaml", ...POSTGRES_LIBRARIES],
   http: [...TEST, "wrk", ...BROWSER],
-  stateful: [...RUN, "git", "e2fsprogs", ...POSTGRES_LIBRARIES],
+  stateful: [...RUN, "git", "e2fsprogs", "mmdebstrap", ...POSTGRES_LIBRARIES],
   volumes: [...TEST, "fuse3", "acl", "openssh-client", ...BROWSER, ...POSTGRES_LIBRARIES],
   security: [...TEST, "wireguard-tools", "tcpdump", "vde-wirefilter", "vdeplug", "nginx-light", ...POSTGRES_LIBRARIES],
   apps: [...RUN, ...BROWSER, ...WORDPRESS_LIBRARIES, ...MARIADB_LIBRARIES],
