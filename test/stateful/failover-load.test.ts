@@ -25,10 +25,12 @@ test(`${MINUTES} minutes of load cause no failover and no freeze`, async (t) => 
   const observed = await database.observe(async () => {
     const stop = startPgbench(lab.lab, lab.address(home), ["--rate=50", `--time=${MINUTES * 60 + 600}`]);
     t.after(stop);
-    for (const endMs = performance.now() + MINUTES * 60_000; performance.now() < endMs; await sleep(SAMPLE_MS))
+    for (const endMs = performance.now() + MINUTES * 60_000; performance.now() < endMs;) {
+      await sleep(SAMPLE_MS);
       problems.push(
         await lab.until((view) => view.volumes("data").find((copy) => copy.protection)?.protection?.problem),
       );
+    }
     assert.equal(await stop(), undefined);
   });
   const unprotected = problems.filter((problem) => problem !== "");

@@ -24,7 +24,8 @@ export async function leasedVolume(t: TestContext) {
   const paths = { stateDir: base, runDir: base, cgroupParent };
   const leader = { isArmed: false, isReachable: false, replaced: false };
   const refusing = new Set<string>();
-  const setRefusing = ({ id }, refuses) => Promise.resolve(refusing[refuses ? "add" : "delete"](id)).then(() => true);
+  const setRefusing = ({ id }: { id: string }, refuses) =>
+    Promise.resolve(refusing[refuses ? "add" : "delete"](id)).then(() => true);
   let leases!: VolumeLeases;
   const node = await openEngine(bed, "state", {
     leasesOf: (volumes) =>

@@ -46,7 +46,11 @@ export async function whileStalled({ lab, standby }: Scene, action: () => Promis
   // On any other directory, fsfreeze would freeze the host's file system.
   await promisify(execFile)("mountpoint", [pool]);
   await promisify(execFile)("fsfreeze", ["--freeze", pool]);
-  await action().finally(() => promisify(execFile)("fsfreeze", ["--unfreeze", pool]));
+  try {
+    await action();
+  } finally {
+    await promisify(execFile)("fsfreeze", ["--unfreeze", pool]);
+  }
 }
 
 export async function untilFrozen({ home, lab }: Scene): Promise<void> {

@@ -89,7 +89,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   },
   "hung-daemon": {
     outcome: "fails over",
-    apply: ({ home, lab }) => Promise.resolve(signalDaemon(lab, home, "SIGSTOP")),
+    apply: ({ home, lab }) => Promise.try(() => signalDaemon(lab, home, "SIGSTOP")),
     withinMs: 270_000,
   },
   "until-standby": isolated((scene) => bringBack(scene, [scene.standby])),
