@@ -48,7 +48,7 @@ export { specMappings } from "./container/plan-userns.ts";
 export { containerCapabilities } from "./container/capabilities.ts";
 export { type Cgroup, openCgroups } from "./cgroup/cgroup.ts";
 export { checkUnfenced } from "./container/shim-container.ts";
-export { Fence, removeEmptyFence } from "./cgroup/fence.ts";
+export { FENCE_PREFIX, Fence, removeEmptyFence } from "./cgroup/fence.ts";
 export { bootTimeMs } from "./boot-clock.ts";
 export type { CgroupUsage } from "./cgroup/usage.ts";
 export { CgroupMeter, readEssentialStats } from "./cgroup/meter.ts";

@@ -67,7 +67,7 @@ export interface Container {
   unpause(signal: AbortSignal): Promise<void>;
   /** Reads the freezer state from the kernel, so it also reflects pauses by other processes. */
   isPaused(): boolean;
-  /** Whether its parent cgroup is frozen, which `unpause` cannot undo. */
+  /** Whether it is in a frozen fence, which `unpause` cannot undo. */
   isFenced(): boolean;
   /** The number of pauses that this object has begun. */
   pauseCount(): number;

@@ -3,12 +3,11 @@
 
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { openCgroups } from "../../native/index.ts";
+import { FENCE_PREFIX, openCgroups } from "../../native/index.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText, hasErrno } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import { FENCE_PREFIX } from "../volume/lease/leases.ts";
 
 const CONTAINER_ID = /^[0-9a-f]{64}$/;
 /** How long to wait for one container's processes to exit. */

@@ -12,6 +12,8 @@ import { signalSupervisor, startSupervisor, supervisorPid } from "../supervisor.
 import { readControl, readNumber, writeControl } from "./files.ts";
 import type { Cgroup, CgroupDriver } from "./types.ts";
 
+/** Starts the name of a fence's cgroup. */
+export const FENCE_PREFIX = "volume-";
 const FREEZE = "cgroup.freeze";
 const DEADLINE = "deadline";
 const POLL_MS = 20;
@@ -25,9 +27,9 @@ export interface FenceOptions {
   readonly clock: Clock;
 }
 
-/** Whether the cgroup's parent freezes it. */
+/** Whether the cgroup is in a frozen fence. */
 export function isFenced({ v2Dir }: Cgroup): boolean {
-  return v2Dir !== undefined && readNumber(dirname(v2Dir), FREEZE) === 1;
+  return v2Dir?.includes(`/${FENCE_PREFIX}`) === true && readNumber(dirname(v2Dir), FREEZE) === 1;
 }
 
 export async function removeEmptyFence(cgroups: CgroupDriver, path: string, signal: AbortSignal): Promise<void> {

@@ -27,6 +27,7 @@ test("unpause, exec and stop do not let a frozen writer run", async (t) => {
   assert.match(await exec(other, "sh", "-c", "grep ^0:: /proc/self/cgroup"), /^0 0::(\/|.*\/volume-.*)$/);
   await node.expire();
   const size = node.size();
+  assert.equal(other.view().state.status, "paused");
   await paused.pause();
   await assert.rejects(paused.unpause(), /the lease of its volume has expired/);
   assert.match(await exec(other, "true").catch(String), /the lease of its volume has expired/);

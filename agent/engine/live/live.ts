@@ -62,7 +62,7 @@ export class LiveContainer {
   /** Undefined if the container is not running. */
   get status(): "running" | "paused" | undefined {
     if (this.#running === undefined) return undefined;
-    return this.#isPaused ? "paused" : "running";
+    return this.#isPaused || this.#running.isFenced() ? "paused" : "running";
   }
 
   get isRemoved(): boolean {

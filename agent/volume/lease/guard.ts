@@ -53,7 +53,7 @@ export class FenceGuard implements Guard {
         await clock.sleep(CHECK_MS, signal);
         await retry({ clock, signal, delay: CHECK_MS, onRetry }, async () => {
           await fence.enforce();
-          await this.#follow(fence.isExpired && fence.members().length > 0);
+          await this.#follow(fence.isExpired);
         });
       }
     };
@@ -74,10 +74,13 @@ export class FenceGuard implements Guard {
 
   async #follow(isExpired: boolean): Promise<void> {
     const { fence, logger, setRefusing, volume } = this.#deps;
-    if (isExpired && !this.#wasExpired) logger.warn("a volume's lease has expired; its writers are frozen", { volume });
-    if (!isExpired && this.#wasExpired) logger.info("a volume's writers are no longer frozen", { volume });
+    const members = fence.members();
+    if (isExpired !== this.#wasExpired && members.length > 0)
+      logger.warn(isExpired ? "a volume's lease has expired; its writers are frozen" : "a volume's writers run again", {
+        volume,
+      });
     this.#wasExpired = isExpired;
-    for (const { id, pid } of fence.members())
+    for (const { id, pid } of members)
       if (pid !== undefined && this.#refusing.get(id) !== isExpired && (await setRefusing({ id, pid }, isExpired)))
         this.#refusing.set(id, isExpired);
   }

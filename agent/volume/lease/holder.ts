@@ -9,7 +9,7 @@ import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import { ARM_MS, DISARM_MS, type Grant, REARM_MS, deadlineOf } from "../../../proto/model/volume/lease.ts";
-import type { Guard, Lease, LeaseLeader, LeaseRecord, Renewal } from "./types.ts";
+import type { Guard, Lease, LeaseEnd, LeaseLeader, LeaseRecord, Renewal } from "./types.ts";
 
 const CHECK_MS = 500;
 const SILENT = "the standby did not respond in time";
@@ -41,7 +41,7 @@ interface Held {
   /** As in the latest grant. */
   snapshotMs?: number;
   isReplaced?: true;
-  end?: { readonly reason: string; readonly planned: boolean };
+  end?: LeaseEnd;
 }
 
 export class LeaseHolder {
@@ -96,7 +96,7 @@ export class LeaseHolder {
   }
 
   /** Resolves once the guard is gone. After an abort, the disarming continues. */
-  disarm(end: NonNullable<Held["end"]>, signal: AbortSignal): Promise<void> {
+  disarm(end: LeaseEnd, signal: AbortSignal): Promise<void> {
     this.#end(end);
     return abortable(this.#disarmed, signal);
   }
@@ -108,7 +108,7 @@ export class LeaseHolder {
     this.#fixDeadline(this.#held, Number.MAX_SAFE_INTEGER);
   }
 
-  #end(end: NonNullable<Held["end"]>): void {
+  #end(end: LeaseEnd): void {
     if (this.#held !== undefined) this.#held.end ??= end;
     this.#changed.raise();
   }
@@ -129,7 +129,7 @@ export class LeaseHolder {
       const { planned, reason } = (held.end ??= { reason: cause, planned: false });
       logger[planned ? "info" : "warn"]("disarming automatic failover", { volume, reason });
       this.#problem = reason;
-      await retry({ clock, signal, delay: CHECK_MS, onRetry }, () => this.#disarm(held, planned));
+      await retry({ clock, signal, delay: CHECK_MS, onRetry }, () => this.#disarm(held, { planned, reason }));
       this.#held = undefined;
     };
     this.#held = held;
@@ -157,10 +157,10 @@ export class LeaseHolder {
     return held.limit;
   }
 
-  async #disarm(held: Held, planned: boolean): Promise<void> {
+  async #disarm(held: Held, end: LeaseEnd): Promise<void> {
     const { clock, guard, isWritable, leader, record, signal } = this.#deps;
     // It asks again, because a cancelled failover makes the copy the current one again.
-    while ((await leader.disarm({ ...held.lease, planned }, signal)).replaced) {
+    while ((await leader.disarm({ ...held.lease, ...end }, signal)).replaced) {
       held.isReplaced = true;
       this.#fixDeadline(held, 0);
       guard.kill();

@@ -5,7 +5,7 @@ import { unavailable } from "../../../proto/base/errors.ts";
 import type { DispatcherService } from "../../../proto/gen/dispatcher.ts";
 import type { DisarmVolumeLeaseResponse, VolumeLeaseRequest } from "../../../proto/gen/volume-jobs.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
-import type { Lease, LeaseLeader } from "./types.ts";
+import type { Lease, LeaseEnd, LeaseLeader } from "./types.ts";
 
 const REPLY_MS_MAX = 5_000;
 
@@ -32,24 +32,24 @@ export class SessionLeader implements LeaseLeader {
   }
 
   async arm(lease: Lease, signal: AbortSignal): Promise<unknown> {
-    const { client, request } = this.#prepare({ ...lease, planned: false });
+    const { client, request } = this.#prepare({ ...lease, planned: false, reason: "" });
     return client.armVolumeLease(request, { signal, timeoutMs: REPLY_MS_MAX });
   }
 
   /** A node that has left its cluster has no tasks, and its volumes are its own. */
-  async disarm(lease: Lease & { readonly planned: boolean }, signal: AbortSignal): Promise<DisarmVolumeLeaseResponse> {
+  async disarm(lease: Lease & LeaseEnd, signal: AbortSignal): Promise<DisarmVolumeLeaseResponse> {
     if (!this.#isMember()) return { replaced: false };
     const { client, request } = this.#prepare(lease);
     return client.disarmVolumeLease(request, { signal, timeoutMs: REPLY_MS_MAX });
   }
 
-  #prepare(lease: Lease & { readonly planned: boolean }): {
+  #prepare(lease: Lease & LeaseEnd): {
     readonly client: Calls;
     readonly request: VolumeLeaseRequest;
   } {
     if (this.#session === undefined) throw unavailable("the home is not connected to a leader");
     const { client, sessionId } = this.#session;
-    const { id: leaseId, planned, standbyNodeId, volume } = lease;
-    return { client, request: { sessionId, volume, leaseId, standbyNodeId, planned } };
+    const { id: leaseId, planned, reason, standbyNodeId, volume } = lease;
+    return { client, request: { sessionId, volume, leaseId, standbyNodeId, planned, reason } };
   }
 }

@@ -2,7 +2,7 @@
 // Invariant: while a volume has a lease, every container that can write to it is in the volume's fence.
 
 import { join } from "node:path";
-import { Fence, bootTimeMs, openCgroups, removeEmptyFence } from "../../../native/index.ts";
+import { FENCE_PREFIX, Fence, bootTimeMs, openCgroups, removeEmptyFence } from "../../../native/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isSwarmError, preconditionError, unavailable } from "../../../proto/base/errors.ts";
@@ -23,8 +23,6 @@ import { SessionLeader } from "./leader.ts";
 import { leaseRecord, readLeases } from "./records.ts";
 import type { Lease } from "./types.ts";
 
-/** Starts the name of a fence's cgroup. */
-export const FENCE_PREFIX = "volume-";
 const POLL_MS = 100;
 
 export interface LeasesOptions {

@@ -1,6 +1,6 @@
 // What the two sides of a volume's lease exchange, and what the home needs from its node.
 
-import type { DisarmVolumeLeaseResponse } from "../../../proto/gen/volume-jobs.ts";
+import type { DisarmVolumeLeaseResponse, VolumeLeaseRequest } from "../../../proto/gen/volume-jobs.ts";
 import type { Grant } from "../../../proto/model/volume/lease.ts";
 
 export interface Lease {
@@ -10,6 +10,9 @@ export interface Lease {
   readonly standbyNodeId: string;
   readonly maxLossMs: number;
 }
+
+/** Why the home disarms a lease. */
+export type LeaseEnd = Pick<VolumeLeaseRequest, "planned" | "reason">;
 
 /** The home's request for a grant. */
 export interface Renewal extends Pick<Grant, "clockId" | "sentMs"> {
@@ -36,5 +39,5 @@ export interface LeaseRecord {
 /** Each call is one attempt with a timeout. One that fails may still take effect. */
 export interface LeaseLeader {
   arm(lease: Lease, signal: AbortSignal): Promise<unknown>;
-  disarm(lease: Lease & { readonly planned: boolean }, signal: AbortSignal): Promise<DisarmVolumeLeaseResponse>;
+  disarm(lease: Lease & LeaseEnd, signal: AbortSignal): Promise<DisarmVolumeLeaseResponse>;
 }

@@ -125,7 +125,7 @@ export const file: Mask<Objects.StoredFile> = maskOf<Objects.StoredFile>()(
 
 export const protection: Mask<VolumeProtection> = maskOf<VolumeProtection>()(
   ["maxLossMs", "standbyNodeId", "standbyHostname", "sinceMs", "lost", "failoverAtMs", "shuttingDown"],
-  { problem: withoutCause },
+  { problem: withoutCause, disarmReason: () => "" },
 );
 
 export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(

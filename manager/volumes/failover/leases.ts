@@ -3,14 +3,22 @@
 // request cannot arm a lease that its home has given up.
 
 import { preconditionError, unavailable } from "../../../proto/base/errors.ts";
+import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { DisarmVolumeLeaseResponse, VolumeJob, VolumeLeaseRequest } from "../../../proto/gen/volume-jobs.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
+import { withCause } from "../../../proto/model/users/hidden.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId } from "../copies.ts";
 import { isOutdated } from "../epochs/blocked.ts";
 
-export const NOT_ARMED = "it is waiting for a lease from its standby";
+const REASON_LENGTH_MAX = 500;
+
+/** The problem of a volume that lacks only an armed lease. `cause` is a node's text, or empty. */
+export function notArmed(cause: string): string {
+  const summary = "it is waiting for a lease from its standby";
+  return cause === "" ? summary : withCause(summary, cause);
+}
 
 export function isLease({ work }: VolumeJob): boolean {
   return work?.$case === "lease";
@@ -39,8 +47,9 @@ export function disarmLease(tx: WriteTx, nodeId: string, request: VolumeLeaseReq
   if (copy === undefined || isOutdated(tx, copy)) return { replaced: copy !== undefined };
   const { protection } = copy;
   const ends = protection?.problem === "" && leaseOf(tx, copy) === undefined;
-  const ended = ends && { protection: { ...protection, problem: NOT_ARMED, sinceMs: tx.atMs, lost: !planned } };
+  const disarmReason = sanitizeLine(request.reason.slice(0, REASON_LENGTH_MAX)).toWellFormed();
+  const change = { problem: notArmed(disarmReason), disarmReason, sinceMs: tx.atMs, lost: !planned };
   // It is written even if unchanged, because only a commit proves that no later leader has promoted the standby.
-  tx.volumes.update({ ...copy, ...ended });
+  tx.volumes.update({ ...copy, protection: ends ? { ...protection, ...change } : protection });
   return { replaced: false };
 }

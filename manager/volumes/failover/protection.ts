@@ -6,7 +6,6 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { VolumeProtection } from "../../../proto/gen/volumes.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { withCause } from "../../../proto/model/users/hidden.ts";
 import { epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isFinished } from "../../../proto/model/volume/jobs.ts";
 import { FAILOVER_AFTER_DAEMON_MS, FAILOVER_AFTER_MS } from "../../../proto/model/volume/lease.ts";
@@ -16,7 +15,7 @@ import { operationOn, restoreOrActivationOn } from "../epochs/busy.ts";
 import { whyWritersUnknown } from "../epochs/conflicts.ts";
 import { desiredOptionsOf } from "../replicas/desired.ts";
 import type { DesiredJob } from "../replicas/jobs.ts";
-import { NOT_ARMED, leaseOf } from "./leases.ts";
+import { leaseOf, notArmed } from "./leases.ts";
 import { standbyFor } from "./standby.ts";
 
 export interface Plan {
@@ -47,8 +46,10 @@ export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, times: Ti
   const isSame = lease !== undefined && equalValues(lease.work, work);
   const kept = isSame && !isFinished(lease) && (isAbsent || lease.nodeId === standby?.id) ? lease : undefined;
   const delay = whyWritersUnknown(tx) ?? restoreOrActivationOn(tx, home.name)?.message;
-  const problem = typeof choice === "string" ? choice : (delay ?? whyNotArmed(kept));
   const before = home.protection;
+  const disarmReason = kept?.armed === true ? "" : (before?.disarmReason ?? "");
+  const unarmed = kept?.armed === true ? "" : notArmed(kept?.status.error || disarmReason);
+  const problem = typeof choice === "string" ? choice : (delay ?? unarmed);
   const isStopping = shuttingDown || tx.nodes.get(lease?.nodeId ?? "")?.description.shuttingDown === true;
   const isPlanned = isStopping || !isSame || operationOn(tx, home.name) !== undefined;
   const isUnchanged = before !== undefined && (before.problem === "") === (problem === "");
@@ -61,15 +62,11 @@ export function planProtection(tx: ReadTx, home: NormalizedVolumeCopy, times: Ti
     lost: isUnchanged ? before.lost : problem !== "" && !isPlanned,
     failoverAtMs: problem === "" && node !== undefined && isDown(node) ? failoverTime(node, times) : undefined,
     shuttingDown,
+    disarmReason,
   };
   if (kept !== undefined || standby === undefined) return { protection, kept };
   const created = { volume: home.name, ownerId: home.id, nodeId: standby.id, peerNodeId: home.nodeId, work };
   return { protection, created };
-}
-
-function whyNotArmed(lease: NormalizedVolumeJob | undefined): string {
-  if (lease?.armed === true) return "";
-  return lease === undefined || lease.status.error === "" ? NOT_ARMED : withCause(NOT_ARMED, lease.status.error);
 }
 
 function failoverTime({ status: { downAtMs = 0, hostAnswers } }: NormalizedNode, { leadsSince }: Times): UnixMs {

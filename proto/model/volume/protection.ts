@@ -35,7 +35,7 @@ export function lostWritesNote({ hostname, lostWrites, name }: VolumeCopy): stri
   if (lostWrites === undefined) return undefined;
   const { fromMs, snapshotId, standbyHostname, toMs } = lostWrites;
   const period = `between ${printUtc(fromMs)} and ${printUtc(Math.ceil(toMs / 1_000) * 1_000)}`;
-  const loss = `volume ${name} lost any writes ${period} in its failover to ${standbyHostname}`;
+  const loss = `volume ${name} lost any writes on ${hostname} ${period} in its failover to ${standbyHostname}`;
   if (snapshotId === "") return `${loss}. When ${hostname} returns, it keeps them in a snapshot`;
   const command = `tsswarm volume snapshots ${name}`;
   return `${loss}. Snapshot ${snapshotId} on ${hostname} holds them. On that node, read it at the path that "${command}" shows, or delete it with "${command} --rm ${snapshotId}"`;

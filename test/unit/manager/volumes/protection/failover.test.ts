@@ -55,6 +55,15 @@ test("a request to arm that arrives after the disarming, or from another node, c
   assert.equal(homeOf(cluster), "a");
 });
 
+test("the home's reason for disarming is shown until it has armed another lease", () => {
+  const cluster = protectedCluster();
+  cluster.commit((tx) => disarmLease(tx, "a", { ...requestOf(cluster), reason: "too slow" }));
+  cluster.settle();
+  const problem = "it is waiting for a lease from its standby: too slow";
+  assert.partialDeepStrictEqual(copyOn(cluster, "a").protection, { problem, lost: true });
+  assert.partialDeepStrictEqual(copyOn(arm(cluster), "a").protection, { problem: "", disarmReason: "", lost: false });
+});
+
 test("an election keeps the lease, and gives a down home time to find the new leader", () => {
   const cluster = protectedCluster();
   lose(cluster, 29_000);

@@ -62,7 +62,8 @@ test("a volume is shown as unprotected, protected, failing over and failed over"
   assert.match(await ls(cluster), / failing over\n/);
   assert.match(cluster.reasonOf("db"), /wait until it fails over to host-b by itself at \S+:00:30Z[^"]*$/);
   cluster.settle(30_000);
-  for (const text of [await ls(cluster), await explained(cluster)]) assert.match(text, /lost any writes between/);
+  for (const text of [await ls(cluster), await explained(cluster)])
+    assert.match(text, /lost any writes on host-a between/);
   assert.match((await risks()).join(), /WARNING volume-failover\/data/);
   assert.deepEqual(metric(cluster, "failover_timestamp_seconds"), [cluster.nowMs / 1_000]);
 });
