@@ -17,7 +17,8 @@ function openNode(t: TestContext) {
   t.after(() => rmSync(dir, { recursive: true }));
   const options = parseDaemonOptions(["--state-dir", dir, "--cgroup-parent", dir]);
   const engine = { list: () => [], shutDown: t.mock.fn(() => Promise.resolve()) };
-  const components = { engine, volumes: {}, endBuilds: () => Promise.resolve() };
+  const volumeLeases = { disarmAll: () => Promise.resolve(), flush: () => Promise.resolve() };
+  const components = { engine, volumes: {}, volumeLeases, endBuilds: () => Promise.resolve() };
   return { dir, engine, node: new SwarmNode({ options, components, clock, logger, random }) };
 }
 

@@ -39,6 +39,8 @@ const ACCESS = {
   reportVolumes: ["local"],
   neededVolumes: ["local"],
   reportVolumeJobs: ["local"],
+  armVolumeLease: ["local"],
+  disarmVolumeLease: ["local"],
   reportHost: ["local"],
   leave: ["local"],
 } as const;
@@ -82,6 +84,8 @@ async function withClients(body: (ends: Ends) => Promise<void>): Promise<void> {
     taskFiles: async function* () {},
     reportVolumes: () => Promise.resolve({ stored: true }),
     reportVolumeJobs: () => Promise.resolve({}),
+    armVolumeLease: () => Promise.resolve({}),
+    disarmVolumeLease: () => Promise.resolve({}),
     reportHost: () => Promise.resolve({}),
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => Promise.resolve({ warnings: [] }),

@@ -34,6 +34,8 @@ const ACCESS = {
   reportVolumes: worker,
   neededVolumes: worker,
   reportVolumeJobs: worker,
+  armVolumeLease: worker,
+  disarmVolumeLease: worker,
   reportHost: worker,
 };
 

@@ -36,6 +36,8 @@ const access = {
   reportVolumes: everyone,
   neededVolumes: everyone,
   reportVolumeJobs: everyone,
+  armVolumeLease: everyone,
+  disarmVolumeLease: everyone,
   reportHost: everyone,
   leave: everyone,
 };
@@ -61,6 +63,8 @@ async function withServer(
     taskFiles: async function* () {},
     reportVolumes: () => Promise.resolve({ stored: true }),
     reportVolumeJobs: () => Promise.resolve({}),
+    armVolumeLease: () => Promise.resolve({}),
+    disarmVolumeLease: () => Promise.resolve({}),
     reportHost: () => Promise.resolve({}),
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => Promise.resolve({ warnings: [] }),
