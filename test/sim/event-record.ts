@@ -97,7 +97,7 @@ export class EventRecord {
     } else return object?.$case === "issuer" || object?.$case === "stackVersion";
     const isSame = this.#outlines.get(object.value.id) === outline;
     this.#outlines.set(object.value.id, outline);
-    const hasProgress = object.$case !== "volume" || (object.value.disk?.replicatedAtMs ?? 0) > 0;
+    const hasProgress = object.$case !== "volume" || object.value.disk !== undefined;
     return isSame && hasProgress && action === StoreChange_Action.UPDATE;
   }
 
