@@ -73,5 +73,5 @@ test("a full run has jobs of every part, under distinct names, and shortens none
   const isShortened = ({ env, words }: Job) => "TSSWARM_TEST_OPERATIONS" in env || words.at(-1)?.startsWith("--seeds=");
   assert.deepEqual(jobs.filter(isShortened), []);
   const shortened = PARTS.filter((part) => jobsOf(part, "core").some(isShortened)).map(({ name }) => name);
-  assert.deepEqual(shortened, ["sim", "sim-volumes", "sim-managers", "sim-whatif", "stateful"]);
+  assert.deepEqual(shortened, ["sim", "sim-volumes", "sim-managers", "sim-whatif", "sim-failover", "stateful"]);
 });

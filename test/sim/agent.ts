@@ -57,6 +57,8 @@ export interface AgentHooks {
   readonly describe?: () => Partial<NodeDescription>;
   readonly session?: (message: SessionMessage) => void;
   readonly take?: (message: AssignmentsMessage) => void;
+  /** While it returns true, tasks neither start nor stop. */
+  readonly isBusy?: () => boolean;
   /** Called once per session, to read a stream. */
   readonly follow?: (connection: Connection) => Promise<void>;
   /** Called a few times per second during a session. */
@@ -243,6 +245,7 @@ export class SimAgent {
     if (volumeJobs !== undefined)
       this.#ask(session, () => volumeJobs.report(session.dispatcher, session.id, this.#context(session)));
     this.#call(session, "report");
+    if (this.#options.hooks?.some(({ isBusy }) => isBusy?.()) === true) return;
     const steps = [...this.#assigned.values()].flatMap((task) => {
       const state = this.#next(task);
       const starts = state === TaskState.STARTING && this.#options.hosts?.stateOf(task.id) !== state;

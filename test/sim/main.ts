@@ -10,6 +10,7 @@
 // - `--upgrades` upgrades the cluster with bad packages, power cuts and killed leaders.
 // - `--managers` replaces a dead manager, with a fault at one step.
 // - `--whatif` compares predictions with real failures.
+// - `--failover` runs a volume with automatic failover under faults that are aimed at its lease.
 
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -147,6 +148,7 @@ async function main(): Promise<boolean> {
       managers: { type: "boolean", default: false },
       mixed: { type: "boolean", default: false },
       whatif: { type: "boolean", default: false },
+      failover: { type: "boolean", default: false },
       updates: { type: "boolean", default: false },
       reboots: { type: "boolean", default: false },
       upgrades: { type: "boolean", default: false },

@@ -35,7 +35,8 @@ export interface Outcome {
 
 export async function simulate(options: SimulationOptions): Promise<Outcome> {
   const start = (): Promise<Outcome> => run(new SimCluster(options));
-  return options.workload === "mixed" ? withSeededCrypto(options.seed, start) : start();
+  const hasKeys = options.workload === "mixed" || options.workload === "failover";
+  return hasKeys ? withSeededCrypto(options.seed, start) : start();
 }
 
 async function run(cluster: SimCluster): Promise<Outcome> {

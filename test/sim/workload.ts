@@ -10,6 +10,7 @@ import type { Admin } from "./admin.ts";
 import type { AgentHooks, HostRecord, SimAgent } from "./agent.ts";
 import type { NodeJobs } from "./backups/node-jobs.ts";
 import { backupsWorkload } from "./backups/workload.ts";
+import { failoverWorkload } from "./failover/workload.ts";
 import { Hosts } from "./hosts.ts";
 import type { Machine, ManagerHooks, Running } from "./machine.ts";
 import { managersWorkload } from "./managers/workload.ts";
@@ -33,6 +34,7 @@ export const WORKLOADS = [
   "managers",
   "mixed",
   "whatif",
+  "failover",
 ] as const;
 export type WorkloadName = (typeof WORKLOADS)[number];
 
@@ -127,6 +129,8 @@ export function createWorkload(name: WorkloadName | undefined, deps: WorkloadDep
       return managersWorkload(deps);
     case "mixed":
       return mixedWorkload(deps);
+    case "failover":
+      return failoverWorkload(deps);
     case "whatif":
       return whatIfWorkload(deps);
   }

@@ -8,7 +8,7 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
 import type { ActivateWork, CopyWork, RetireWork, VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import type { VolumeReport } from "../../../proto/gen/volumes.ts";
-import { sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { sizedOptions, storedOptions } from "../../../proto/model/volume/sized.ts";
 import { dataOf, isReader } from "../hosts.ts";
 import { EPOCH_MS } from "../process.ts";
 import type { BackupWorld } from "./world.ts";
@@ -37,7 +37,11 @@ export class NodeCopies {
       createdAtMs: copy.createdAtMs,
       // Only the volumes of previews have a label.
       stack: /^pr\d+(?=_)/.exec(copy.name)?.[0],
-      disk: { ...diskOf(copy), ...sizedOptions(copy.options), replicatedAtMs: copyOf(copy).replicatedAtMs ?? 0 },
+      disk: {
+        ...diskOf(copy),
+        ...sizedOptions(storedOptions(copy.options)),
+        replicatedAtMs: copyOf(copy).replicatedAtMs ?? 0,
+      },
       present: true,
       hasData: true,
       removed: false,
@@ -90,9 +94,15 @@ export class NodeCopies {
     else if (work?.$case === "remove") this.remove(volume);
     else if (work?.$case === "retire") this.#retire(volume, work.value);
     else if (work?.$case === "copy") this.#copy(this.#pull(job, work.value), work.value);
-    else if (work?.$case === "replicate") this.#replicate(this.#pull(job, { ...work.value, final: false }));
+    else if (work?.$case === "replicate") this.beginTransfer(job, work.value.epoch)();
     else assert.fail(`a simulated node cannot run a ${work?.$case} job`);
     return undefined;
+  }
+
+  /** Takes a snapshot on the peer, and returns the function that stores it in the replica. */
+  beginTransfer(job: VolumeJob, epoch: number): () => void {
+    const snapshot = this.#pull(job, { epoch, final: false });
+    return () => this.#replicate(snapshot);
   }
 
   /** Returns a snapshot of the peer's copy. */

@@ -17,12 +17,14 @@ const REPLICA_RETRY_MS = 5_000;
 
 export class NodeJobs {
   readonly copies: NodeCopies;
+  /** Sees each new job, also on its peer. The job waits for the promise. */
+  intercept: ((assigned: AssignedJob) => Promise<void>) | undefined;
   readonly #assigned = new AssignedJobs(new ManualClock());
   readonly #statuses = new Map<AssignedJob, VolumeJobStatus>();
   /** The last request of each kind. A failed one ends the session, so the next one differs. */
   readonly #sent = new Map<string, string>();
   readonly #random: Random;
-  /** When each replicate job transfers next. */
+  /** When each waiting job runs next. */
   readonly #dueMs = new WeakMap<AssignedJob, number>();
   readonly #nodeId: string;
   readonly #world: BackupWorld;
@@ -37,6 +39,9 @@ export class NodeJobs {
 
   take(message: AssignmentsMessage): void {
     for (const assigned of this.#assigned.take(message) ?? []) {
+      const ready = this.intercept?.(assigned);
+      if (ready !== undefined) this.#dueMs.set(assigned, Infinity);
+      void ready?.then(() => this.#dueMs.delete(assigned));
       if (assigned.job.nodeId !== this.#nodeId) continue;
       this.#statuses.set(assigned, VolumeJobStatus.create({ state: State.RUNNING, doneBytes: 1 }));
       assigned.abort.signal.addEventListener("abort", () => this.#statuses.delete(assigned));
@@ -55,7 +60,7 @@ export class NodeJobs {
     this.#isAway = isAway;
     for (const [assigned, status] of this.#statuses) {
       const { volume, work } = assigned.job;
-      if (status.state !== State.RUNNING || work?.$case === "reserve") continue;
+      if (status.state !== State.RUNNING || work?.$case === "reserve" || work?.$case === "lease") continue;
       if (scheduler.nowMs < (this.#dueMs.get(assigned) ?? 0)) continue;
       if (mayFail && this.#random.float() > 0.1) continue;
       // A failed recovery would wait for the operator.

@@ -2,13 +2,14 @@
 
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
 import type { LeaderServices } from "../../../../manager/leader/services.ts";
-import type { Command, Leader, World } from "../feature.ts";
+import type { WorkloadDeps } from "../../workload.ts";
+import type { Command, Leader } from "../feature.ts";
 
 const TIMEOUT_MS = 5_000;
 
 /** Throws Unavailable if there is no leader or no timely response. The call may then still take effect. */
 export function callLeader<T>(
-  { admin, scheduler }: World,
+  { admin, scheduler }: WorkloadDeps,
   call: (leader: Leader & { readonly services: LeaderServices }) => Promise<T>,
 ): Promise<T> {
   const running = admin().leader();
@@ -25,7 +26,7 @@ export function callLeader<T>(
 }
 
 /** Repeats a command until the simulation ends, with a second between attempts. */
-export function everySecond(world: World, command: Command): void {
+export function everySecond(world: WorkloadDeps, command: Command): void {
   world.scheduler.after(1_000, () => {
     void callLeader(world, command)
       .catch((error: unknown) => {

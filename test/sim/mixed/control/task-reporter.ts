@@ -8,7 +8,10 @@ import type { AgentHooks } from "../../agent.ts";
 import type { World } from "../feature.ts";
 import type { Router } from "./router.ts";
 
-export function taskReporter({ fail, hosts }: World, { nodeId, table }: Router): AgentHooks {
+export function taskReporter(
+  { fail, hosts }: Pick<World, "fail" | "hosts">,
+  { nodeId, table }: Pick<Router, "nodeId" | "table">,
+): AgentHooks {
   const tasks = new Map<string, NormalizedTask>();
   let isRequested = false;
   /** IDs of the reported tasks that the next assignments must not remove. */

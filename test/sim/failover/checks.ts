@@ -1,0 +1,97 @@
+// Checks, in real time and after every event, that one copy accepts writes and that a failover loses no more than the
+// service allows.
+
+import type { ReadTx } from "../../../manager/store/tx.ts";
+import { awaitsPromotion } from "../../../manager/volumes/replicas/cancel-failover.ts";
+import { defined } from "../../../proto/base/assert.ts";
+import { epochOf } from "../../../proto/model/volume/epoch.ts";
+import type { WorkloadDeps } from "../workload.ts";
+import type { Host } from "./host.ts";
+import { VOLUME, armedIn, homeIn } from "./world.ts";
+
+interface Failover {
+  readonly fromId: string;
+  readonly to: Host;
+  readonly epoch: number;
+  readonly maxLossMs: number;
+  isPromoted?: true;
+}
+
+export class FailoverChecks {
+  readonly situations: Record<
+    "automatic failovers" | "manual failovers" | "checked promotions" | "service updates",
+    number
+  > = {
+    "automatic failovers": 0,
+    "manual failovers": 0,
+    "checked promotions": 0,
+    "service updates": 0,
+  };
+  /** An operator has done something that is documented to risk two writers. */
+  isExcused = false;
+  /** The highest so far. */
+  version = 0;
+  epoch = 0;
+  /** As of the latest commit. */
+  homeId = "";
+  armedStandbyId: string | undefined;
+  readonly #deps: WorkloadDeps;
+  readonly #workers: ReadonlyMap<string, Host>;
+  /** By node ID, when it last accepted writes. */
+  readonly #wroteMs = new Map<string, number>();
+  /** The failover that made the current home. */
+  #failover: Failover | undefined;
+  #failedOverAtMs: readonly (number | undefined)[] = [];
+
+  constructor(deps: WorkloadDeps, workers: ReadonlyMap<string, Host>) {
+    this.#deps = deps;
+    this.#workers = workers;
+  }
+
+  look(view: ReadTx): void {
+    const home = homeIn(view);
+    if (view.version <= this.version || home === undefined) return;
+    if (home.nodeId !== this.homeId) this.#failover = undefined;
+    const times = view.volumes.byName(VOLUME).flatMap(({ lostWrites }) => lostWrites?.failedOverAtMs ?? []);
+    const epoch = epochOf(home);
+    if (epoch > this.epoch && awaitsPromotion(home)) {
+      const kind = times.every((ms) => this.#failedOverAtMs.includes(ms)) ? "manual" : "automatic";
+      const option = view.services.all()[0]?.spec.task.container.mounts[0]?.volumeOptions["failover-max-loss"];
+      const maxLossMs = kind === "manual" ? Infinity : Number.parseInt(option ?? "0", 10) * 1_000;
+      this.#deps.trace(`${kind} failover from ${this.homeId} to ${home.nodeId}`);
+      this.situations[`${kind} failovers`] += 1;
+      if (kind === "manual" && home.nodeId !== this.armedStandbyId) this.isExcused = true;
+      else
+        this.#failover = {
+          fromId: this.homeId,
+          to: defined(this.#workers.get(home.nodeId), "the host"),
+          epoch,
+          maxLossMs,
+        };
+    }
+    this.#failedOverAtMs = times;
+    this.version = view.version;
+    this.epoch = Math.max(this.epoch, epoch);
+    this.homeId = home.nodeId;
+    this.armedStandbyId = armedIn(view)?.nodeId;
+  }
+
+  activated(epoch: number): void {
+    if (this.#failover?.epoch !== epoch) return;
+    const { fromId, maxLossMs, to } = this.#failover;
+    const lostMs = Math.round((this.#wroteMs.get(fromId) ?? 0) - to.snapshotMs);
+    this.#failover.isPromoted = true;
+    this.situations["checked promotions"] += 1;
+    this.#deps.trace(`${to.id} is promoted without the last ${lostMs} ms`);
+    if (lostMs > maxLossMs) this.#deps.fail(`a failover loses ${lostMs} ms of writes, and may lose ${maxLossMs}`);
+  }
+
+  afterEvent(): void {
+    const { fail, scheduler } = this.#deps;
+    const writers = [...this.#workers.values()].filter((host) => host.acceptsWrites).map(({ id }) => id);
+    for (const id of writers) this.#wroteMs.set(id, scheduler.nowMs);
+    if (writers.length > 1 && !this.isExcused) fail(`${writers.join(" and ")} both accept writes`);
+    if (this.#failover?.isPromoted && writers.includes(this.#failover.fromId))
+      fail(`${this.#failover.fromId} accepts writes after its standby was promoted`);
+  }
+}

@@ -1,0 +1,80 @@
+// One run of a simulated worker's daemon, with the real holder and grantor. It sends the holder's requests to the
+// manager of its latest session, even if that is no longer the leader.
+
+import { LeaseGrantor } from "../../../agent/volume/lease/grantor.ts";
+import { type HolderDeps, LeaseHolder } from "../../../agent/volume/lease/holder.ts";
+import type { Lease, LeaseEnd } from "../../../agent/volume/lease/types.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
+import type { VolumeLeaseRequest } from "../../../proto/gen/volume-jobs.ts";
+import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
+import { newId } from "../../../proto/model/ids.ts";
+import type { Connection } from "../agent.ts";
+import type { SimProcess } from "../process.ts";
+import { traceLogger } from "../trace-logger.ts";
+import type { Host } from "./host.ts";
+import { MANAGERS } from "./links.ts";
+import type { World } from "./world.ts";
+
+const REPLY_MS_MAX = 5_000;
+
+export class Daemon {
+  readonly process: SimProcess;
+  readonly holder: LeaseHolder;
+  readonly grantor: LeaseGrantor;
+  /** By ID of the lease that it grants. */
+  readonly answers: Map<string, ReturnType<LeaseGrantor["open"]>> = new Map();
+  connection: Connection | undefined;
+  /** What is being stopped on purpose. */
+  stopping: "daemon" | "host" | undefined;
+  /** The leader has said that the host need not wait with its shutdown. */
+  mayShutDown = false;
+  readonly #world: World;
+
+  constructor(world: World, host: Host, ports: Pick<HolderDeps, "guard" | "record"> & Pick<Daemon, "process">) {
+    const { clock } = ports.process;
+    this.#world = world;
+    this.process = ports.process;
+    this.grantor = new LeaseGrantor(clock);
+    const deps: HolderDeps = {
+      ...ports,
+      clock,
+      clockId: newId(world.fork()),
+      bootMs: () => host.bootMs,
+      obstacle: () => this.stopping,
+      isWritable: () => host.hasWriter || host.jobs.copies.reports()[0]?.disk?.state === VolumeDisk_State.ACTIVE,
+      leader: {
+        arm: (lease) => this.#call(lease, (to, request) => to.handlers.armVolumeLease(request, to.context)),
+        disarm: (lease) => this.#call(lease, (to, request) => to.handlers.disarmVolumeLease(request, to.context)),
+      },
+      logger: traceLogger(host.id, world.trace),
+      signal: new AbortController().signal,
+    };
+    this.holder = new LeaseHolder(deps, host.savedLease);
+  }
+
+  /** Throws Unavailable without a timely response, and a rejection at once. The request may then still arrive. */
+  request<T>(peerId: string, peer: SimProcess | undefined, handle: () => Promise<T> | T): Promise<T> {
+    const { links } = this.#world;
+    const { clock, name } = this.process;
+    const { promise, reject, resolve } = Promise.withResolvers<T>();
+    const cancel = clock.after(REPLY_MS_MAX, () => reject(unavailable(`no response from ${peerId}`)));
+    if (peer !== undefined)
+      void links
+        .cross([name, peerId])
+        .then(() => peer.ask(() => Promise.try(handle)))
+        .then((result) => links.cross([peerId, name]).then(() => result))
+        .then(resolve, reject)
+        .finally(cancel);
+    return this.process.receive(promise);
+  }
+
+  async #call<T>(
+    { id: leaseId, planned = false, reason = "", standbyNodeId, volume }: Lease & Partial<LeaseEnd>,
+    call: (to: Connection, request: VolumeLeaseRequest) => Promise<T>,
+  ): Promise<T> {
+    const { connection } = this;
+    if (connection === undefined) throw unavailable("no session");
+    const request = { sessionId: connection.sessionId, leaseId, planned, reason, standbyNodeId, volume };
+    return this.request(MANAGERS, connection.manager.process, () => call(connection, request));
+  }
+}

@@ -1,0 +1,107 @@
+// A simulated worker's host, with what outlives its daemon: the boot clock, the guard and the lease on disk.
+
+import type { Guard, Lease, LeaseRecord } from "../../../agent/volume/lease/types.ts";
+import { defined } from "../../../proto/base/assert.ts";
+import type { NodeJobs } from "../backups/node-jobs.ts";
+import { SimProcess } from "../process.ts";
+import { Daemon } from "./daemon.ts";
+import { runJob } from "./jobs.ts";
+import { Session } from "./session.ts";
+import type { World } from "./world.ts";
+
+/** The guard is always as late as the protocol allows. */
+const GUARD_DELAY_MS = 2_000;
+/** The boot clock's reading when the daemon first starts. */
+const BOOT_MS = 5_000;
+export const DISK_MS = 20;
+
+export class Host {
+  readonly id: string;
+  readonly jobs: NodeJobs;
+  readonly session: Session;
+  daemon: Daemon | undefined;
+  savedLease: Lease | undefined;
+  hasPower = false;
+  /** How long it takes to write the lease, and to store a received snapshot. */
+  diskMs: number = DISK_MS;
+  /** The real time of its replica's snapshot. */
+  snapshotMs = 0;
+  readonly #world: World;
+  readonly #rate: number;
+  #bootedMs = 0;
+  #deadlineMs = 0;
+  #isGuarded = false;
+
+  constructor(world: World, id: string, rate: number) {
+    this.id = id;
+    this.jobs = defined(world.nodes.get(id), id);
+    this.jobs.intercept = (assigned) => runJob(world, this, assigned);
+    this.session = new Session(world, this);
+    this.#world = world;
+    this.#rate = rate;
+  }
+
+  get bootMs(): number {
+    return BOOT_MS + (this.#world.scheduler.nowMs - this.#bootedMs) * this.#rate;
+  }
+
+  get hasWriter(): boolean {
+    return this.#world.hosts.tasks().some(({ nodeId }) => nodeId === this.id);
+  }
+
+  get acceptsWrites(): boolean {
+    return this.hasWriter && (!this.#isGuarded || this.bootMs < this.#deadlineMs + GUARD_DELAY_MS * this.#rate);
+  }
+
+  /** Boots the host, and starts or resumes its daemon, as far as necessary. */
+  start(): void {
+    const { scheduler, trace } = this.#world;
+    if (!this.hasPower) this.#bootedMs = scheduler.nowMs;
+    this.hasPower = true;
+    this.daemon?.process.resume();
+    if (this.daemon !== undefined) return;
+    trace(`${this.id} starts its daemon`);
+    // An assignment can arrive between the death of a daemon and the end of its session.
+    this.jobs.kill();
+    const process = new SimProcess({ name: this.id, scheduler, pace: { rate: this.#rate, offsetMs: 0 } });
+    this.daemon = new Daemon(this.#world, this, { process, ...this.#ports(process) });
+  }
+
+  restart(what: "daemon" | "host"): void {
+    if (what === "host") this.powerOff();
+    else this.killDaemon();
+    this.start();
+  }
+
+  killDaemon(): void {
+    this.#world.trace(`${this.id} loses its daemon`);
+    this.daemon?.process.kill();
+    this.daemon = undefined;
+    this.jobs.kill();
+  }
+
+  powerOff(): void {
+    this.killDaemon();
+    this.#world.trace(`${this.id} loses its power`);
+    this.#world.hosts.powerOff(this.id);
+    this.hasPower = false;
+    this.#isGuarded = false;
+    this.#deadlineMs = 0;
+  }
+
+  #ports({ clock }: SimProcess): { readonly guard: Guard; readonly record: LeaseRecord } {
+    const write = (lease?: Lease): Promise<void> =>
+      new Promise<void>((resolve) => void clock.after(this.diskMs, resolve)).then(() => void (this.savedLease = lease));
+    const setGuarded = (isGuarded: boolean): Promise<void> =>
+      new Promise<void>((resolve) => void clock.after(1, resolve)).then(() => void (this.#isGuarded = isGuarded));
+    return {
+      record: { save: write, remove: write },
+      guard: {
+        setDeadline: (ms) => void (this.#deadlineMs = ms),
+        start: () => setGuarded(true),
+        lift: () => setGuarded(false),
+        kill: () => this.#world.hosts.powerOff(this.id),
+      },
+    };
+  }
+}

@@ -1,0 +1,78 @@
+// Runs the jobs that involve a lease on a simulated worker. Renewals and grants are single messages, so unlike those of
+// a real connection they can overtake each other and reach a later daemon.
+
+import { createEpochHandlers } from "../../../agent/volume/epoch-jobs.ts";
+import type { AssignedJob } from "../../../agent/volume/jobs/assigned.ts";
+import type { JobRun, VolumeCopies } from "../../../agent/volume/types.ts";
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { retry } from "../../../proto/base/retry.ts";
+import type { LeaseWork, ReplicateWork, VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import { RENEW_MS } from "../../../proto/model/volume/lease.ts";
+import type { Daemon } from "./daemon.ts";
+import type { Host } from "./host.ts";
+import type { World } from "./world.ts";
+
+interface Run {
+  readonly world: World;
+  readonly host: Host;
+  readonly daemon: Daemon;
+  readonly job: VolumeJob;
+  readonly signal: AbortSignal;
+}
+
+/** Resolves when the node's ordinary handling of the job may continue. */
+export async function runJob(world: World, host: Host, { abort: { signal }, job }: AssignedJob): Promise<void> {
+  const { daemon } = host;
+  const { work } = job;
+  if (daemon === undefined) return;
+  const run = { world, host, daemon, job, signal };
+  try {
+    if (work?.$case === "lease" && job.peerNodeId === host.id) await renew(run, work.value);
+    else if (work?.$case === "lease")
+      daemon.answers.set(job.id, daemon.grantor.open(job.volume, work.value.epoch, signal));
+    else if (work?.$case === "replicate" && job.nodeId === host.id) await replicate(run, work.value);
+    else if (work?.$case === "activate") {
+      const activate: VolumeCopies["activate"] = (_, { epoch }) => Promise.try(() => world.failovers.activated(epoch));
+      await createEpochHandlers({ activate } as VolumeCopies, daemon.grantor).activate.run({ job, signal } as JobRun);
+    }
+  } catch (error) {
+    if (!signal.aborted || !isSwarmError(error)) throw error;
+  }
+}
+
+async function renew({ daemon, host, job, signal, world }: Run, { maxLossMs }: LeaseWork): Promise<never> {
+  const { id, nodeId, volume } = job;
+  const exchange = async (): Promise<void> => {
+    const renewal = daemon.holder.renewal();
+    await world.links.cross([host.id, nodeId]);
+    const standby = world.workers.get(nodeId)?.daemon;
+    const grant = await standby?.process.ask(() => Promise.resolve(standby.answers.get(id)?.(renewal)));
+    if (grant === undefined) return;
+    await world.links.cross([nodeId, host.id]);
+    const home = host.daemon;
+    home?.process.run(() => home.holder.take({ id, volume, standbyNodeId: nodeId, maxLossMs }, grant));
+  };
+  for (;;) {
+    void exchange();
+    await daemon.process.clock.sleep(RENEW_MS, signal);
+  }
+}
+
+async function replicate({ daemon, host, job, signal, world }: Run, work: ReplicateWork): Promise<never> {
+  const { clock } = daemon.process;
+  const pull = async (): Promise<void> => {
+    const home = world.workers.get(job.peerNodeId)?.daemon;
+    const { store, takenMs } = await daemon.request(job.peerNodeId, home?.process, () => ({
+      store: host.jobs.copies.beginTransfer(job, work.epoch),
+      takenMs: world.scheduler.nowMs,
+    }));
+    await clock.sleep(host.diskMs, signal);
+    store();
+    host.snapshotMs = takenMs;
+  };
+  for (;;) {
+    const dueMs = clock.monotonicMs() + work.intervalMs;
+    await retry({ clock, signal, delay: 1_000 }, () => daemon.grantor.transfer(job.volume, work.epoch, pull));
+    await daemon.grantor.rest(job.volume, Math.max(1_000, dueMs - clock.monotonicMs()), signal);
+  }
+}

@@ -1,0 +1,41 @@
+// What the parts of the failover workload share.
+
+import type { ReadTx } from "../../../manager/store/tx.ts";
+import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
+import { local, specOf } from "../../support/clusters/volume-cluster.ts";
+import type { BackupWorld } from "../backups/world.ts";
+import type { FailoverChecks } from "./checks.ts";
+import type { Host } from "./host.ts";
+import type { Links } from "./links.ts";
+
+export const SERVICE = "db";
+export const VOLUME = "data";
+
+export interface World extends BackupWorld {
+  readonly links: Links;
+  readonly failovers: FailoverChecks;
+  /** By node ID. */
+  readonly workers: ReadonlyMap<string, Host>;
+}
+
+export interface Settings {
+  /** 0 turns automatic failover off. The default is the minimum. */
+  readonly maxLossSeconds?: number;
+  readonly replicas?: number;
+}
+
+export function serviceSpec({ maxLossSeconds = 50, replicas = 2 }: Settings): NormalizedServiceSpec {
+  const failover = maxLossSeconds > 0 && { "failover-max-loss": `${maxLossSeconds}s` };
+  const volumeOptions = { size: "1G", replicas: String(replicas), "replica-interval": "10s", ...failover };
+  // The data changes its node, so checks.ts follows it instead of hosts.ts.
+  return specOf(SERVICE, [local(VOLUME, { volumeOptions })], { labels: { exempt: "empty" } });
+}
+
+export function homeIn(view: ReadTx): NormalizedVolumeCopy | undefined {
+  return view.volumes.byName(VOLUME).find(({ homeOf }) => homeOf.length > 0);
+}
+
+export function armedIn(view: ReadTx): NormalizedVolumeJob | undefined {
+  return view.volumeJobs.byVolume(VOLUME).find(({ armed }) => armed);
+}
