@@ -147,7 +147,7 @@ export function unfinishedOperation(view: ReadTx): string | undefined {
   const backups = view.backupStates.all().filter(({ needsCleanup, startedAtMs }) => startedAtMs !== 0 || needsCleanup);
   const recoveries = recoveryOf(view)?.volumes.filter(isAwaited) ?? [];
   const tests = view.restoreTests.all().filter(({ running }) => running !== undefined);
-  const jobs = view.volumeJobs.all().filter(({ work }) => work?.$case !== "replicate");
+  const jobs = view.volumeJobs.all().filter(({ work }) => work?.$case !== "replicate" && work?.$case !== "lease");
   const [operation] = [...restores, ...backups, ...recoveries, ...tests, ...jobs];
   return operation && `an operation does not end: ${JSON.stringify(operation)}`;
 }

@@ -1,10 +1,11 @@
 // Takes workers away, most often the home of the replicated volume, and fails over to its replica.
 
 import type { ReadTx } from "../../../manager/store/tx.ts";
+import { whyTooFewManagers } from "../../../manager/volumes/failover/standby.ts";
 import { awaitsPromotion } from "../../../manager/volumes/replicas/cancel-failover.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
@@ -18,7 +19,10 @@ export function failovers({ fail, fork, hosts, trace, writes }: World): Feature 
   let homeId: string | undefined;
   const cancelledEpochs = new Set<number>();
   const isPromoting = (view: ReadTx): boolean => view.volumes.byName(REPLICATED).some(awaitsPromotion);
+  let hasManagers = false;
   return {
+    // These workers never arm a lease, so nothing may fail over by itself. `--failover` covers armed leases.
+    configure: (spec) => (hasManagers ? withFailover(spec) : spec),
     disturb: (agents) => {
       const home = agents.filter(({ nodeId }) => nodeId === homeId);
       if (random.float() < 0.1) operators.disturb(agents);
@@ -49,6 +53,7 @@ export function failovers({ fail, fork, hosts, trace, writes }: World): Feature 
     },
     restored: () => cancelledEpochs.clear(),
     look: (view) => {
+      hasManagers = whyTooFewManagers(view) === undefined;
       const home = homeOf(view);
       if (home !== undefined && cancelledEpochs.has(epochOf(home))) fail("a cancelled failover takes effect");
     },
@@ -61,6 +66,15 @@ export function failovers({ fail, fork, hosts, trace, writes }: World): Feature 
       "failover: promoting": isPromoting,
     },
   };
+}
+
+function withFailover(spec: NormalizedServiceSpec): NormalizedServiceSpec {
+  const mounts = spec.task.container.mounts.map((mount) =>
+    mount.source === REPLICATED
+      ? { ...mount, volumeOptions: { ...mount.volumeOptions, "failover-max-loss": "3m" } }
+      : mount,
+  );
+  return { ...spec, task: { ...spec.task, container: { ...spec.task.container, mounts } } };
 }
 
 function homeOf(view: ReadTx): NormalizedVolumeCopy | undefined {
