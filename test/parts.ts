@@ -211,6 +211,7 @@ export const PARTS: readonly Part[] = [
   { ...tool("mutants-driver", "full", "node test/mutants/simulated.ts"), lane: "alone" },
   { ...tool("mutants-mixed", "full", "node test/mutants/simulated.ts --mixed"), lane: "alone" },
   { ...tool("mutants-whatif", "full", "node test/mutants/simulated.ts --whatif"), lane: "alone" },
+  { ...tool("mutants-failover", "full", "node test/mutants/simulated.ts --failover"), lane: "alone" },
   suite("apps", { core: {} }),
   suite("vm", { timeoutMinutes: 120, lane: "alone", core: {} }),
 ];

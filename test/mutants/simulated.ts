@@ -1,7 +1,7 @@
 // `npm run mutants:driver`: applies each driver mutant to a copy of the manager, runs the simulator on it, and reports
 // which seed caught it. Fails if a mutant survives. `-- WORD` selects mutants by description. `-- --core` uses the
-// core's mutants instead, which the Raft tests must also catch on their own, and `-- --mixed` or `-- --whatif`
-// those of that workload.
+// core's mutants instead, which the Raft tests must also catch on their own, and `-- --mixed`, `-- --whatif` or
+// `-- --failover` those of that workload.
 
 import { spawnSync } from "node:child_process";
 import { cpSync, globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
@@ -13,6 +13,7 @@ import { applyMutant } from "./apply.ts";
 import { chooseMutants, isTimeout } from "./choice.ts";
 import { CONTROL_MUTANTS } from "./control-mutants.ts";
 import { DRIVER_MUTANTS } from "./driver-mutants.ts";
+import { FAILOVER_MUTANTS } from "./failover-mutants.ts";
 import { MIXED_MUTANTS } from "./mixed-mutants.ts";
 import { MUTANTS, type Mutant } from "./mutants.ts";
 import { WHATIF_MUTANTS } from "./whatif-mutants.ts";
@@ -125,12 +126,18 @@ const { values, positionals } = parseArgs({
     core: { type: "boolean", default: false },
     mixed: { type: "boolean", default: false },
     whatif: { type: "boolean", default: false },
+    failover: { type: "boolean", default: false },
     seeds: { type: "string", default: "300" },
   },
 });
 wholeNumber("--seeds", values.seeds, 1);
-const workload = (["mixed", "whatif"] as const).find((name) => values[name]);
-const lists = { driver: DRIVER_MUTANTS, mixed: [...MIXED_MUTANTS, ...CONTROL_MUTANTS], whatif: WHATIF_MUTANTS };
+const workload = (["mixed", "whatif", "failover"] as const).find((name) => values[name]);
+const lists = {
+  driver: DRIVER_MUTANTS,
+  mixed: [...MIXED_MUTANTS, ...CONTROL_MUTANTS],
+  whatif: WHATIF_MUTANTS,
+  failover: FAILOVER_MUTANTS,
+};
 const list = values.core ? MUTANTS : lists[workload ?? "driver"];
 const below = values.core ? "manager/raft" : "manager";
 const chosen = chooseMutants(list, positionals);

@@ -7,12 +7,19 @@ import { test } from "node:test";
 import { editedFiles } from "../../../mutants/apply.ts";
 import { CONTROL_MUTANTS } from "../../../mutants/control-mutants.ts";
 import { DRIVER_MUTANTS } from "../../../mutants/driver-mutants.ts";
+import { FAILOVER_MUTANTS } from "../../../mutants/failover-mutants.ts";
 import { MIXED_MUTANTS } from "../../../mutants/mixed-mutants.ts";
 import { WHATIF_MUTANTS } from "../../../mutants/whatif-mutants.ts";
 
 test("every listed mutant of the manager applies to the code and changes it", () => {
   const folder = join(import.meta.dirname, "../../../../manager");
-  for (const mutant of [...DRIVER_MUTANTS, ...MIXED_MUTANTS, ...CONTROL_MUTANTS, ...WHATIF_MUTANTS])
+  for (const mutant of [
+    ...DRIVER_MUTANTS,
+    ...MIXED_MUTANTS,
+    ...CONTROL_MUTANTS,
+    ...WHATIF_MUTANTS,
+    ...FAILOVER_MUTANTS,
+  ])
     assert.ok(editedFiles(mutant, folder).size > 0);
   assert.equal(new Set(DRIVER_MUTANTS.map(({ it }) => it)).size, DRIVER_MUTANTS.length);
 });
