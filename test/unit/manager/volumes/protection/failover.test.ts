@@ -64,6 +64,13 @@ test("the home's reason for disarming is shown until it has armed another lease"
   assert.partialDeepStrictEqual(copyOn(arm(cluster), "a").protection, { problem: "", disarmReason: "", lost: false });
 });
 
+test("confirming a home takes a commit even if the lease is unknown, so a deposed leader cannot do it", () => {
+  const cluster = protectedCluster();
+  const [before, request] = [cluster.view.version, requestOf(cluster)];
+  cluster.commit((tx) => disarmLease(tx, "a", { ...request, leaseId: "other" }));
+  assert.deepEqual([cluster.view.version, requestOf(cluster)], [before + 1, request]);
+});
+
 test("an election keeps the lease, and gives a down home time to find the new leader", () => {
   const cluster = protectedCluster();
   lose(cluster, 29_000);
