@@ -112,6 +112,8 @@ const visit = (node: string): Promise<string> => run("m1", `${curlVia(node)} htt
 
 test("three servers become three managers", async () => {
   await followThrough("Create the cluster");
+  // A manager joins as a learner, and gets its status once it has caught up.
+  await lab.until((view) => view.nodes().every(({ managerStatus }) => managerStatus) || undefined);
   const nodes = await lab.run("node", "ls", "--format", "{{.Status}} {{.ManagerStatus}}");
   assert.deepEqual(nodes.trim().split("\n").sort(), ["Ready Leader", "Ready Reachable", "Ready Reachable"]);
 });
