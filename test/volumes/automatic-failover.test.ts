@@ -8,9 +8,10 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isAlive, running } from "../cluster/support/restore-fixture.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
+import { valuesOf } from "../support/docs/metrics.ts";
 import { isFrozen, untilProtected } from "./support/protection.ts";
 
-const lab = await openTestLab({ name: "auto", managers: 3, workers: 0 });
+const lab = await openTestLab({ name: "auto", managers: 3, workers: 0, metrics: true });
 const WRITER =
   '/httpd & trap "echo stopped >> /data/rows; exit" TERM; while echo row >> /data/rows; do sleep 0.5; done';
 const STACK = {
@@ -57,6 +58,11 @@ test("the standby takes over from a frozen home, whose last writes are kept in a
   const path = new RegExp(`^${id} (.*)`, "m").exec(listed.stdout)?.[1];
   assert.deepEqual([readFileSync(`${path}/rows`, "utf8"), isAlive(old)], [written, false]);
   assert.deepEqual(await untilProtected(lab, "shop_data"), { home: standby, standby: home });
+  const pages = await Promise.all(
+    ["m1", "m2", "m3"].map((node) => lab.http(node, `http://${lab.address(node)}:9323/metrics`)),
+  );
+  assert.deepEqual(valuesOf(pages.join(""), "tsswarm_volume_protected", standby), [1]);
+  assert.equal(valuesOf(pages.join(""), "tsswarm_volume_failover_timestamp_seconds", home).length, 1);
 
   assert.equal((await lab.tsswarm(standby, ["system", "shutdown"])).code, 0);
   await lab.powerOff(standby);

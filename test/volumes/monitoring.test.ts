@@ -67,9 +67,11 @@ test("a viewer sees them too", async () => {
 
 test("the leader exports the documented metrics", async () => {
   const text = (await lab.http("m1", `http://${lab.address("m1")}:9323/metrics`)) ?? "";
+  // These need three managers, and automatic-failover.test.ts checks them.
+  const ofFailover = ["tsswarm_volume_protected", "tsswarm_volume_failover_timestamp_seconds"];
   assert.deepEqual(
     new Set(text.match(/(?<=^# TYPE )tsswarm_(volume|backup)_\w+/gm)),
-    new Set(DOCUMENTED.filter((name) => /^tsswarm_(volume|backup)_/.test(name))),
+    new Set(DOCUMENTED.filter((name) => /^tsswarm_(volume|backup)_/.test(name) && !ofFailover.includes(name))),
   );
   assert.deepEqual(valuesOf(text, "tsswarm_volume_moves", "complete"), [1]);
   assert.deepEqual(valuesOf(text, "tsswarm_backup_failed", "rows"), [1]);
