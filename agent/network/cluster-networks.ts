@@ -18,6 +18,7 @@ import { type ReservedPort, reservedPorts } from "../../proto/model/network/rese
 import type { NodeAddress } from "./path/data-path.ts";
 import { hasNetworksFirst, networksFirst } from "./device/interface-names.ts";
 import type { DefaultBridge } from "./bridge/default-bridge.ts";
+import type { PortUser } from "./bridge/shared-ports.ts";
 import { NetworkDiagnostics, type DiagnosedNode } from "./path/diagnostics.ts";
 import type { NetworkAttachRequest, NetworkRequest, Reservation, TaskNetworkState } from "./request.ts";
 import { NetworkComponents } from "./components.ts";
@@ -177,6 +178,16 @@ export class ClusterNetworks {
   /** Returns the published ports that host processes have bound, such as "22/tcp". */
   programPorts(): readonly string[] {
     return this.#components.all.flatMap((part) => part.programPorts?.() ?? []);
+  }
+
+  /** Resolves once new connections go to each port's user. Undefined ends the sharing of a port. */
+  sharePorts(users: ReadonlyMap<string, PortUser | undefined>, signal: AbortSignal): Promise<void> {
+    const { bridge } = this.#options;
+    return this.#turn.run(async () => {
+      await bridge.shared.set(users);
+      await bridge.followShared([...users.keys()]);
+      for (const part of this.#components.all) await part.followShared?.(this.#table);
+    }, signal);
   }
 
   /**

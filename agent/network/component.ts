@@ -105,6 +105,8 @@ export interface NetworkComponent {
   resolver?(wiring: NetworkSandbox): Resolver;
   /** Returns the published ports that host processes have bound, such as "22/tcp". */
   programPorts?(): readonly string[];
+  /** Called after the ports that are shared with Docker have changed. */
+  followShared?(table: NetworkTable): Promise<void>;
   stop(options: StopOptions, signal: AbortSignal): Promise<void>;
 }
 

@@ -20,6 +20,8 @@ export interface TableRule<Chain extends string = string> {
   readonly expressions: readonly Expression[];
 }
 export const PRIORITY = { RAW: -300, MANGLE: -150, DSTNAT: -100, GUARD: -10, FILTER: 0, SRCNAT: 100 } as const;
+/** Ahead of Docker's rules, so that a port that both publish can be switched (bridge/shared-ports.ts). */
+export const PUBLISH_PRIORITY: number = PRIORITY.DSTNAT - 1;
 /** Registers are 4 bytes wide. An IPv6 address takes A to D. */
 export const R = { A: 8, B: 9, E: 12 } as const;
 /** Offsets of the addresses in the IP header. */

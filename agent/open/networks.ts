@@ -99,6 +99,7 @@ export function createNetworks(options: SubsystemOptions): NetworkComponents {
           nodeId: id,
           dataPath,
           counters: bridge.counters,
+          shared: bridge.shared,
           ownPorts: ownPorts(),
         }),
       ];

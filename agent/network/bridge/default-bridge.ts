@@ -26,6 +26,7 @@ import { PortClaims } from "./port-claims.ts";
 import { ReservationFile, type Reserved } from "./reservations.ts";
 import { type PortElement, portElements } from "./port-maps.ts";
 import type { Subnets } from "./rules.ts";
+import { SharedPorts } from "./shared-ports.ts";
 import { addressAt, gatewayOf, nextAddress, offsetOf } from "./subnet.ts";
 import { CANDIDATES_V6, isFreeV6, routesV6Of } from "./subnet-v6.ts";
 
@@ -62,7 +63,9 @@ export class DefaultBridge {
   readonly claims: PortClaims = new PortClaims({
     worker: this.worker,
     relay: (port, taskId) => relayPort(port, () => this.#reserved.get(taskId)?.address, this.#options.clock),
+    isShared: (port) => this.shared.userOf(printPort(port)) !== undefined,
   });
+  readonly shared: SharedPorts;
   readonly counters: PortCounters;
   /** Starts with the daemon, because its service is needed before the node joins a cluster. */
   readonly firewalld: FirewalldWatch;
@@ -88,6 +91,7 @@ export class DefaultBridge {
     this.#options = options;
     this.#bridge = options.bridge ?? "tsswarm0";
     this.#file = new ReservationFile(options);
+    this.shared = new SharedPorts(options.dir);
     const onClosed = (table: string): void => {
       if (table !== FIREWALLD_TABLE.table) options.logger.warn(ownedFirewallMessage(table));
     };
@@ -143,6 +147,7 @@ export class DefaultBridge {
   async #start(): Promise<void> {
     if (this.#subnet !== undefined) return;
     const saved = await this.#file.read();
+    await this.shared.read();
     this.#subnetV6 = await this.#chooseSubnetV6(saved.subnetV6, saved.reserved.size > 0);
     this.#reserved = new Map(saved.reserved);
     this.#lastOffset = saved.lastOffset;
@@ -315,6 +320,17 @@ export class DefaultBridge {
     });
   }
 
+  /** Call it after these ports, such as "8080/tcp", have changed in `shared`. */
+  async followShared(names: readonly string[]): Promise<void> {
+    for (const [taskId, { ports }] of this.#reserved)
+      for (const port of ports.filter((each) => names.includes(printPort(each)))) {
+        await this.claims.release(port, taskId);
+        if (this.#reserved.has(taskId)) await this.#keep(port, taskId);
+      }
+    await this.#build(this.#started());
+    await this.#followPorts();
+  }
+
   /** Applies the host's forwarding rules to a new bridge with a custom name. */
   async guardBridges(signal: AbortSignal): Promise<void> {
     await this.#forwarding.ensure();
@@ -364,7 +380,8 @@ export class DefaultBridge {
     if (reserved === undefined) return [];
     const { v4, v6 = [] } = this.#addressOf(reserved);
     const addresses = [v4, v6].flat();
-    return reserved.ports.map((port) => ({ port, hostIp: port.hostIp, addresses }));
+    const routed = reserved.ports.filter((port) => this.shared.userOf(printPort(port)) !== "docker");
+    return routed.map((port) => ({ port, hostIp: port.hostIp, addresses }));
   }
 
   #wanted(subnet: IpRange): DesiredBridge {
@@ -395,7 +412,7 @@ export class DefaultBridge {
         hostIp: port.hostIp,
       })),
     );
-    const relayed = ports.filter(({ hostIp }) => hostIp === undefined);
+    const relayed = this.shared.without(ports.filter(({ hostIp }) => hostIp === undefined));
     await Promise.all([this.counters.count("host", ports), this.#relay.serve(relayed)]);
   }
 

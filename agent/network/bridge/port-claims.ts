@@ -27,6 +27,8 @@ interface PortClaimsOptions {
   readonly worker: NetworkWorker;
   /** Holds a port on an IPv6 address, and serves the clients that DNAT cannot, such as those on ::1. */
   readonly relay?: (port: PortConfig, owner: string) => Promise<Listener>;
+  /** A shared port is claimed without a socket, so that Docker can bind it. */
+  readonly isShared?: (port: PortConfig) => boolean;
 }
 
 interface Holder {
@@ -139,6 +141,7 @@ export class PortClaims {
   }
 
   async #open(port: PortConfig, owner: string): Promise<Holder | undefined> {
+    if (this.#options.isShared?.(port) === true) return undefined;
     const relay = port.hostIp?.includes(":") === true ? await this.#options.relay?.(port, owner) : undefined;
     if (relay !== undefined) return { close: (done) => void relay.close().then(done) };
     switch (port.protocol) {

@@ -9,6 +9,7 @@ import {
   type Expression,
   type Message,
   PRIORITY,
+  PUBLISH_PRIORITY,
   R,
   SOURCE,
   TO_OWN_ADDRESS,
@@ -49,8 +50,8 @@ type Chain = "guard" | "forward" | "prerouting" | "output" | "postrouting";
 export const CHAINS: Readonly<Record<Chain, Parameters<typeof nftables.addBaseChain>[1]>> = {
   guard: { type: "filter", hook: nftables.HOOK.PREROUTING, priority: PRIORITY.RAW },
   forward: { type: "filter", hook: nftables.HOOK.FORWARD, priority: PRIORITY.FILTER },
-  prerouting: { type: "nat", hook: nftables.HOOK.PREROUTING, priority: PRIORITY.DSTNAT },
-  output: { type: "nat", hook: nftables.HOOK.OUTPUT, priority: PRIORITY.DSTNAT },
+  prerouting: { type: "nat", hook: nftables.HOOK.PREROUTING, priority: PUBLISH_PRIORITY },
+  output: { type: "nat", hook: nftables.HOOK.OUTPUT, priority: PUBLISH_PRIORITY },
   postrouting: { type: "nat", hook: nftables.HOOK.POSTROUTING, priority: PRIORITY.SRCNAT },
 };
 

@@ -13,6 +13,7 @@ import {
   DESTINATION,
   type Message,
   PRIORITY,
+  PUBLISH_PRIORITY,
   R,
   SOURCE,
   TO_OWN_PORT,
@@ -64,8 +65,8 @@ const FILTER_CHAINS: Readonly<Record<string, BaseChain>> = {
   forward: { type: "filter", hook: HOOK.FORWARD, priority: PRIORITY.FILTER },
 };
 const NAT_CHAINS: Readonly<Record<string, BaseChain>> = {
-  pre: { type: "nat", hook: HOOK.PREROUTING, priority: PRIORITY.DSTNAT },
-  out: { type: "nat", hook: HOOK.OUTPUT, priority: PRIORITY.DSTNAT },
+  pre: { type: "nat", hook: HOOK.PREROUTING, priority: PUBLISH_PRIORITY },
+  out: { type: "nat", hook: HOOK.OUTPUT, priority: PUBLISH_PRIORITY },
   post: { type: "nat", hook: HOOK.POSTROUTING, priority: PRIORITY.SRCNAT },
 };
 

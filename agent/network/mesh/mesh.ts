@@ -30,6 +30,7 @@ import {
 import type { LocalDataPath } from "../path/source-address.ts";
 import { type PortConflicts, blocksRemoteClients, findPortConflicts, withoutPortConflicts } from "./port-conflicts.ts";
 import { PortClaims } from "../bridge/port-claims.ts";
+import type { SharedPorts } from "../bridge/shared-ports.ts";
 import { NO_SCTP, supportsSctpNat } from "../bridge/sctp.ts";
 
 export interface MeshOptions {
@@ -44,6 +45,7 @@ export interface MeshOptions {
   readonly ownPorts: readonly Pick<ReservedPort, "port" | "protocol" | "yields">[];
   /** If absent, traffic is not counted. */
   readonly counters?: PortCounters;
+  readonly shared?: SharedPorts;
   /** The default bridge. Defaults to tsswarm0. */
   readonly bridge?: string;
 }
@@ -154,8 +156,12 @@ export class Mesh implements NetworkComponent {
     const found = await this.#kernel.repair(routed, { keepsUnknown: table.isFromDisk === true });
     if (found.length > 0) await this.#options.counters?.repair();
     if ((await this.#firewall.pass()) > 0) found.push("the accept rules in the host's firewall");
-    await this.#relay.serve(routed.ports);
+    await this.#relay.serve(this.#exclusive(routed.ports));
     return found;
+  }
+
+  followShared(table: NetworkTable): Promise<void> {
+    return this.#follow(this.#plan(table), table);
   }
 
   tunnel(): Tunnel | undefined {
@@ -187,9 +193,15 @@ export class Mesh implements NetworkComponent {
     return plan === undefined ? undefined : this.#possible(this.#hasV6 ? plan : withoutV6(plan));
   }
 
-  /** Excludes the ports that host processes have bound. */
+  /** Excludes the ports that host processes have bound, and the shared ones that Docker serves. */
   #withoutConflicts(plan: MeshPlan): MeshPlan {
-    return { ...plan, ports: withoutPortConflicts(plan.ports, this.#programs) };
+    const ports = this.#options.shared?.without(plan.ports, "docker") ?? plan.ports;
+    return { ...plan, ports: withoutPortConflicts(ports, this.#programs) };
+  }
+
+  /** The ports that this daemon may bind. */
+  #exclusive(ports: readonly MeshPort[]): readonly MeshPort[] {
+    return this.#options.shared?.without(ports) ?? ports;
   }
 
   /** Excludes ports that the cluster needs for itself, and ports that this kernel cannot DNAT (logged once). */
@@ -218,11 +230,11 @@ export class Mesh implements NetworkComponent {
       return;
     }
     const wasBuilt = this.#kernel.isBuilt;
-    await this.#claim(plan.ports);
+    await this.#claim(this.#exclusive(plan.ports));
     const routed = this.#withoutConflicts(plan);
     await this.#kernel.follow(routed);
     if (!wasBuilt) await this.#firewall.pass();
-    await this.#relay.serve(routed.ports);
+    await this.#relay.serve(this.#exclusive(routed.ports));
   }
 
   async #remove(): Promise<void> {
