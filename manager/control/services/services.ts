@@ -40,6 +40,7 @@ import { resolveReferences } from "./references.ts";
 import { checkUnlistedSidecars, sidecarsOf } from "./sidecars.ts";
 import { checkNotSwitched } from "./data-changes.ts";
 import { renewForService } from "../stack/expiry.ts";
+import { halted } from "./halted.ts";
 import { isOneOff } from "../../../proto/model/service/one-off.ts";
 
 export interface ServiceDeps extends RollbackDeps {
@@ -88,7 +89,8 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
     checkNotSwitched(tx, { spec });
     renewForService(tx, spec);
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
-    tx.services.create(addRevision(tx, normalizeService(Service.create({ id, spec, specVersion: 1 })), revision));
+    const created = normalizeService(Service.create({ id, spec, specVersion: 1 }));
+    tx.services.create(addRevision(tx, request.halted === true ? halted(created) : created, revision));
     const service = findService(tx, id);
     addServiceCredentials(tx, service, logins);
     const warnings = [...warningsOf(tx, service.spec, request.imageVolumes), ...renameWarnings(tx, service)];

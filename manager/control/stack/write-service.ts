@@ -1,10 +1,11 @@
 // Steps that write and restore services. Each write creates a revision, as an API update does. A published port or
 // a route may move between services of the stack: it is removed from the old one when the new one is written.
 
+import { halted } from "../services/halted.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { because } from "../../../proto/base/reason.ts";
-import { JobStatus, Service } from "../../../proto/gen/objects.ts";
+import { Service } from "../../../proto/gen/objects.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
 import {
   type NormalizedService,
@@ -13,7 +14,6 @@ import {
   normalizeServiceSpec,
 } from "../../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
-import { isJob, scheduleOf } from "../../../proto/model/service/mode.ts";
 import {
   type NormalizedDeployment,
   type NormalizedStep,
@@ -71,6 +71,7 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
   const spec = resolveReferences(tx, normalizeServiceSpec(step.specBefore));
   const now = step.action === Action.REMOVE_FIRST ? liveService(tx, step.objectId) : existing(tx, step);
   if (now !== undefined && equalValues(now.spec, withScaledCount(spec, now.spec))) return now.id;
+  // A rollback never runs a job, because an old migration must not run against the new schema.
   const service = halted(now === undefined ? created(writer, spec) : withEarlierSpec(tx, now, spec));
   takeClaims(writer, service, ({ state }) => state < StepState.UNDOING);
   // The secrets that hold its certificates are restored later.
@@ -97,14 +98,6 @@ function unpaused(tx: WriteTx, service: NormalizedService): NormalizedService {
   const { updateStatus: status } = service;
   if (status === undefined || staysPaused(tx, service, tx.atMs)) return service;
   return { ...service, updateStatus: promoted(status, "by a stack deploy") };
-}
-
-/** A rollback never runs a job, because an old migration must not run against the new schema. */
-function halted(service: NormalizedService): NormalizedService {
-  const { jobStatus = JobStatus.create({ iteration: 1 }), spec, specVersion } = service;
-  if (!isJob(spec)) return service;
-  const { forceUpdate } = spec.task;
-  return { ...service, jobStatus: { ...jobStatus, specVersion, forceUpdate, halted: scheduleOf(spec) === undefined } };
 }
 
 function put({ tx, deployment, newId }: Writer, service: NormalizedService, action: string): void {

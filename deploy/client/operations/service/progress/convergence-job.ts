@@ -18,7 +18,7 @@ export function jobProgress(
   if (jobStatus.halted)
     return notStarted({
       kind: "complete",
-      message: "job was stopped by a stack rollback: use --force to run it again",
+      message: "job was stopped by a stack rollback or has run in Docker: use --force to run it again",
     });
   const slots = groupBySlot(tasks.filter((task) => task.jobIteration === jobStatus.iteration));
   // A global job's tasks are all created at once, so the nodes that have one give the total.
