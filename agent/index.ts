@@ -66,3 +66,5 @@ export type * from "./builder/types.ts";
 export { streamUrl } from "./builder/context/download.ts";
 export { taskAccess } from "./task/remote/access.ts";
 export { type HeldTag, identifiedBy } from "./image/restricted/cluster-tags.ts";
+export type { DockerCopies } from "./volume/rsync/docker-copies.ts";
+export { findPortConflicts } from "./network/mesh/port-conflicts.ts";

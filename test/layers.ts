@@ -36,7 +36,7 @@ const PURE = [CLOCK, RANDOM, WAITING];
 export const DEPLOY_ORDER: readonly (readonly string[])[] = [
   ["docker", "install-commands.ts", "version.ts"],
   ["client", "config-file.ts"],
-  ["lab", "dashboard"],
+  ["lab", "dashboard", "migrate"],
   ["daemon", "cli"],
   ["packaging"],
 ];
@@ -293,6 +293,18 @@ const LAYERS: readonly Layer[] = [
     packages: /^(node:|commander)/,
   },
   {
+    name: "deploy/migrate/host",
+    files: /^deploy\/migrate\/host\//,
+    may: /^(proto\/|(agent|native)\/index\.ts$|deploy\/client\/transport\/http\.ts$)/,
+    packages: /^node:/,
+  },
+  {
+    name: "deploy/migrate",
+    files: /^deploy\/migrate\//,
+    may: /^(proto\/|deploy\/(client|docker)\/)/,
+    packages: /^node:/,
+  },
+  {
     name: "deploy/dashboard/api",
     files: /^deploy\/dashboard\/api\//,
     may: /^proto\/base\/errors\.ts$/,
@@ -327,7 +339,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/daemon",
     files: /^deploy\/daemon\//,
-    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|config-file|install-commands|docker\/credentials\/|daemon\/http\/|dashboard\/(team\/messages|api\/sso)\.ts$))/,
+    may: /^(proto\/|(manager|agent|native)\/index\.ts$|deploy\/(version|config-file|install-commands|docker\/credentials\/|daemon\/http\/|migrate\/host\/handlers\.ts$|dashboard\/(team\/messages|api\/sso)\.ts$))/,
     packages: /^(node:|commander|openid-client$)/,
   },
   { name: "deploy", files: /^deploy\//, may: /^(proto|deploy|native)\//, packages: ANY },

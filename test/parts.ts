@@ -200,6 +200,10 @@ export const PARTS: readonly Part[] = [
     core: { "build/skopeo.test.ts": "other tools read a built image" },
   }),
   suite("docker", { core: { "docker/accepted-services.test.ts": "dockerd accepts and rejects the same services" } }),
+  suite("migrate", {
+    timeoutMinutes: 30,
+    core: { "migrate/round-trip.test.ts": "stacks move from dockerd 28.5 and back under load" },
+  }),
   suite("compose", {}),
   suite("streams", {
     setup: "cluster",

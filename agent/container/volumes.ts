@@ -7,7 +7,7 @@ import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { IMAGE_VOLUMES_MAX, uncoveredPaths } from "../../proto/model/image/volumes.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { storedOptions } from "../../proto/model/volume/sized.ts";
-import { ANONYMOUS_LABEL } from "../volume/record.ts";
+import { ANONYMOUS_LABEL } from "../../proto/model/volume/volume.ts";
 import { type VolumeUse, anonymousVolumeName } from "../volume/request.ts";
 import type { ContainerImage, ContainerVolumes } from "./deps.ts";
 import type { ContainerRequest } from "./request.ts";

@@ -3,7 +3,7 @@
 import { opendir } from "node:fs/promises";
 import { unlessMissing } from "../../proto/base/disk.ts";
 import type { AnonymousVolume, StreamFrame } from "../../proto/gen/streams.ts";
-import { ANONYMOUS_LABEL } from "../volume/record.ts";
+import { ANONYMOUS_LABEL } from "../../proto/model/volume/volume.ts";
 import type { Engine } from "./types.ts";
 
 export async function* serveWorkloads(engine: Pick<Engine, "list">): AsyncGenerator<StreamFrame> {

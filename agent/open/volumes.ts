@@ -10,6 +10,7 @@ import { LocalVolumes } from "../volume/local.ts";
 import { VolumePlugins } from "../volume/plugins/plugins.ts";
 import { VolumeReporter } from "../volume/reporter.ts";
 import { lazyRestic } from "../volume/restic/lazy.ts";
+import type { DockerCopies } from "../volume/rsync/docker-copies.ts";
 import type { SubsystemOptions } from "./options.ts";
 
 export interface VolumeComponents {
@@ -20,6 +21,8 @@ export interface VolumeComponents {
   readonly volumeJobs: VolumeJobs;
   readonly volumeLeases: VolumeLeases;
   readonly volumePlugins: VolumePlugins;
+  /** Loads the code that copies volumes from and to dockerd. Call it once. */
+  readonly openDockerCopies: () => Promise<DockerCopies>;
 }
 
 type ContainerAccess = Pick<
@@ -58,6 +61,7 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
     volumes,
     volumeLeases: leases,
     volumePlugins: plugins,
+    openDockerCopies: async () => new (await import("../volume/rsync/docker-copies.ts")).DockerCopies(volumes, clock),
     volumeReporter: new VolumeReporter({ volumes, clock, logger }),
     volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging }),
   };

@@ -7,6 +7,7 @@ import { unlessMissing } from "../../proto/base/disk.ts";
 import { syncDirectory, writeAtomic } from "../../proto/base/durable.ts";
 import { hasErrno } from "../../proto/base/errors.ts";
 import { readJsonFile } from "../../proto/base/json-file.ts";
+import { ANONYMOUS_LABEL } from "../../proto/model/volume/volume.ts";
 
 export interface VolumeRecord {
   readonly name: string;
@@ -54,8 +55,6 @@ export function copyOf({ copy }: VolumeRecord): CopyState {
 /** The subdirectory that containers mount. */
 export const DATA = "_data";
 const FILE = "volume.json";
-/** Docker's label for anonymous volumes. */
-export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";
 
 export function isAnonymous({ labels }: VolumeRecord): boolean {
   return Object.hasOwn(labels, ANONYMOUS_LABEL);

@@ -7,8 +7,8 @@ import type { MountedImage } from "../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { FAILOVER_OPTION, hasOnlySizedOptions } from "../../proto/model/volume/sized.ts";
-import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
-import { ANONYMOUS_LABEL, type VolumeRecord } from "./record.ts";
+import { ANONYMOUS_LABEL, VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
+import type { VolumeRecord } from "./record.ts";
 
 export interface VolumeRequest {
   /** Empty for an anonymous volume. */

@@ -106,6 +106,12 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
     load: async () => (await import("./contexts/context.ts")).addContext,
   },
   {
+    name: "migrate",
+    group: MANAGEMENT,
+    description: "Take over a Docker Swarm on the same hosts",
+    load: async () => (await import("./migrate.ts")).addMigrate,
+  },
+  {
     name: "up",
     description: "Deploy the Compose project in this directory to the cluster",
     load: async () => (await import("./stack/up.ts")).addUp,

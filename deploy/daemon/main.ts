@@ -31,6 +31,7 @@ import { Gate } from "./access/gate.ts";
 import { type EngineApi, openEngineApi } from "./http/listeners/api.ts";
 import { checkNotDockers, claimSocket, claimStateDir } from "./host/claim.ts";
 import { controlHandlers, localAccess, localHandlers } from "./grpc/handlers.ts";
+import { migrateHandlers } from "./grpc/migrate-handlers.ts";
 import { pingSocket } from "./health.ts";
 import { type DaemonContext, openComponents } from "./components.ts";
 import { checkPort, readCertificate } from "./dashboard/checks.ts";
@@ -143,7 +144,7 @@ async function serveApis(daemon: Daemon, signal: AbortSignal): Promise<void> {
   const { api, audit, components, logger, node, options, supervisor } = daemon;
   const gate = new Gate({
     control: controlHandlers(node),
-    local: localHandlers(node, components, audit),
+    local: { ...localHandlers(node, components, audit), ...migrateHandlers(components, options.dockerdSocket) },
     audit,
     components,
     manager: () => node.manager(),

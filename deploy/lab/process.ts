@@ -10,7 +10,7 @@ import { SwarmError, hasErrno, preconditionError } from "../../proto/base/errors
 import { NetworkWorker, VolumeTool, openCgroups, stopWireguardGo, wireguardGoDir } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { readProcessFile, signalProcess } from "../../proto/base/process.ts";
-import { CONFIG_FILE_VARIABLE } from "../config-file.ts";
+import { CONFIG_FILE_VARIABLE, DOCKERD_SOCKET_VARIABLE } from "../config-file.ts";
 import { LAB_NETWORK, type Lab, type LabNode, labNodePaths } from "./lab.ts";
 
 const WAIT_STEP_MS = 20;
@@ -54,8 +54,8 @@ export async function startDaemon(
       detached: true,
       stdio: ["ignore", log, log],
       cwd: "/",
-      // The host's daemon.json is not meant for lab nodes.
-      env: { ...process.env, [CONFIG_FILE_VARIABLE]: "" },
+      // The host's daemon.json and dockerd are not meant for lab nodes.
+      env: { ...process.env, [CONFIG_FILE_VARIABLE]: "", [DOCKERD_SOCKET_VARIABLE]: `${paths.runDir}/dockerd.sock` },
     });
     child.unref();
     if (child.pid === undefined)

@@ -2,7 +2,9 @@
  * tsswarm-init -- PROGRAM ARGUMENT...: PID 1 of a container that runs with --init. It starts the program, forwards
  * signals and reaps orphans. It exits with the program's exit code, or 128 plus the signal number.
  *
- * tsswarm-init --sleep SECONDS: the program of the test container that `tsswarm doctor` starts.
+ * tsswarm-init --sleep SECONDS: the program of the containers that `tsswarm doctor` and `tsswarm migrate` start.
+ *
+ * tsswarm-init --cat FILE: prints a secret in Docker's task for `tsswarm migrate`.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -48,10 +50,21 @@ static bool reap(pid_t program, int *status) {
 
 static int exit_code(int status) { return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status); }
 
+static int print_file(const char *path) {
+    FILE *file = fopen(path, "rb");
+    if (file == NULL)
+        return EXIT_NOT_FOUND;
+    for (int byte; (byte = getc(file)) != EOF;)
+        putchar(byte);
+    return ferror(file) || fflush(stdout) != 0 || ferror(stdout);
+}
+
 int main(int argc, char **argv) {
     sigset_t all, before;
     if (argc == 3 && strcmp(argv[1], "--sleep") == 0)
         return sleep((unsigned int)atoi(argv[2])) != 0;
+    if (argc == 3 && strcmp(argv[1], "--cat") == 0)
+        return print_file(argv[2]);
     if (argc < 3 || strcmp(argv[1], "--") != 0) {
         fprintf(stderr, "usage: tsswarm-init -- PROGRAM [ARGUMENT...]\n");
         return EXIT_USAGE;

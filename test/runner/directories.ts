@@ -10,7 +10,7 @@ const DATA = ["volumes", "stateful", "upgrade", "compose"];
 const TRAFFIC = ["network", "http", "security", "compose"];
 const IMAGES = ["images", "build", "docker", "compose"];
 /** The parts with real daemons, apart from virtual machines. */
-const LABS = ["cluster", "faults", "dashboard", "streams", ...DATA, ...TRAFFIC, ...IMAGES];
+const LABS = ["cluster", "faults", "dashboard", "streams", "migrate", ...DATA, ...TRAFFIC, ...IMAGES];
 const AGENT = ["container", "cluster"];
 const MANAGER = [...SIM, "cluster"];
 const EVERY_TASK = [...SIM, ...LABS, "week"];
@@ -31,13 +31,13 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "agent/exec": [...AGENT, "dashboard", "docker", "streams"],
   "agent/identity": [...AGENT, "docker", "faults", "security", "upgrade"],
   "agent/image": [...AGENT, ...IMAGES, "security", "upgrade", "volumes"],
-  "agent/network": [...KERNEL, ...TRAFFIC, "docker", "stateful", "upgrade"],
+  "agent/network": [...KERNEL, ...TRAFFIC, "docker", "migrate", "stateful", "upgrade"],
   "agent/open": [...KERNEL, ...LABS],
   "agent/redis": [...AGENT, "security"],
   "agent/router": [...AGENT, "apps", "http", "security", "stateful", "upgrade"],
   "agent/stats": [...AGENT, "dashboard", "http"],
   "agent/task": [...AGENT, ...LABS],
-  "agent/volume": [...KERNEL, ...DATA, "security"],
+  "agent/volume": [...KERNEL, ...DATA, "migrate", "security"],
   deploy: ALL,
   "deploy/bin": [...KERNEL, ...LABS],
   "deploy/cli": [...AGENT, ...LABS, "week"],
@@ -47,6 +47,7 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "deploy/docker": LABS,
   "deploy/host": KERNEL,
   "deploy/lab": LABS,
+  "deploy/migrate": ["migrate", "vm"],
   "deploy/packaging": [...KERNEL, "dashboard", "docker", "http"],
   docs: [],
   "docs/examples": ["cluster", "http", "stateful"],
@@ -95,7 +96,7 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "native/container": [...KERNEL, ...LABS],
   "native/files": [...AGENT, ...IMAGES, "volumes"],
   "native/firewall": [...KERNEL, "network"],
-  "native/init": KERNEL,
+  "native/init": [...KERNEL, "migrate"],
   "native/network": [...KERNEL, ...TRAFFIC, "upgrade"],
   "native/passwords": [...KERNEL, "http"],
   "native/seccomp": [...KERNEL, "security"],

@@ -4,7 +4,7 @@
 import { posix } from "node:path";
 import { invalid, unlessCode } from "../../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
-import { ANONYMOUS_LABEL } from "../../volume/record.ts";
+import { ANONYMOUS_LABEL } from "../../../proto/model/volume/volume.ts";
 import type { EngineDeps } from "../deps.ts";
 import type { Stored } from "./records.ts";
 

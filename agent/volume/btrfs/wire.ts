@@ -8,8 +8,8 @@ import { type SwarmError, invalid, unavailable } from "../../../proto/base/error
 import { isStringRecord } from "../../../proto/base/json.ts";
 import type { Grant } from "../../../proto/model/volume/lease.ts";
 import { CAPACITY_BYTES_MAX, sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { ANONYMOUS_LABEL } from "../../../proto/model/volume/volume.ts";
 import type { Renewal } from "../lease/types.ts";
-import { ANONYMOUS_LABEL } from "../record.ts";
 import { UUID } from "./subvolumes.ts";
 
 type Texts = Readonly<Record<string, string>>;

@@ -1,7 +1,8 @@
 // Tells which volumes rsync can copy: named directories on the node's own disk.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
-import { ANONYMOUS_LABEL, type VolumeRecord } from "../record.ts";
+import { ANONYMOUS_LABEL } from "../../../proto/model/volume/volume.ts";
+import type { VolumeRecord } from "../record.ts";
 
 export function checkPlain({ driver, labels, name, options }: Omit<VolumeRecord, "containerId">): void {
   const reject = (reason: string): never => {

@@ -1,24 +1,17 @@
 // Snapshots of plain volumes: a local copy while the containers run, and a final pass while they are paused.
 
-import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import {
-  type ConfinedExit,
-  type TreeTotals,
-  removeLargeTree,
-  scanTree,
-  syncFileSystem,
-} from "../../../native/index.ts";
+import { removeLargeTree } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { DATA } from "../record.ts";
 import type { StoredVolume, VolumeCopies, VolumeStaging, WithSnapshot } from "../types.ts";
-import { checkExit, copyLocally, rsyncPath } from "./command.ts";
+import { rsyncPath } from "./command.ts";
 import { type Writer, disturbed, whileFrozen } from "./freeze.ts";
-import { Mirror, isUnchanged, precopy } from "./mirror.ts";
+import { type LocalCopy, earlyPass, finalPass, openLocalCopy } from "./local-copy.ts";
+import { precopy } from "./mirror.ts";
 import { checkPlain } from "./plain.ts";
-import { canClone, cloneMissing } from "./reflinks.ts";
 
 export interface SnapshotDeps {
   readonly volumes: {
@@ -41,13 +34,11 @@ export function plainSnapshots(deps: SnapshotDeps): WithSnapshot {
   return async (name, read, signal) => {
     rsyncPath();
     const path = staging.temporary();
-    const mirror = new Mirror(path);
     const fill = async (volume: StoredVolume): Promise<void> => {
       checkPlain(volume.record);
-      await mkdir(mirror.data, { recursive: true, mode: 0o700 });
-      await mirror.open();
-      const clones = await canClone(join(path, "probe"), signal);
-      await take({ deps, name, from: join(volume.path, DATA), mirror, clones, signal });
+      const what = `a snapshot of volume ${name}`;
+      const copy = await openLocalCopy({ from: join(volume.path, DATA), path, room: staging, what }, signal);
+      await take({ deps, name, copy }, signal);
     };
     try {
       await copies.pinned({ name, reason: "a backup" }, fill, signal).catch((error: unknown) => {
@@ -55,7 +46,7 @@ export function plainSnapshots(deps: SnapshotDeps): WithSnapshot {
         const message = `the disk filled up during a snapshot of volume ${name}; free some space on the node`;
         throw new SwarmError("ResourceExhausted", message, { cause: error });
       });
-      return await read(mirror.data);
+      return await read(join(path, DATA));
     } finally {
       await removeLargeTree(path);
     }
@@ -65,20 +56,16 @@ export function plainSnapshots(deps: SnapshotDeps): WithSnapshot {
 interface Snapshot {
   readonly deps: SnapshotDeps;
   readonly name: string;
-  readonly from: string;
-  readonly mirror: Mirror;
-  /** The file system has reflinks. */
-  readonly clones: boolean;
-  readonly signal: AbortSignal;
+  readonly copy: LocalCopy;
 }
 
-async function take(snapshot: Snapshot): Promise<void> {
-  const { deps, name, signal } = snapshot;
+async function take({ copy, deps, name }: Snapshot, signal: AbortSignal): Promise<void> {
   const { clock, containers, freezeMsMax: limitMs = FREEZE_MS_MAX } = deps;
   const freeze = { volume: name, containers, limitMs, clock };
-  const finish = (): Promise<void> => whileFrozen(freeze, (soon) => finalPass({ ...snapshot, signal: soon }), signal);
+  const changed = (): SwarmError => disturbed("it changed while its containers were paused");
+  const finish = (): Promise<void> => whileFrozen(freeze, (soon) => finalPass(copy, changed, soon), signal);
   for (let attempt = 1; ; attempt++) {
-    await precopy(clock, () => earlyPass(snapshot));
+    await precopy(clock, () => earlyPass(copy, signal));
     try {
       // New containers wait for the lock. An abort must not return before the pause has ended.
       await deps.volumes.copies.locked(name, finish, new AbortController().signal);
@@ -95,33 +82,4 @@ async function take(snapshot: Snapshot): Promise<void> {
       await clock.sleep(RETRY_MS, signal);
     }
   }
-}
-
-async function earlyPass(snapshot: Snapshot): Promise<void> {
-  const { clones, deps, from, mirror, name, signal } = snapshot;
-  const scanned = await scan(snapshot);
-  const kept = await mirror.prune({ source: "", final: false }, signal);
-  const wanted = clones ? { ...scanned, allocatedBytes: 0 } : scanned;
-  await mirror.checkRoom(deps.volumes.staging, { kept, wanted, what: `a snapshot of volume ${name}` });
-  await syncFileSystem(from, signal);
-  checkExit(await copyMissing(snapshot, scanned), { final: false });
-}
-
-async function finalPass(snapshot: Snapshot): Promise<void> {
-  const { from, mirror, signal } = snapshot;
-  const scanned = await scan(snapshot);
-  await mirror.prune({ source: "", final: true }, signal);
-  const exit = await copyMissing(snapshot, scanned);
-  if (!(await isUnchanged(from, scanned, signal))) throw disturbed("it changed while its containers were paused");
-  checkExit(exit, { final: true });
-}
-
-function scan({ from, mirror, signal }: Snapshot): Promise<TreeTotals> {
-  return scanTree(from, (manifest) => mirror.receive(manifest), signal);
-}
-
-/** rsync copies whatever could not be cloned. */
-async function copyMissing({ clones, from, mirror, signal }: Snapshot, scanned: TreeTotals): Promise<ConfinedExit> {
-  if (clones) await cloneMissing({ from, to: mirror.data }, signal);
-  return copyLocally({ from, to: mirror.data, sparse: scanned.sparseFiles > 0 }, signal);
 }

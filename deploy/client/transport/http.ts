@@ -42,9 +42,11 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
 export class HttpTransport {
   readonly #daemon: string | Link;
   readonly #signal: AbortSignal;
+  readonly #version: string;
 
   /** `daemon` is a socket's path or a link. All calls are canceled when `signal` aborts. */
-  constructor(daemon: string | Link, signal: AbortSignal) {
+  constructor(daemon: string | Link, signal: AbortSignal, version: string = VERSION) {
+    this.#version = version;
     this.#daemon = daemon;
     this.#signal = signal;
   }
@@ -53,7 +55,7 @@ export class HttpTransport {
   patient(): HttpTransport {
     const late = new AbortController();
     void aborted(this.#signal).then(() => setTimeout(() => late.abort(this.#signal.reason), FINISH_MS).unref());
-    return new HttpTransport(this.#daemon, late.signal);
+    return new HttpTransport(this.#daemon, late.signal, this.#version);
   }
 
   /** Returns the response's JSON. */
@@ -124,7 +126,7 @@ export class HttpTransport {
     const sent = request({
       ...(typeof this.#daemon === "string" ? { ...ON_SOCKET, socketPath: this.#daemon } : { agent: this.#daemon }),
       method,
-      path: `${VERSION}${path}${search.size === 0 ? "" : `?${search.toString()}`}`,
+      path: `${this.#version}${path}${search.size === 0 ? "" : `?${search.toString()}`}`,
       headers: { "Content-Type": archive === undefined ? "application/json" : "application/x-tar", ...headers },
       signal: this.#signal,
     });

@@ -46,4 +46,10 @@ export const LOCAL_PERMISSIONS: Permissions<LocalService> = {
   listVolumeSnapshots: ["admin", "volume snapshots", "volumes"],
   unfenceVolume: ["admin", "volume unfence", "volumes"],
   removeVolumeSnapshot: ["admin", "volume snapshots", "volumes"],
+  callDockerd: ["admin", "migrate", "cluster"],
+  loadDockerImage: ["admin", "migrate", "cluster"],
+  copyDockerVolume: ["admin", "migrate", "cluster"],
+  inspectDockerFirewall: ["admin", "migrate", "cluster"],
+  sharePorts: ["admin", "migrate", "cluster"],
+  lockMigration: ["admin", "migrate", "cluster"],
 };

@@ -18,6 +18,7 @@ import { strictError } from "../../../proto/model/strict.ts";
 import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { type Access, sameAccess } from "../../../proto/rpc/server.ts";
+import type { MigrateHandlers } from "../../migrate/host/handlers.ts";
 import { VERSION } from "../../version.ts";
 import type { AuditLog } from "../access/audit/log.ts";
 import { splitHostPort } from "../addresses/addresses.ts";
@@ -53,7 +54,7 @@ export function localHandlers(
     volumeLeases,
   }: Pick<AgentComponents, "images" | "kernelWarning" | "repositories" | "strict" | "volumeLeases">,
   audit: AuditLog,
-): Handlers<typeof LocalService> {
+): Omit<Handlers<typeof LocalService>, keyof MigrateHandlers> {
   const withKernelWarning = async <T>(response: Promise<T>): Promise<T> => {
     const result = await response;
     if (node.membership === undefined) return result;

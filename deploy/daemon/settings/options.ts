@@ -17,6 +17,7 @@ import {
   CONFIG_FILE_VARIABLE,
   DEFAULT_CONFIG_FILE,
   DEFAULT_STATE_DIR,
+  DOCKERD_SOCKET_VARIABLE,
   HAPROXY_VARIABLE,
   readConfigFile,
 } from "../../config-file.ts";
@@ -71,6 +72,8 @@ export interface DaemonOptions {
   readonly cdiSpecDirs: readonly string[];
   /** In falling order of precedence. */
   readonly pluginDirs: readonly string[];
+  /** Where `tsswarm migrate` reaches this host's dockerd. */
+  readonly dockerdSocket: string;
   /** Undefined for the bundled HAProxy. */
   readonly haproxyPath: string | undefined;
   /** URLs with a trailing slash. */
@@ -154,6 +157,11 @@ export function daemonCommand(): Command {
         HAPROXY_VARIABLE,
       ),
     )
+    .addOption(
+      new Option("--dockerd-socket <path>", "Unix socket of this host's dockerd, for tsswarm migrate")
+        .env(DOCKERD_SOCKET_VARIABLE)
+        .default("/run/docker.sock"),
+    )
     .option("--ip-forward-no-drop", "Do not drop traffic between the host's networks when enabling IP forwarding")
     .option("--bip <address>", "IPv4 address and prefix length of the default bridge (such as 192.168.200.1/24)")
     .option(
@@ -228,6 +236,7 @@ function optionsOf(command: Command): DaemonOptions {
     ipForwardNoDrop?: boolean;
     metricsAddr?: string;
     haproxy?: string;
+    dockerdSocket: string;
     bip?: string;
     defaultAddressPool: readonly string[];
     cgroupParent: string;
@@ -256,6 +265,7 @@ function optionsOf(command: Command): DaemonOptions {
       "--run-dir": runDir,
       "--socket": socket,
       "--cgroup-parent": cgroupParent,
+      "--dockerd-socket": given.dockerdSocket,
     }),
     ...(haproxyPath === undefined ? [] : [["--haproxy", haproxyPath] as const]),
     ...cdiSpecDirs.map((dir) => ["--cdi-spec-dir", dir] as const),
@@ -286,6 +296,7 @@ function optionsOf(command: Command): DaemonOptions {
     isListenAddrSet: command.getOptionValueSource("listenAddr") !== "default",
     isImagePortSet: given.imagePort !== undefined,
     haproxyPath,
+    dockerdSocket: given.dockerdSocket,
     ipForwardNoDrop: given.ipForwardNoDrop === true,
     bip: given.bip === undefined ? undefined : parseBip(given.bip),
     defaultAddressPools: parseAddressPools(given.defaultAddressPool),

@@ -113,3 +113,6 @@ export function isBlockDevice(options: Readonly<Record<string, string>>): boolea
 function flagOf(word: string): number | undefined {
   return Object.hasOwn(FLAGS, word) ? FLAGS[word] : undefined;
 }
+
+/** Docker's label for anonymous volumes. */
+export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";

@@ -1,0 +1,141 @@
+// Stops and starts a group's services in Docker. They are never removed, and those without tasks are never updated,
+// because an update would run a job again.
+
+import { equalValues } from "../../../proto/base/equal.ts";
+import { isSwarmError, preconditionError, unlessCode } from "../../../proto/base/errors.ts";
+import type { JsonObject } from "../../docker/json/value.ts";
+import { hostOf } from "../copy-step.ts";
+import * as Docker from "../docker-types.ts";
+import { all, docker, dockerBytes, withDocker } from "../hosts.ts";
+import { nodesInOrder, writersOf } from "../plan/copies.ts";
+import type { Migration, MovedService, VolumeCopy } from "../record.ts";
+import { containersOn, dockerManager } from "../survey.ts";
+import { isMarked, isParked, parked, pinned, replicasIn, restored } from "./docker-specs.ts";
+import { type ClusterSide, type Health, type Move, namesOf, until, untilHealthy } from "./side.ts";
+
+/** Docker reports a version conflict like any other failure. */
+const UPDATE_ATTEMPTS_MAX = 5;
+
+export const DOCKER_SIDE: ClusterSide = {
+  title: "Docker",
+  copies: checkedCopies,
+  async stop(move, { copies }, services) {
+    const active = services.filter(({ isIdle }) => !isIdle);
+    await all(active, (service) => update(move, service, parked).catch(unlessCode("NotFound")));
+    await until(move, () => whyRunning(move, services, copies));
+  },
+  async start(move, migration) {
+    const active = migration.services.filter(({ isIdle }) => !isIdle);
+    await all(active, (service) => start(move, migration, service));
+    await untilHealthy(move, () => healthOf(move, active));
+  },
+};
+
+function query<T>({ client, hosts }: Move, route: string, call?: Parameters<typeof docker>[3]): Promise<T> {
+  return docker(client, dockerManager(hosts), route, call);
+}
+
+export function inspect(move: Move, { dockerId }: MovedService): Promise<Docker.DockerService> {
+  return query(move, "GET /services/{ref}", { ref: dockerId });
+}
+
+async function tasksOf(move: Move, services: readonly MovedService[]): Promise<readonly Docker.DockerTask[]> {
+  const tasks = await query<readonly Docker.DockerTask[]>(move, "GET /tasks");
+  return tasks.filter(({ ServiceID }) => services.some(({ dockerId }) => dockerId === ServiceID));
+}
+
+async function update(move: Move, service: MovedService, change: (spec: JsonObject) => JsonObject): Promise<void> {
+  for (let attempt = 1; ; attempt += 1) {
+    const { ID, Spec, Version } = await inspect(move, service);
+    const body = change(Spec);
+    if (equalValues(body, Spec)) return;
+    try {
+      const call = { ref: ID, query: { version: String(Version.Index) }, body };
+      await dockerBytes(move.client, dockerManager(move.hosts), "POST /services/{ref}/update", call);
+      return;
+    } catch (error) {
+      if (attempt === UPDATE_ATTEMPTS_MAX || !isSwarmError(error, "FailedPrecondition")) throw error;
+    }
+  }
+}
+
+/** The plan may be old, and Docker moves a task that fails to any node. */
+async function checkedCopies(move: Move, { copies, services }: Migration): Promise<readonly VolumeCopy[]> {
+  const tasks = (await tasksOf(move, services)).filter(Docker.isLive);
+  await all(services, async (service) => {
+    const { Spec } = await inspect(move, service);
+    const own = tasks.filter(({ ServiceID }) => ServiceID === service.dockerId);
+    const hasMoved = ({ NodeID, Slot }: Docker.DockerTask): boolean =>
+      service.volumes
+        .filter(({ slot }) => slot === 0 || slot === Slot)
+        .every(({ name }) => !copies.some((copy) => copy.name === name && dockerIdOf(move, copy.nodeId) === NodeID));
+    const isSame = isMarked(Spec) || [service.dockerSpec, restored(service)].some((spec) => equalValues(spec, Spec));
+    if (!isSame || (service.isIdle && own.length > 0) || (service.volumes.length > 0 && own.some(hasMoved)))
+      throw preconditionError(`${service.name} has changed in Docker since the plan was made: run the command again`);
+  });
+  return copies;
+}
+
+function dockerIdOf({ hosts }: Move, nodeId: string): string {
+  const host = hostOf(hosts, nodeId);
+  if (host.docker === undefined)
+    throw preconditionError(`node ${host.name} has data of the stack, but ${host.problem}`);
+  return host.docker.Swarm.NodeID;
+}
+
+/** A task on a node that is down stays live, so it stops the move. */
+async function whyRunning(
+  move: Move,
+  services: readonly MovedService[],
+  copies: readonly VolumeCopy[],
+): Promise<string | undefined> {
+  const tasks = (await tasksOf(move, services)).filter(Docker.isLive);
+  const running = services.filter(({ dockerId }) => tasks.some(({ ServiceID }) => ServiceID === dockerId));
+  if (running.length > 0) return `Docker has not stopped ${namesOf(running)}: see "docker service ps"`;
+  const written = services.flatMap(({ stopsFirst, volumes }) => (stopsFirst ? volumes.map(({ name }) => name) : []));
+  const hosts = withDocker(move.hosts).filter(({ node }) => copies.some(({ nodeId }) => nodeId === node.id));
+  const problems = await all(hosts, async (host) => {
+    const containers = await containersOn(move.client, host);
+    const [writer] = written.flatMap((name) => writersOf({ containers }, name));
+    return writer && `container ${writer.Names[0]?.slice(1)} still runs in Docker on ${host.name}`;
+  });
+  return problems.find((problem) => problem !== undefined);
+}
+
+/** Docker would start a task on any node, with an empty or outdated volume, so the first tasks are pinned to the data. */
+async function start(move: Move, { copies }: Migration, service: MovedService): Promise<void> {
+  const { Spec } = await inspect(move, service);
+  if (!isMarked(Spec)) return;
+  if (isParked(Spec) && service.stopsFirst)
+    await until(move, async () =>
+      (await tasksOf(move, [service])).some(Docker.isLive) ? `Docker has not stopped ${service.name}` : undefined,
+    );
+  const spec = restored(service);
+  const order = nodesInOrder(service, copies)
+    .slice(0, replicasIn(spec) ?? 0)
+    .map((id) => dockerIdOf(move, id));
+  const nodes = order.length === 0 ? [] : await query<readonly Docker.DockerNode[]>(move, "GET /nodes");
+  for (let replicas = Math.max(1, replicasIn(Spec) ?? 0); replicas <= order.length; replicas += 1) {
+    const excluded = nodes.map(({ ID }) => ID).filter((id) => !order.slice(0, replicas).includes(id));
+    await update(move, service, () => pinned(spec, { replicas, excluded }));
+    await until(move, async () => {
+      const placed = (await tasksOf(move, [service])).filter((task) => Docker.isWanted(task) && Docker.isLive(task));
+      return placed.length >= replicas ? undefined : `Docker has not placed ${service.name} on the node with its data`;
+    });
+  }
+  if (order.length > 0 && order.length === replicasIn(spec))
+    await untilHealthy({ ...move, monitorMs: 0 }, () => healthOf(move, [service]));
+  await update(move, service, () => spec);
+}
+
+async function healthOf(move: Move, services: readonly MovedService[]): Promise<Health> {
+  const tasks = await tasksOf(move, services);
+  const problems = services.flatMap(({ dockerId, dockerSpec, name }) => {
+    const own = tasks.filter(({ ServiceID }) => ServiceID === dockerId);
+    const wanted = replicasIn(dockerSpec) ?? Math.max(1, own.filter(Docker.isWanted).length);
+    const running = own.filter(Docker.isRunning).length;
+    const error = own.find(({ Status }) => Status.Err !== undefined)?.Status.Err;
+    return running >= wanted ? [] : `Docker runs ${running} of ${wanted} tasks of ${name}${error ? `: ${error}` : ""}`;
+  });
+  return { problem: problems[0], taskIds: tasks.filter(Docker.isRunning).map(({ ID }) => ID) };
+}

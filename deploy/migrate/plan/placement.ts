@@ -1,0 +1,73 @@
+// Compares where a service may run in the two clusters. Pure.
+
+import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { isIngressPort } from "../../../proto/model/network/port.ts";
+import type { NormalizedNode, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { meetsConstraints, parseConstraint } from "../../../proto/model/service/constraint.ts";
+import { isGlobal, replicasOf } from "../../../proto/model/service/mode.ts";
+import { type DockerTask, isRunning } from "../docker-types.ts";
+import type { DockerHost, Swarm } from "../survey.ts";
+import type { Findings } from "./findings.ts";
+
+interface Placed {
+  readonly before: NormalizedServiceSpec;
+  readonly after: NormalizedServiceSpec;
+  readonly tasks: readonly DockerTask[];
+  readonly hasData: boolean;
+}
+
+export function withConstraints(spec: NormalizedServiceSpec, constraints: readonly string[]): NormalizedServiceSpec {
+  return { ...spec, task: { ...spec.task, placement: { ...spec.task.placement, constraints } } };
+}
+
+export function withOurNodeIds(spec: NormalizedServiceSpec, { hosts }: Swarm): NormalizedServiceSpec {
+  const translated = spec.task.placement.constraints.map((text) => {
+    const { equal, subject, value } = parseConstraint(text);
+    const isId = subject.kind === "attribute" && subject.name === "node.id";
+    const host = hosts.find(({ dockerNode }) => isId && dockerNode.ID === value.toLowerCase());
+    return host === undefined ? text : `node.id${equal ? "==" : "!="}${host.node.id}`;
+  });
+  return withConstraints(spec, translated);
+}
+
+/** The node once it has Docker's labels. Its own take precedence. */
+export function withDockerLabels({ dockerNode, node }: DockerHost): NormalizedNode {
+  return { ...node, spec: { ...node.spec, labels: { ...dockerNode.Spec.Labels, ...node.spec.labels } } };
+}
+
+export function checkPlacement({ hosts }: Swarm, { after, before, hasData, tasks }: Placed, findings: Findings): void {
+  const { name } = after;
+  const inDocker = hosts.filter((host) => allows(before, asInDocker(host)));
+  const allowed = hosts.filter((host) => allows(after, withDockerLabels(host)));
+  const used = hosts.filter(({ dockerNode }) => tasks.some((task) => isRunning(task) && task.NodeID === dockerNode.ID));
+  const hasHostPort = after.endpoint.ports.some((port) => !isIngressPort(port));
+  const lost = used.filter(
+    (host) => !allowed.includes(host) || host.node.spec.availability !== NodeSpec_Availability.ACTIVE,
+  );
+  const names = (some: readonly DockerHost[]): string => some.map((host) => host.name).join(", ");
+  const constraints = before.task.placement.constraints.join(", ") || "none";
+  if (lost.length > 0 && (hasData || hasHostPort || isGlobal(after) || allowed.length === 0))
+    findings.obstacles.add(
+      `${name}: it runs on ${names(lost)}, where tsswarm would not place it (constraints: ${constraints}): give the node the same availability, role and labels in both clusters`,
+    );
+  else if (lost.length > 0 || allowed.some((host) => !inDocker.includes(host)))
+    findings.differences.add(`${name}: its constraints allow ${names(allowed)}, and in Docker ${names(inDocker)}`);
+  if (hasHostPort && !hasData && used.length > 0 && allowed.length > used.length && replicasOf(after) !== undefined)
+    findings.differences.add(`${name}: its host ports may move from ${names(used)} to other nodes: add a constraint`);
+}
+
+function allows({ task }: NormalizedServiceSpec, node: NormalizedNode): boolean {
+  return meetsConstraints(node, task.placement.constraints.map(parseConstraint));
+}
+
+function asInDocker({ dockerNode: { Description, ID, Spec, Status }, node }: DockerHost): NormalizedNode {
+  const role = Spec.Role === "manager" ? NodeRole.MANAGER : NodeRole.WORKER;
+  const { Engine, Hostname = "" } = Description;
+  return {
+    ...node,
+    id: ID,
+    spec: { ...node.spec, role, labels: Spec.Labels ?? {} },
+    description: { ...node.description, hostname: Hostname, engineLabels: Engine?.Labels ?? {} },
+    status: { ...node.status, addr: Status.Addr ?? "" },
+  };
+}
