@@ -10,7 +10,7 @@ export const DEFAULT_CONFIG_FILE = "/etc/tsswarm/daemon.json";
 export const CONFIG_FILE_VARIABLE = "TSSWARM_CONFIG_FILE";
 /** Sets --haproxy. */
 export const HAPROXY_VARIABLE = "TSSWARMD_HAPROXY";
-export const DOCKERD_SOCKET_VARIABLE = "TSSWARM_DOCKERD_SOCKET";
+export const DOCKERD_SOCKET_VARIABLE = "TSSWARMD_DOCKERD_SOCKET";
 const BYTES_MAX = 1_048_576;
 
 /** Docker's keys, by flag name, where the two differ. */

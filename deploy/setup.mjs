@@ -194,7 +194,7 @@ const TOOLS = {
   images: ["registry-tools", "build-peers", "dockerd", "runc"],
   docker: ["dockerd", "log-collectors", "runc", "ansible", "postgresql"],
   compose: ["dockerd", "runc", "iptables"],
-  migrate: ["dockerd", "image-peers", "runc", "iptables", "postgresql"],
+  migrate: ["dockerd", "image-peers", "runc", "iptables", "postgresql", "registry-tools"],
   stateful: ["postgresql", "etcd", "rabbitmq"],
   volumes: ["postgresql", "registry-tools", "sshd"],
   security: ["postgresql", "dockerd"],

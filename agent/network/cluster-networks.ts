@@ -315,7 +315,7 @@ export class ClusterNetworks {
     this.#survey.stop();
     await this.#turn.run(() => this.#components.stop(options, signal), signal);
     await this.#options.tunnel?.stop(options, signal);
-    if (options.remove) await this.#forget(signal);
+    if (options.remove) await Promise.all([this.#forget(signal), this.#options.bridge.shared.clear()]);
     await this.#file.flush();
     await this.#options.bridge.stop(options, signal);
   }

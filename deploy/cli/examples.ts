@@ -19,6 +19,10 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
     ["Create a cluster", "tsswarm swarm init"],
     ["Choose the address that other nodes connect to", "tsswarm swarm init --advertise-addr 192.0.2.10"],
   ],
+  "migrate stack": [
+    ["Move a stack from Docker", "tsswarm migrate stack shop"],
+    ["Move two stacks that share a network", "tsswarm migrate stack proxy shop"],
+  ],
   "alert ls": [["List the services in a crash loop", "tsswarm alert ls --filter event=crash-loop"]],
   "service ls": [["Find services with a newer image", "tsswarm service ls --outdated"]],
   "volume destination add": [

@@ -1,16 +1,15 @@
 // Lists what is left of Docker's, with the commands that remove it. It changes nothing.
 
 import { shellWord } from "../../proto/base/shell.ts";
+import type { FileKindName } from "../../proto/model/secrets/files.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import type { OperationClient } from "../client/operation.ts";
 import { HOLD_LABEL, SERVICE_ID_LABEL } from "./docker-types.ts";
 import { findHosts } from "./hosts.ts";
-import { volumeNames } from "./plan/copies.ts";
 import { stackOf } from "./plan/groups.ts";
-import { filesOf } from "./plan/objects.ts";
 import { isSettled, section, stateText } from "./plan/text.ts";
 import { type Migration, readRecords, recordName } from "./record.ts";
-import { type Swarm, readSwarm } from "./survey.ts";
+import { type Swarm, readCluster, readSwarm } from "./survey.ts";
 
 export async function finishText(client: OperationClient): Promise<string> {
   const hosts = await findHosts(client);
@@ -29,22 +28,30 @@ export async function finishText(client: OperationClient): Promise<string> {
       (Labels?.[SERVICE_ID_LABEL] ?? Labels?.[HOLD_LABEL]) === undefined ? `${Names[0]?.slice(1)} on ${name}` : [],
     ),
   );
-  const unused = swarm.hosts.flatMap(({ name, volumes }) => {
-    const copied = volumeNames(migrations.flatMap(({ services }) => services));
-    return volumes.flatMap(({ Name }) => (copied.includes(Name) ? [] : `${Name} on ${name}`));
+  const copies = migrations.flatMap((each) => each.copies);
+  const uncopied = swarm.hosts.flatMap(({ containers, name, node, volumes }) => {
+    const held = containers.flatMap(({ Labels, Mounts }) => (Labels?.[HOLD_LABEL] === undefined ? [] : (Mounts ?? [])));
+    const known = [
+      ...held.map(({ Name }) => Name),
+      ...copies.flatMap((copy) => (copy.nodeId === node.id ? copy.name : [])),
+    ];
+    return volumes.flatMap(({ Name }) => (known.includes(Name) ? [] : `${Name} on ${name}`));
   });
+  const { names } = await readCluster(client);
+  const lacking = (kind: FileKindName): readonly string[] =>
+    swarm[kind].map(({ Spec }) => Spec.Name).filter((name) => !names[kind].has(name));
   const isOver = unmoved.length + standalone.length === 0 && migrations.every((each) => isSettled(each, swarm.tasks));
   const rest = [
     section("Stacks", unmoved),
     section("Containers", standalone),
-    section("Volumes", unused),
-    section("Secrets", unusedFiles(swarm, migrations, "secret")),
-    section("Configs", unusedFiles(swarm, migrations, "config")),
+    section("Volumes", uncopied),
+    section("Secrets", lacking("secret")),
+    section("Configs", lacking("config")),
     ...parts,
   ].join("");
   return [
     ...migrations.map((each) => migrationText(each, swarm)),
-    ...(rest === "" ? [] : [`Only Docker has:\n${rest}`]),
+    ...(rest === "" ? [] : [`Not moved:\n${rest}`]),
     isOver
       ? 'Docker runs nothing. To remove it, run "docker swarm leave --force" on each host, and uninstall it.\n'
       : "Keep Docker until all that you need has moved.\n",
@@ -52,22 +59,21 @@ export async function finishText(client: OperationClient): Promise<string> {
 }
 
 function migrationText(migration: Migration, swarm: Swarm): string {
-  const { services, stacks } = migration;
+  const { copies, services, stacks } = migration;
   const title = stacks.join(", ");
   if (!isSettled(migration, swarm.tasks)) return `${title}: ${stateText(migration, swarm.tasks)}\n`;
   const left = swarm.services.filter(({ ID }) => services.some(({ dockerId }) => dockerId === ID));
   const { lone = [], stacked = [] } = Object.groupBy(left, ({ Spec }) =>
     Spec.Labels?.[STACK_LABEL] === undefined ? "lone" : "stacked",
   );
-  const names = volumeNames(services);
   const record = recordName(migration);
   return [
     `${title}: moved. These commands remove Docker's copy, and with it the way back.\n`,
-    section(`On ${swarm.manager.name}`, [
+    section(`On ${swarm.manager.name}, a manager of Docker's`, [
       ...command("docker stack rm", [...new Set(stacked.map(stackOf))].sort()),
       ...command("docker service rm", lone.map(stackOf)),
     ]),
-    ...swarm.hosts.map(({ containers, name, volumes }) =>
+    ...swarm.hosts.map(({ containers, name, node, volumes }) =>
       section(`On ${name}`, [
         ...command(
           "docker rm --force --volumes",
@@ -77,17 +83,14 @@ function migrationText(migration: Migration, swarm: Swarm): string {
         ),
         ...command(
           "docker volume rm",
-          volumes.flatMap(({ Name }) => (names.includes(Name) ? Name : [])),
+          volumes.flatMap(({ Name }) =>
+            copies.some((copy) => copy.name === Name && copy.nodeId === node.id) ? Name : [],
+          ),
         ),
       ]),
     ),
     section("On a tsswarm manager", command("tsswarm config rm", [record])),
   ].join("");
-}
-
-function unusedFiles(swarm: Swarm, migrations: readonly Migration[], kind: "secret" | "config"): readonly string[] {
-  const copied = filesOf({ swarm, services: migrations.flatMap(({ services }) => services) }, kind);
-  return swarm[kind].filter((file) => !copied.includes(file)).map(({ Spec }) => Spec.Name);
 }
 
 function command(words: string, names: readonly string[]): readonly string[] {

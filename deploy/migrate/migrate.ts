@@ -116,6 +116,7 @@ async function begin(move: Move & MigrateRequest): Promise<Migration> {
     services: [],
     copies: [],
     created: { network: plan.networks.map(({ name }) => name), secret: missing("secret"), config: missing("config") },
+    nodeIds: clusters.swarm.hosts.map(({ node }) => node.id),
     attemptId: newId(systemRandom),
     target: "tsswarm",
     phase: "prepare",

@@ -49,6 +49,8 @@ export interface Migration {
   readonly copies: readonly VolumeCopy[];
   /** The names of what the migration has created in tsswarm, or is about to. */
   readonly created: Readonly<Record<"network" | "secret" | "config", readonly string[]>>;
+  /** The nodes that are in both clusters, and so share the ports. */
+  readonly nodeIds: readonly string[];
   /** Changes with `target`. */
   readonly attemptId: string;
   readonly target: Side;

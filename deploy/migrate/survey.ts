@@ -3,7 +3,8 @@
 import { preconditionError } from "../../proto/base/errors.ts";
 import type { StoreChange } from "../../proto/gen/control.ts";
 import type { VolumeCopy } from "../../proto/gen/volumes.ts";
-import { type NormalizedService, normalizeService } from "../../proto/model/objects.ts";
+import { type NormalizedService, normalizeCluster, normalizeService } from "../../proto/model/objects.ts";
+import { type VolumePolicyName, volumePolicyOf } from "../../proto/model/volume/storage.ts";
 import { readSnapshot, retry } from "../client/follow.ts";
 import type { OperationClient } from "../client/operation.ts";
 import type * as Docker from "./docker-types.ts";
@@ -32,6 +33,7 @@ export interface Swarm {
 export interface Cluster {
   readonly services: readonly NormalizedService[];
   readonly volumes: readonly VolumeCopy[];
+  readonly volumePolicy: VolumePolicyName;
   readonly names: Readonly<Record<"network" | "secret" | "config", ReadonlySet<string>>>;
 }
 
@@ -76,7 +78,9 @@ export function containersOn(client: OperationClient, host: Host): Promise<reado
 }
 
 export async function readCluster(client: OperationClient): Promise<Cluster> {
-  const changes = await retry(client, () => readSnapshot(client, ["service", "volume", "network", "secret", "config"]));
+  const changes = await retry(client, () =>
+    readSnapshot(client, ["cluster", "service", "volume", "network", "secret", "config"]),
+  );
   const objects = changes.flatMap(({ object }): NonNullable<StoreChange["object"]>[] => (object ? [object] : []));
   const names = (kind: "network" | "secret" | "config"): ReadonlySet<string> =>
     new Set(objects.flatMap((object) => (object.$case === kind ? (object.value.spec?.name ?? []) : [])));
@@ -85,6 +89,9 @@ export async function readCluster(client: OperationClient): Promise<Cluster> {
       .flatMap((object) => (object.$case === "service" ? normalizeService(object.value) : []))
       .filter(({ pendingDelete }) => !pendingDelete),
     volumes: objects.flatMap((object) => (object.$case === "volume" ? object.value : [])),
+    volumePolicy: volumePolicyOf(
+      objects.flatMap((object) => (object.$case === "cluster" ? normalizeCluster(object.value) : []))[0],
+    ),
     names: { network: names("network"), secret: names("secret"), config: names("config") },
   };
 }

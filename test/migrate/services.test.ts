@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { test } from "node:test";
 import { demoImage } from "../../deploy/lab/demo-image.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { startRegistry } from "../support/registry/real-registry.ts";
 import { migrate, tryMigrate } from "./support/checks.ts";
 import { DOCKER_MANAGER, NODES, onAll, openSwarmLab } from "./support/swarm-lab.ts";
 
@@ -118,6 +120,38 @@ test("a service without a stack moves with a templated config, and a templated s
   assert.match(await lab.run("secret", "ls"), /own-secret/);
   assert.match(await migrate(swarm, "back", "lone"), /Docker runs lone/);
   assert.match((await tryMigrate(swarm, "back", "absent")).stderr, /no migration of stack absent/);
+});
+
+test("a pinned image is pulled by its digest, or copied if its registry is gone", async (t) => {
+  const registry = await startRegistry({ netns: labNodePaths(lab.lab.name, DOCKER_MANAGER).netns, port: 5000 });
+  t.after(() => registry.stop());
+  for (const name of ["pulled", "copied"]) {
+    const image = `${registry.host}/${name}:1`;
+    const container = (await docker("create", IMAGE)).trim();
+    await docker("commit", "--change", `ENV NAME=${name}`, container, image);
+    const digest = /sha256:\w{64}/.exec(await docker("push", image))?.[0] ?? "";
+    await create(name, `--constraint node.hostname==${DOCKER_MANAGER}`, "sleep 1000", `${image}@${digest}`);
+    if (name === "copied") await registry.stop();
+    const output = await migrate(swarm, "stack", name);
+    assert.equal(output.includes("Docker's image is copied"), name === "copied", output);
+    if (name === "pulled") assert.match(await lab.run("service", "inspect", name), new RegExp(digest));
+    // Another node gets it from the first.
+    await lab.run(
+      "service",
+      "update",
+      "--quiet",
+      "--constraint-rm",
+      "node.hostname==w1",
+      "--constraint-add",
+      "node.hostname==w2",
+      name,
+    );
+    assert.equal(await lab.run("exec", `${name}.1`, "sh", "-c", "echo $NAME"), `${name}\n`);
+    await docker("system", "prune", "--all", "--force");
+    await docker("load", "--input", demoImage());
+    await migrate(swarm, "back", name);
+    assert.deepEqual(await inDocker(name, "echo -n $NAME"), [`${name}.1:${name}`]);
+  }
 });
 
 test("the plan names each obstacle", async () => {

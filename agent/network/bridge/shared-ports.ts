@@ -1,7 +1,7 @@
 // The published ports that Docker and tsswarm both have while a service moves between them. tsswarm does not bind such
 // a port, and routes it only while it is its user. Its rules come first, so Docker gets the connections that it leaves.
 
-import { mkdir } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { readJsonFile } from "../../../proto/base/json-file.ts";
@@ -31,6 +31,11 @@ export class SharedPorts {
     await mkdir(dirname(this.#path), { recursive: true, mode: 0o700 });
     await writeAtomic(this.#path, JSON.stringify(Object.fromEntries(users)), { sync: true });
     this.#users = users;
+  }
+
+  async clear(): Promise<void> {
+    await rm(this.#path, { force: true });
+    this.#users = new Map();
   }
 
   userOf(name: string): PortUser | undefined {

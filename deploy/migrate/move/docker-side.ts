@@ -104,8 +104,9 @@ async function whyRunning(
 
 /** Docker would start a task on any node, with an empty or outdated volume, so the first tasks are pinned to the data. */
 async function start(move: Move, { copies }: Migration, service: MovedService): Promise<void> {
-  const { Spec } = await inspect(move, service);
-  if (!isMarked(Spec)) return;
+  // A service that was removed before it was stopped stays removed.
+  const Spec = (await inspect(move, service).catch(unlessCode("NotFound")))?.Spec;
+  if (Spec === undefined || !isMarked(Spec)) return;
   if (isParked(Spec) && service.stopsFirst)
     await until(move, async () =>
       (await tasksOf(move, [service])).some(Docker.isLive) ? `Docker has not stopped ${service.name}` : undefined,
@@ -129,10 +130,13 @@ async function start(move: Move, { copies }: Migration, service: MovedService): 
 }
 
 async function healthOf(move: Move, services: readonly MovedService[]): Promise<Health> {
+  const current = await query<readonly Docker.DockerService[]>(move, "GET /services");
   const tasks = await tasksOf(move, services);
-  const problems = services.flatMap(({ dockerId, dockerSpec, name }) => {
+  const problems = services.flatMap(({ dockerId, name }) => {
+    const spec = current.find(({ ID }) => ID === dockerId)?.Spec;
+    if (spec === undefined) return [];
     const own = tasks.filter(({ ServiceID }) => ServiceID === dockerId);
-    const wanted = replicasIn(dockerSpec) ?? Math.max(1, own.filter(Docker.isWanted).length);
+    const wanted = replicasIn(spec) ?? Math.max(1, own.filter(Docker.isWanted).length);
     const running = own.filter(Docker.isRunning).length;
     const error = own.find(({ Status }) => Status.Err !== undefined)?.Status.Err;
     return running >= wanted ? [] : `Docker runs ${running} of ${wanted} tasks of ${name}${error ? `: ${error}` : ""}`;

@@ -2,7 +2,7 @@
 
 import { PortUser } from "../../../proto/gen/migrate.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
-import { type Host, all, onHost, withDocker } from "../hosts.ts";
+import { type Host, all, onHost } from "../hosts.ts";
 import type { Migration, MovedService } from "../record.ts";
 import { type Move, until } from "./side.ts";
 
@@ -10,14 +10,14 @@ const USERS = { docker: PortUser.DOCKER, tsswarm: PortUser.TSSWARM } as const;
 
 /** Sends each port's connections to the side that the record names. */
 export async function sharePorts(move: Move, migration: Migration): Promise<void> {
-  await all(withDocker(move.hosts), (host) => shareOn(move, host, usersOf(migration)));
+  await all(sharersOf(move, migration), (host) => shareOn(move, host, usersOf(migration)));
 }
 
 /** Lets tsswarm bind the ports again. Its mesh would stop routing one that Docker has yet to release. */
 export async function endSharing(move: Move, migration: Migration): Promise<void> {
   const users = usersOf(migration);
   const meshed = migration.services.flatMap(portsOf).filter(isIngressPort).map(printPort);
-  await all(withDocker(move.hosts), async (host) => {
+  await all(sharersOf(move, migration), async (host) => {
     if (migration.target === "tsswarm")
       await until(move, async () => {
         const bound = (await shareOn(move, host, users)).filter((port) => meshed.includes(port));
@@ -27,6 +27,11 @@ export async function endSharing(move: Move, migration: Migration): Promise<void
       });
     await shareOn(move, host, Object.fromEntries(Object.keys(users).map((port) => [port, PortUser.DEFAULT])));
   });
+}
+
+/** Includes those that are down, which would otherwise keep an outdated setting. */
+function sharersOf({ hosts }: Move, { nodeIds }: Migration): readonly Host[] {
+  return hosts.filter(({ node }) => nodeIds.includes(node.id));
 }
 
 function usersOf({ owner, services, serving }: Migration): Readonly<Record<string, PortUser>> {

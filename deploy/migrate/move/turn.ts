@@ -6,7 +6,7 @@ import { newId } from "../../../proto/model/ids.ts";
 import { isDown } from "../../../proto/model/node.ts";
 import { imageWithDigest } from "../../../proto/model/image/service-image.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { all } from "../hosts.ts";
+import { all, withDocker } from "../hosts.ts";
 import { volumeNames } from "../plan/copies.ts";
 import { type Migration, type Side, saveRecord } from "../record.ts";
 import { readCluster } from "../survey.ts";
@@ -14,14 +14,15 @@ import { inspect } from "./docker-side.ts";
 import type { Move } from "./side.ts";
 
 /** The record gets tsswarm's current specs, so that another turn restores the changes made there. */
-export async function turn({ client }: Move, migration: Migration, target: Side): Promise<Migration> {
+export async function turn({ client, hosts }: Move, migration: Migration, target: Side): Promise<Migration> {
   const deployed = (await readCluster(client)).services;
   const services = migration.services.map((service) => ({
     ...service,
     spec: deployed.find(({ spec }) => spec.name === service.name)?.spec ?? service.spec,
   }));
   const phase = migration.owner === target ? "start" : "copy";
-  return saveRecord(client, { ...migration, services, target, phase, attemptId: newId(systemRandom) });
+  const nodeIds = [...new Set([...migration.nodeIds, ...withDocker(hosts).map(({ node }) => node.id)])];
+  return saveRecord(client, { ...migration, services, nodeIds, target, phase, attemptId: newId(systemRandom) });
 }
 
 /** Throws unless a stack that has run in tsswarm can return. */

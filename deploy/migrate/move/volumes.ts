@@ -36,9 +36,9 @@ export async function removeVolumes(move: Move, { copies }: Migration): Promise<
     copies.some((copy) => copy.name === name && copy.nodeId === nodeId);
   const isSpare = ({ disk, name }: StoredCopy): boolean =>
     copies.some((copy) => copy.name === name) &&
-    disk !== undefined &&
-    disk.state !== VolumeDisk_State.ACTIVE &&
-    !disk.diverged;
+    (disk?.state === VolumeDisk_State.RETIRED || disk?.state === VolumeDisk_State.REPLICA) &&
+    !disk.diverged &&
+    Object.keys(disk.kept?.ids ?? {}).length === 0;
   const remove = ({ name, nodeId }: Pick<StoredCopy, "name" | "nodeId">): Promise<string | undefined> =>
     onHost(client, hostOf(hosts, nodeId), (local) =>
       local.removeVolume({ name }, client).catch(unlessCode("NotFound")),

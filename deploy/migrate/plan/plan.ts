@@ -3,6 +3,7 @@
 import { invalid } from "../../../proto/base/errors.ts";
 import { CopyDockerVolumeRequest_Step as Step } from "../../../proto/gen/migrate.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import type { OperationClient } from "../../client/operation.ts";
 import { all, findHosts } from "../hosts.ts";
 import { type Migration, type MovedService, type VolumeCopy, readRecords } from "../record.ts";
@@ -55,8 +56,11 @@ export async function planGroup(client: OperationClient, clusters: Clusters, gro
     const { Name } = service.Spec;
     if (cluster.services.some(({ spec }) => spec.name === Name))
       findings.obstacles.add(`${Name}: tsswarm already has a service of that name: remove it`);
-    else services.push(...(await findings.attempt(Name, () => [planService(swarm, service, findings)])));
+    else services.push(...(await findings.attempt(Name, () => [planService(clusters, service, findings)])));
   }
+  for (const stack of group.stacks)
+    if (cluster.services.some(({ spec }) => spec.labels[STACK_LABEL] === stack))
+      findings.obstacles.add(`stack ${stack}: tsswarm already has a stack of that name: remove it`);
   const copies: GroupPlan["copies"][number][] = [];
   for (const name of volumeNames(services))
     copies.push(...(await findings.attempt(`volume ${name}`, () => measure(client, { clusters, services }, name))));

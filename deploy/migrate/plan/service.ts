@@ -1,7 +1,7 @@
 // Converts one of Docker's services, and decides how it moves. Pure.
 
 import { invalid } from "../../../proto/base/errors.ts";
-import type { PortConfig } from "../../../proto/gen/specs.ts";
+import { type PortConfig, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { HOST_DRIVER } from "../../../proto/model/network/driver.ts";
 import { isIngressPort, protocolName } from "../../../proto/model/network/port.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
@@ -15,13 +15,14 @@ import type { MovedService } from "../record.ts";
 import type { Swarm } from "../survey.ts";
 import type { Findings } from "./findings.ts";
 import { stackOf } from "./groups.ts";
+import type { Clusters } from "./hosts.ts";
 import { checkPlacement, withConstraints, withOurNodeIds } from "./placement.ts";
 import { planStorage } from "./storage.ts";
 
 const SOCKET = /^(\/var)?\/run\/docker\.sock$/;
 
 /** Throws InvalidArgument if tsswarm cannot express the service. */
-export function planService(swarm: Swarm, service: DockerService, findings: Findings): MovedService {
+export function planService({ cluster, swarm }: Clusters, service: DockerService, findings: Findings): MovedService {
   const { Name: name, Labels = {} } = service.Spec;
   const note = (text: string): void => void findings.differences.add(`${name}: ${text}`);
   if (PARKED_LABEL in Labels)
@@ -43,13 +44,16 @@ export function planService(swarm: Swarm, service: DockerService, findings: Find
   const { hasData, ...storage } = planStorage(swarm, { service, spec: withOurNodeIds(converted, swarm) }, findings);
   checkPlacement(swarm, { before: converted, after: storage.spec, tasks, hasData }, findings);
   if (bindsDockerSocket(converted)) note("it gets tsswarm's API on Docker's socket, and sees only the moved stacks");
+  // Under the other policy, a task could start on a node that lacks its data.
+  const waits = storage.volumes.length > 0 && cluster.volumePolicy !== "wait";
+  const spec = waits ? { ...storage.spec, onVolumeUnavailable: VolumePolicy.WAIT } : storage.spec;
   return {
     ...storage,
     name,
     stack: stackOf(service),
     dockerId: service.ID,
     dockerSpec: service.Spec,
-    spec: hasEnded && !isJob(converted) ? withoutTasks(storage.spec) : storage.spec,
+    spec: hasEnded && !isJob(converted) ? withoutTasks(spec) : spec,
     // A program on the host's network binds its ports itself.
     stopsFirst: hasData || converted.task.networks.some(({ target }) => target === HOST_DRIVER),
     isIdle,

@@ -82,7 +82,9 @@ export async function testRoundTrip(docker: DockerVersion): Promise<void> {
   test("finish deletes nothing, and its commands remove all of the stacks from Docker", async () => {
     const text = await migrate(swarm, "finish");
     assert.match(await swarm.docker("w2", "volume", "ls"), /shop_data/);
-    for (const [, node = "", lines = ""] of text.matchAll(/^ {2}On (\w+):\n((?: {4}docker .*\n)+)/gm))
+    assert.match(text, /^Not moved:\n {2}Volumes:\n {4}shop_data on w1\n\n/m);
+    await swarm.docker("w1", "volume", "rm", "shop_data");
+    for (const [, node = "", lines = ""] of text.matchAll(/^ {2}On (\w+).*:\n((?: {4}docker .*\n)+)/gm))
       for (const line of lines.trim().split("\n")) await swarm.docker(node, ...line.trim().split(" ").slice(1));
     assert.equal(await swarm.docker("w1", "service", "ls", "--quiet"), "");
     for (const node of NODES)
