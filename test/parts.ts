@@ -202,7 +202,10 @@ export const PARTS: readonly Part[] = [
   suite("docker", { core: { "docker/accepted-services.test.ts": "dockerd accepts and rejects the same services" } }),
   suite("migrate", {
     timeoutMinutes: 30,
-    core: { "migrate/round-trip.test.ts": "stacks move from dockerd 28.5 and back under load" },
+    core: {
+      "migrate/round-trip.test.ts": "stacks move from dockerd 28.5 and back under load",
+      "migrate/shared-ports.test.ts": "the mesh shares a port, which Docker's needs IPVS for",
+    },
   }),
   suite("compose", {}),
   suite("streams", {

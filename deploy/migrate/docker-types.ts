@@ -1,5 +1,7 @@
 // The parts of dockerd's responses that a migration reads.
 
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { Fields } from "../docker/json/fields.ts";
 import type { JsonObject } from "../docker/json/value.ts";
 
 export type Labels = Readonly<Record<string, string>>;
@@ -87,7 +89,20 @@ export const EXPORT_SERVICE = "tsswarm-secret-export";
 /** No node meets it. */
 export const NOWHERE = "node.id==parked-by-tsswarm";
 
-const ENDED: readonly string[] = ["complete", "shutdown", "failed", "rejected"];
+/** A service without a stack becomes a stack of its own. */
+export function stackOf({ Spec }: DockerService): string {
+  return Spec.Labels?.[STACK_LABEL] ?? Spec.Name;
+}
+
+export function networkIdsOf({ Spec }: DockerService): readonly string[] {
+  const spec = Fields.of(Spec);
+  return [...spec.object("TaskTemplate").objects("Networks"), ...spec.objects("Networks")].map((each) =>
+    each.string("Target"),
+  );
+}
+
+/** A task is orphaned when its node is removed, or has been down for a day. */
+const ENDED: readonly string[] = ["complete", "shutdown", "failed", "rejected", "orphaned"];
 
 /** Whether the task may have a running container, now or soon. */
 export function isLive({ NodeID = "", Status }: DockerTask): boolean {

@@ -4,9 +4,8 @@ import { shellWord } from "../../proto/base/shell.ts";
 import type { FileKindName } from "../../proto/model/secrets/files.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import type { OperationClient } from "../client/operation.ts";
-import { HOLD_LABEL, SERVICE_ID_LABEL } from "./docker-types.ts";
+import { HOLD_LABEL, SERVICE_ID_LABEL, stackOf } from "./docker-types.ts";
 import { findHosts } from "./hosts.ts";
-import { stackOf } from "./plan/groups.ts";
 import { isSettled, section, stateText } from "./plan/text.ts";
 import { type Migration, readRecords, recordName } from "./record.ts";
 import { type Swarm, readCluster, readSwarm } from "./survey.ts";
@@ -40,7 +39,7 @@ export async function finishText(client: OperationClient): Promise<string> {
   const { names } = await readCluster(client);
   const lacking = (kind: FileKindName): readonly string[] =>
     swarm[kind].map(({ Spec }) => Spec.Name).filter((name) => !names[kind].has(name));
-  const isOver = unmoved.length + standalone.length === 0 && migrations.every((each) => isSettled(each, swarm.tasks));
+  const isOver = unmoved.length + standalone.length === 0 && migrations.every((each) => isSettled(each, swarm));
   const rest = [
     section("Stacks", unmoved),
     section("Containers", standalone),
@@ -61,7 +60,7 @@ export async function finishText(client: OperationClient): Promise<string> {
 function migrationText(migration: Migration, swarm: Swarm): string {
   const { copies, services, stacks } = migration;
   const title = stacks.join(", ");
-  if (!isSettled(migration, swarm.tasks)) return `${title}: ${stateText(migration, swarm.tasks)}\n`;
+  if (!isSettled(migration, swarm)) return `${title}: ${stateText(migration, swarm)}\n`;
   const left = swarm.services.filter(({ ID }) => services.some(({ dockerId }) => dockerId === ID));
   const { lone = [], stacked = [] } = Object.groupBy(left, ({ Spec }) =>
     Spec.Labels?.[STACK_LABEL] === undefined ? "lone" : "stacked",

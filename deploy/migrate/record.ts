@@ -31,8 +31,12 @@ export interface MovedService {
   readonly isIdle: boolean;
   /** The volumes that are copied. The slot is 0 unless the name depends on it. */
   readonly volumes: readonly { readonly name: string; readonly slot: number }[];
-  /** The node to which a host directory ties its task, or empty. */
-  readonly boundTo: string;
+  /** The nodes with the data of its tasks. They are in the order of the slots if each has its own volume. */
+  readonly nodeIds: readonly string[];
+  /** It writes to a directory of that node. */
+  readonly isBound: boolean;
+  /** The user has removed it from tsswarm, so a failed return does not bring it back there. */
+  readonly isRemoved?: boolean;
 }
 
 export interface VolumeCopy {
@@ -40,6 +44,8 @@ export interface VolumeCopy {
   /** tsswarm's ID. */
   readonly nodeId: string;
   readonly labels: Labels;
+  /** The user has deleted tsswarm's volume, so only Docker's is left. */
+  readonly isDeleted?: boolean;
 }
 
 export interface Migration {

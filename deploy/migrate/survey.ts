@@ -8,7 +8,7 @@ import { type VolumePolicyName, volumePolicyOf } from "../../proto/model/volume/
 import { readSnapshot, retry } from "../client/follow.ts";
 import type { OperationClient } from "../client/operation.ts";
 import type * as Docker from "./docker-types.ts";
-import { EXPORT_SERVICE } from "./docker-types.ts";
+import { EXPORT_SERVICE, networkIdsOf } from "./docker-types.ts";
 import { type Host, all, docker, withDocker } from "./hosts.ts";
 
 export interface DockerHost extends Host {
@@ -61,13 +61,20 @@ export async function readSwarm(client: OperationClient, candidates: readonly Ho
     const { Volumes } = await docker<{ Volumes: Docker.DockerVolume[] | null }>(client, host, "GET /volumes");
     return [{ ...host, dockerNode, volumes: Volumes ?? [], containers: await containersOn(client, host) }];
   });
+  const services = (await list<Docker.DockerService>("services")).filter(({ Spec }) => Spec.Name !== EXPORT_SERVICE);
+  const networks = await list<Docker.DockerNetwork>("networks");
+  // The list has the local networks `host` and `bridge`, and services refer to the swarm's.
+  const unlisted = [...new Set(services.flatMap(networkIdsOf))].filter((id) => !networks.some(({ Id }) => Id === id));
+  const predefined = await all(unlisted, (ref) =>
+    docker<Docker.DockerNetwork>(client, manager, "GET /networks/{ref}", { ref }),
+  );
   return {
     manager,
     nodes,
     hosts: hosts.flat(),
-    services: (await list<Docker.DockerService>("services")).filter(({ Spec }) => Spec.Name !== EXPORT_SERVICE),
+    services,
     tasks: await list("tasks"),
-    networks: await list("networks"),
+    networks: [...networks, ...predefined],
     secret: await list("secrets"),
     config: await list("configs"),
   };

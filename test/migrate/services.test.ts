@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { demoImage } from "../../deploy/lab/demo-image.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { startRegistry } from "../support/registry/real-registry.ts";
-import { migrate, tryMigrate } from "./support/checks.ts";
+import { IS_DOCKER, migrate, tryMigrate } from "./support/checks.ts";
 import { DOCKER_MANAGER, NODES, onAll, openSwarmLab } from "./support/swarm-lab.ts";
 
 const swarm = await openSwarmLab({
@@ -18,7 +18,7 @@ await onAll(NODES, (node) => swarm.docker(node, "load", "--input", demoImage()))
 const docker = (...args: readonly string[]) => swarm.docker(DOCKER_MANAGER, ...args);
 const IMAGE = "tsswarm/demo:1";
 /** Logs which cluster started the container to /data/log. */
-const LOGS = "test -e /.dockerenv && echo -n d >> /data/log || echo -n t >> /data/log; sleep 1000";
+const LOGS = `${IS_DOCKER} && echo -n d >> /data/log || echo -n t >> /data/log; sleep 1000`;
 
 /** Creates the service STACK_NAME. */
 function create(name: string, flags: string, script = LOGS, image = IMAGE) {
@@ -85,11 +85,15 @@ test("volumes per slot, per node, anonymous and with options keep their data", a
   assert.equal(await lab.run("exec", "mix_slots.2", "cat", "/data/log"), "2d2t");
   assert.match(await lab.run("service", "ls"), /mix_once +replicated +0\/0/);
   await onAll(NODES, (node) => swarm.docker(node, "system", "prune", "--all", "--force", "--volumes"));
+  await lab.run("service", "update", "--quiet", "--mount-add", "src=new,dst=/new", "mix_host");
+  assert.match((await tryMigrate(swarm, "back", "mix")).stderr, /mix_host mounts other volumes than in Docker/);
+  await lab.run("service", "rollback", "--quiet", "mix_host");
   await migrate(swarm, "back", "mix");
+  await onAll(NODES, (node) => swarm.docker(node, "load", "--input", demoImage()));
   assert.deepEqual(await inDocker("mix_", "cat /data/log"), [
     "mix_anonymous.1:dtd",
     ...NODES.map(() => "mix_global:dtd"),
-    "mix_host.1:dtd",
+    "mix_host.1:dtttd",
     "mix_options.1:dtd",
     ...[1, 2, 3].map((slot) => `mix_slots.${slot}:${slot}d${slot}t${slot}d`),
   ]);
@@ -135,7 +139,8 @@ test("a pinned image is pulled by its digest, or copied if its registry is gone"
     const output = await migrate(swarm, "stack", name);
     assert.equal(output.includes("Docker's image is copied"), name === "copied", output);
     if (name === "pulled") assert.match(await lab.run("service", "inspect", name), new RegExp(digest));
-    // Another node gets it from the first.
+    // Without a registry, another node gets it from the first.
+    const node = name === "copied" ? "w2" : "w1";
     await lab.run(
       "service",
       "update",
@@ -143,7 +148,7 @@ test("a pinned image is pulled by its digest, or copied if its registry is gone"
       "--constraint-rm",
       "node.hostname==w1",
       "--constraint-add",
-      "node.hostname==w2",
+      `node.hostname==${node}`,
       name,
     );
     assert.equal(await lab.run("exec", `${name}.1`, "sh", "-c", "echo $NAME"), `${name}\n`);

@@ -7,7 +7,7 @@ import type { JsonObject } from "../../docker/json/value.ts";
 import { hostOf } from "../copy-step.ts";
 import * as Docker from "../docker-types.ts";
 import { all, docker, dockerBytes, withDocker } from "../hosts.ts";
-import { nodesInOrder, writersOf } from "../plan/copies.ts";
+import { writersOf } from "../plan/copies.ts";
 import type { Migration, MovedService, VolumeCopy } from "../record.ts";
 import { containersOn, dockerManager } from "../survey.ts";
 import { isMarked, isParked, parked, pinned, replicasIn, restored } from "./docker-specs.ts";
@@ -18,7 +18,7 @@ const UPDATE_ATTEMPTS_MAX = 5;
 
 export const DOCKER_SIDE: ClusterSide = {
   title: "Docker",
-  copies: checkedCopies,
+  locate: checkUnchanged,
   async stop(move, { copies }, services) {
     const active = services.filter(({ isIdle }) => !isIdle);
     await all(active, (service) => update(move, service, parked).catch(unlessCode("NotFound")));
@@ -26,8 +26,10 @@ export const DOCKER_SIDE: ClusterSide = {
   },
   async start(move, migration) {
     const active = migration.services.filter(({ isIdle }) => !isIdle);
-    await all(active, (service) => start(move, migration, service));
+    const marked = await all(active, async (service) => ((await start(move, migration, service)) ? [service] : []));
     await untilHealthy(move, () => healthOf(move, active));
+    // Until now, a task that failed could only start again on its data.
+    await all(marked.flat(), (service) => update(move, service, () => restored(service)));
   },
 };
 
@@ -35,7 +37,7 @@ function query<T>({ client, hosts }: Move, route: string, call?: Parameters<type
   return docker(client, dockerManager(hosts), route, call);
 }
 
-export function inspect(move: Move, { dockerId }: MovedService): Promise<Docker.DockerService> {
+function inspect(move: Move, { dockerId }: MovedService): Promise<Docker.DockerService> {
   return query(move, "GET /services/{ref}", { ref: dockerId });
 }
 
@@ -60,20 +62,31 @@ async function update(move: Move, service: MovedService, change: (spec: JsonObje
 }
 
 /** The plan may be old, and Docker moves a task that fails to any node. */
-async function checkedCopies(move: Move, { copies, services }: Migration): Promise<readonly VolumeCopy[]> {
-  const tasks = (await tasksOf(move, services)).filter(Docker.isLive);
-  await all(services, async (service) => {
+async function checkUnchanged(move: Move, migration: Migration): Promise<Migration> {
+  const tasks = (await tasksOf(move, migration.services)).filter(Docker.isLive);
+  await all(migration.services, async (service) => {
     const { Spec } = await inspect(move, service);
+    if (isMarked(Spec)) return;
     const own = tasks.filter(({ ServiceID }) => ServiceID === service.dockerId);
-    const hasMoved = ({ NodeID, Slot }: Docker.DockerTask): boolean =>
-      service.volumes
-        .filter(({ slot }) => slot === 0 || slot === Slot)
-        .every(({ name }) => !copies.some((copy) => copy.name === name && dockerIdOf(move, copy.nodeId) === NodeID));
-    const isSame = isMarked(Spec) || [service.dockerSpec, restored(service)].some((spec) => equalValues(spec, Spec));
-    if (!isSame || (service.isIdle && own.length > 0) || (service.volumes.length > 0 && own.some(hasMoved)))
+    const isPlanned = migration.serving === "docker";
+    const isSame = [service.dockerSpec, restored(service)].some((spec) => equalValues(spec, Spec));
+    if (
+      (isPlanned && (!isSame || (service.isIdle && own.length > 0))) ||
+      !own.every((task) => isOnData(move, service, task))
+    )
       throw preconditionError(`${service.name} has changed in Docker since the plan was made: run the command again`);
   });
-  return copies;
+  return { ...migration, copies: migration.copies.map((copy) => ({ ...copy, isDeleted: false })) };
+}
+
+function isOnData(
+  move: Move,
+  { dockerSpec, nodeIds, volumes }: MovedService,
+  { NodeID, Slot = 0 }: Docker.DockerTask,
+): boolean {
+  const own = volumes.some(({ slot }) => slot > 0) ? nodeIds.slice(Slot - 1, Slot) : nodeIds;
+  const isTied = own.length > 0 && (own !== nodeIds || replicasIn(dockerSpec) === nodeIds.length);
+  return !isTied || own.some((id) => dockerIdOf(move, id) === NodeID);
 }
 
 function dockerIdOf({ hosts }: Move, nodeId: string): string {
@@ -102,31 +115,37 @@ async function whyRunning(
   return problems.find((problem) => problem !== undefined);
 }
 
-/** Docker would start a task on any node, with an empty or outdated volume, so the first tasks are pinned to the data. */
-async function start(move: Move, { copies }: Migration, service: MovedService): Promise<void> {
-  // A service that was removed before it was stopped stays removed.
-  const Spec = (await inspect(move, service).catch(unlessCode("NotFound")))?.Spec;
-  if (Spec === undefined || !isMarked(Spec)) return;
+/**
+ * Docker would start a task on any node, with an empty or outdated volume, so the tasks are pinned to the data. Returns
+ * whether the service's specification has yet to be restored.
+ */
+async function start(move: Move, { serving }: Migration, service: MovedService): Promise<boolean> {
+  // A service that was removed while Docker still served stays removed.
+  const found = inspect(move, service);
+  const Spec = (await (serving === "docker" ? found.catch(unlessCode("NotFound")) : found))?.Spec;
+  if (Spec === undefined || !isMarked(Spec)) return false;
+  const liveTasks = async (): Promise<readonly Docker.DockerTask[]> =>
+    (await tasksOf(move, [service])).filter(Docker.isLive);
   if (isParked(Spec) && service.stopsFirst)
     await until(move, async () =>
-      (await tasksOf(move, [service])).some(Docker.isLive) ? `Docker has not stopped ${service.name}` : undefined,
+      (await liveTasks()).length > 0 ? `Docker has not stopped ${service.name}` : undefined,
     );
   const spec = restored(service);
-  const order = nodesInOrder(service, copies)
-    .slice(0, replicasIn(spec) ?? 0)
-    .map((id) => dockerIdOf(move, id));
+  const order = service.nodeIds.slice(0, replicasIn(spec) ?? 0).map((id) => dockerIdOf(move, id));
   const nodes = order.length === 0 ? [] : await query<readonly Docker.DockerNode[]>(move, "GET /nodes");
   for (let replicas = Math.max(1, replicasIn(Spec) ?? 0); replicas <= order.length; replicas += 1) {
     const excluded = nodes.map(({ ID }) => ID).filter((id) => !order.slice(0, replicas).includes(id));
     await update(move, service, () => pinned(spec, { replicas, excluded }));
     await until(move, async () => {
-      const placed = (await tasksOf(move, [service])).filter((task) => Docker.isWanted(task) && Docker.isLive(task));
-      return placed.length >= replicas ? undefined : `Docker has not placed ${service.name} on the node with its data`;
+      const placed = (await liveTasks()).filter(Docker.isWanted);
+      const problem = `Docker has not placed ${service.name} on the node with its data`;
+      if (!placed.every((task) => isOnData(move, service, task))) throw preconditionError(problem);
+      return placed.length >= replicas ? undefined : problem;
     });
   }
-  if (order.length > 0 && order.length === replicasIn(spec))
-    await untilHealthy({ ...move, monitorMs: 0 }, () => healthOf(move, [service]));
+  if (order.length === replicasIn(spec)) return true;
   await update(move, service, () => spec);
+  return false;
 }
 
 async function healthOf(move: Move, services: readonly MovedService[]): Promise<Health> {

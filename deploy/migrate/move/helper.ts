@@ -1,11 +1,12 @@
 // The containers that a migration runs in Docker. Their program is tsswarm's static init, so they need no registry.
 
 import { unlessCode } from "../../../proto/base/errors.ts";
+import { sha256Hex } from "../../../proto/base/sha256.ts";
 import type { OperationClient } from "../../client/operation.ts";
 import { type DockerContainer, HOLD_LABEL } from "../docker-types.ts";
 import { type Host, all, docker, dockerBytes, withDocker } from "../hosts.ts";
 import { type Migration, recordName } from "../record.ts";
-import type { Move } from "./side.ts";
+import { type Move, namesOf } from "./side.ts";
 
 export const HELPER = "/tsswarm-init";
 export const HELPER_IMAGE = "tsswarm-migrate-helper";
@@ -28,7 +29,7 @@ export async function helperImage(client: OperationClient, host: Host): Promise<
 export async function hold(
   { client, hosts }: Move,
   migration: Migration,
-  images: ReadonlyMap<string, ReadonlySet<string>>,
+  images: ReadonlyMap<string, ReadonlySet<string>> = new Map(),
 ): Promise<void> {
   const record = recordName(migration);
   await all(withDocker(hosts), async (host) => {
@@ -45,7 +46,13 @@ export async function hold(
       Image,
       Mounts: [] as object[],
     }));
-    if (volumes.length > 0) holds.push({ suffix: "volumes", Image: await helperImage(client, host), Mounts });
+    if (volumes.length > 0)
+      holds.push({
+        suffix: sha256Hex(Buffer.from(namesOf(volumes))).slice(0, 12),
+        Image: await helperImage(client, host),
+        Mounts,
+      });
+    if (holds.length === 0) return;
     const existing = await holdsOn(client, host, migration);
     for (const { Image, Mounts: mounts, suffix } of holds) {
       const ref = `${record}-${suffix}`;

@@ -6,7 +6,7 @@ import { poll } from "../../client/follow.ts";
 import type { OnProgress, OperationClient } from "../../client/operation.ts";
 import type { StackEvent } from "../../client/operations/stack/wait.ts";
 import type { Host } from "../hosts.ts";
-import type { Migration, MovedService, VolumeCopy } from "../record.ts";
+import type { Migration, MovedService } from "../record.ts";
 
 export type MoveEvent = { readonly kind: "migrating"; readonly message: string } | StackEvent;
 
@@ -26,8 +26,8 @@ export interface Move extends MoveOptions {
 /** Every method can be repeated after an interruption. */
 export interface ClusterSide {
   readonly title: string;
-  /** Returns the current copies of the volumes that this side owns. Throws if they cannot be handed over. */
-  readonly copies: (move: Move, migration: Migration) => Promise<readonly VolumeCopy[]>;
+  /** Returns the record with the current location of the data, which this side owns. Throws if it cannot be handed over. */
+  readonly locate: (move: Move, migration: Migration) => Promise<Migration>;
   /** Resolves once none of the services' containers runs. */
   readonly stop: (move: Move, migration: Migration, services: readonly MovedService[]) => Promise<void>;
   /** Resolves once all services are healthy. */

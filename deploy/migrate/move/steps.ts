@@ -4,10 +4,11 @@
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { CopyDockerVolumeRequest_Step as Step } from "../../../proto/gen/migrate.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
+import { volumeNames } from "../plan/copies.ts";
 import { bindsDockerSocket } from "../plan/service.ts";
 import { type Migration, type Side, removeRecord, saveRecord } from "../record.ts";
 import { DOCKER_SIDE } from "./docker-side.ts";
-import { releaseHolds } from "./helper.ts";
+import { hold, releaseHolds } from "./helper.ts";
 import { endSharing, sharePorts } from "./ports.ts";
 import { removeCreated } from "./prepare.ts";
 import { removeExport } from "./secrets.ts";
@@ -32,11 +33,7 @@ export async function advance(move: Move, from: Migration): Promise<Migration> {
   const to = SIDES[migration.target];
   if (migration.phase === "copy") migration = await handOver(move, migration);
   if (migration.phase !== "start") return migration;
-  // The owner may be starting again because a node has failed, which must not keep its services down.
-  await sharePorts(move, migration).catch((error: unknown) => {
-    if (migration.serving !== migration.target || !isSwarmError(error) || move.client.signal.aborted) throw error;
-    move.onProgress({ kind: "warning", message: `WARNING: ${errorText(error)}` });
-  });
+  await (migration.serving === migration.target ? trySharing : sharePorts)(move, migration);
   say(move, `Starting the services in ${to.title}`);
   const discovers = migration.services.some(({ spec }) => bindsDockerSocket(spec));
   const { monitorMs = discovers ? DISCOVERY_MS : DEFAULTS.updateMonitorMs } = move;
@@ -44,29 +41,51 @@ export async function advance(move: Move, from: Migration): Promise<Migration> {
   return saveRecord(move.client, { ...migration, phase: "retire", serving: migration.target });
 }
 
+/** A node that has failed must neither keep the owner's services down, nor leave a second writer running. */
+function trySharing(move: Move, migration: Migration): Promise<void> {
+  return sharePorts(move, migration).catch((error: unknown) => {
+    if (!isSwarmError(error) || move.client.signal.aborted) throw error;
+    move.onProgress({ kind: "warning", message: `WARNING: ${errorText(error)}` });
+  });
+}
+
 async function handOver(move: Move, planned: Migration): Promise<Migration> {
-  const { services, target } = planned;
+  const { services, serving, target } = planned;
   const [from, to] = [SIDES[opposite(target)], SIDES[target]];
-  let migration = { ...planned, copies: await from.copies(move, planned) };
-  await sharePorts(move, migration);
-  if (migration.copies.length > 0) say(move, `Copying ${namesOf(migration.copies)} while ${from.title} runs`);
-  await copyVolumes(move, migration, Step.PRECOPY);
+  // After a failure, the target still has what no service writes, and its readers keep serving.
+  const names = volumeNames(services.filter(({ stopsFirst }) => stopsFirst || serving !== target));
+  const locate = async (): Promise<readonly [all: Migration, outdated: Migration]> => {
+    const located = await saveRecord(move.client, await from.locate(move, planned));
+    return [
+      located,
+      {
+        ...located,
+        copies: located.copies.filter(({ isDeleted, name }) => isDeleted !== true && names.includes(name)),
+      },
+    ];
+  };
+  const [, early] = await locate();
+  await sharePorts(move, early);
+  if (early.copies.length > 0) say(move, `Copying ${namesOf(early.copies)} while ${from.title} runs`);
+  await copyVolumes(move, early, Step.PRECOPY);
   // The target has tasks only if an earlier attempt failed, or someone has started them. Their volumes are replaced.
   await to.stop(
     move,
-    migration,
-    services.filter(({ stopsFirst, volumes }) => stopsFirst || volumes.length > 0),
+    early,
+    services.filter(({ stopsFirst, volumes }) => stopsFirst || volumes.some(({ name }) => names.includes(name))),
   );
-  if (target === "tsswarm") await removeVolumes(move, migration);
-  await from.copies(move, planned);
+  if (target === "tsswarm") await removeVolumes(move, early);
+  await locate();
   const stopping = services.filter(({ stopsFirst }) => stopsFirst);
   const paused = namesOf(stopping.filter(({ isIdle }) => !isIdle));
   if (paused !== "") say(move, `Stopping ${paused} in ${from.title}`);
-  await from.stop(move, migration, stopping);
-  migration = { ...migration, copies: await from.copies(move, planned) };
-  if (migration.copies.length > 0) say(move, "Copying the last changes");
-  await copyVolumes(move, migration, Step.FINAL);
-  await copyVolumes(move, migration, Step.INSTALL);
+  await from.stop(move, early, stopping);
+  const [migration, outdated] = await locate();
+  if (outdated.copies.length > 0) say(move, "Copying the last changes");
+  await copyVolumes(move, outdated, Step.FINAL);
+  // Docker's volume may be new on this node.
+  if (target === "docker") await hold(move, migration);
+  await copyVolumes(move, outdated, Step.INSTALL);
   return saveRecord(move.client, { ...migration, phase: "start", owner: target });
 }
 
@@ -76,7 +95,7 @@ export async function retire(move: Move, migration: Migration): Promise<void> {
   const { phase, services, target } = migration;
   const from = SIDES[opposite(target)];
   if (phase !== "done") say(move, `Switching the ports to ${SIDES[target].title}`);
-  await sharePorts(move, migration);
+  await (phase === "done" ? trySharing : sharePorts)(move, migration);
   if (phase !== "done") await client.clock.sleep(DRAIN_MS, client.signal);
   say(move, `Stopping the remaining services in ${from.title}`);
   await from.stop(move, migration, services);

@@ -1,10 +1,9 @@
 // Starts a group's services in tsswarm, and stops them by removing them.
 
 import { childSignal } from "../../../proto/base/abort.ts";
-import { preconditionError, unlessCode } from "../../../proto/base/errors.ts";
+import { unlessCode } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
 import { StackSpec } from "../../../proto/gen/stacks.ts";
-import { type VolumeCopy as StoredCopy, VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { type NormalizedTask, normalizeTask } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
@@ -14,45 +13,13 @@ import { readSnapshot, retry } from "../../client/follow.ts";
 import { specCall } from "../../client/operations/service/images.ts";
 import { sendStack } from "../../client/operations/stack/send.ts";
 import { followDeployment, watchSteps } from "../../client/operations/stack/wait.ts";
-import { hostOf } from "../copy-step.ts";
 import { all } from "../hosts.ts";
-import { nodesInOrder, volumeNames } from "../plan/copies.ts";
-import type { Migration, MovedService, VolumeCopy } from "../record.ts";
+import type { Migration, MovedService } from "../record.ts";
 import { readCluster } from "../survey.ts";
 import { type ClusterSide, type Health, type Move, namesOf, until, untilHealthy } from "./side.ts";
+import { locateData } from "./tsswarm-data.ts";
 
-export const TSSWARM_SIDE: ClusterSide = { title: "tsswarm", copies: currentCopies, stop, start };
-
-/** The volumes may have moved since they came from Docker. */
-async function currentCopies({ client, hosts }: Move, migration: Migration): Promise<readonly VolumeCopy[]> {
-  const names = volumeNames(migration.services);
-  const control = await client.control();
-  const { operations } = await retry(client, () => control.listVolumeOperations({}, client));
-  const busy = operations.find(({ volume }) => names.includes(volume));
-  if (busy !== undefined)
-    throw preconditionError(`a ${busy.kind} of volume ${busy.volume} is in progress: wait for it`);
-  const { volumes } = await readCluster(client);
-  const copies = names.flatMap((name) => {
-    const before = migration.copies.filter((copy) => copy.name === name);
-    const usable = volumes.filter((copy) => copy.name === name && isCurrent(copy));
-    const homes = usable.filter(({ homeOf }) => homeOf.length > 0);
-    if (usable.length === 0 && before.length > 0)
-      throw preconditionError(`tsswarm has no current copy of volume ${name}`);
-    return (homes.length > 0 ? homes : usable).map(({ nodeId }) => {
-      const host = hostOf(hosts, nodeId);
-      if (host.docker !== undefined) return { name, nodeId, labels: before[0]?.labels ?? {} };
-      throw preconditionError(
-        `volume ${name} is on ${host.name}, and ${host.problem}: repair that, or run "tsswarm volume move"`,
-      );
-    });
-  });
-  for (const service of migration.services) if (!service.isIdle) nodesInOrder(service, copies);
-  return copies;
-}
-
-function isCurrent({ disk, missing, shared, stale }: StoredCopy): boolean {
-  return !stale && !missing && !shared && (disk?.state ?? VolumeDisk_State.ACTIVE) === VolumeDisk_State.ACTIVE;
-}
+export const TSSWARM_SIDE: ClusterSide = { title: "tsswarm", locate: locateData, stop, start };
 
 async function stop(move: Move, _migration: Migration, services: readonly MovedService[]): Promise<void> {
   const { client } = move;
@@ -88,7 +55,9 @@ async function untilDeployed({ client }: Move, name: string): Promise<void> {
   await watchSteps(client, { name, requestId: "" }, () => undefined).catch(unlessCode("NotFound"));
 }
 
-async function start(move: Move, { copies, services }: Migration): Promise<void> {
+async function start(move: Move, migration: Migration): Promise<void> {
+  const copies = migration.copies.filter(({ isDeleted }) => isDeleted !== true);
+  const services = migration.services.filter(({ isRemoved }) => isRemoved !== true);
   const { client, onProgress, timeoutMs } = move;
   const control = await client.control();
   // The leader must know where the data is before it places a task.

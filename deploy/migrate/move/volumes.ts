@@ -30,7 +30,8 @@ export async function copyVolumes(move: Move, { attemptId, copies, target }: Mig
 /**
  * Deletes tsswarm's copies, which must be outdated, with their replicas. A copy that may have changes of its own stays.
  */
-export async function removeVolumes(move: Move, { copies }: Migration): Promise<void> {
+export async function removeVolumes(move: Move, migration: Migration): Promise<void> {
+  const copies = migration.copies.filter(({ isDeleted }) => isDeleted !== true);
   const { client, hosts } = move;
   const isCopied = ({ name, nodeId }: StoredCopy): boolean =>
     copies.some((copy) => copy.name === name && copy.nodeId === nodeId);

@@ -48,27 +48,3 @@ export function writersOf({ containers }: Pick<DockerHost, "containers">, name: 
     ({ Labels, Mounts }) => Labels?.[HOLD_LABEL] === undefined && Mounts?.some(({ Name, RW }) => Name === name && RW),
   );
 }
-
-/**
- * The nodes on which Docker must start the service's first tasks, in the order of their slots. Docker cannot tie a slot
- * to a node, but it gives a new task to the allowed node with the fewest. Throws InvalidArgument if that is not enough.
- */
-export function nodesInOrder(
-  { boundTo, name, volumes }: MovedService,
-  copies: readonly VolumeCopy[],
-): readonly string[] {
-  const nodesOf = (slot: number): readonly string[] => {
-    const names = volumes.filter((each) => each.slot === slot).map((each) => each.name);
-    return [...new Set(copies.filter((copy) => names.includes(copy.name)).map(({ nodeId }) => nodeId))];
-  };
-  if (boundTo !== "") return [boundTo];
-  const nodes: string[] = [];
-  for (let slot = 1; nodesOf(slot).length > 0; slot += 1) {
-    const [next = ""] = nodesOf(slot);
-    const load = (node: string): number => nodes.filter((each) => each === node).length;
-    if (nodes.some((other) => other !== next && load(other) <= load(next)))
-      throw invalid(`Docker could not return slot ${slot} of ${name} to its volume: give each slot a node of its own`);
-    nodes.push(next);
-  }
-  return nodes.length > 0 ? nodes : nodesOf(0);
-}

@@ -1,20 +1,14 @@
 // Finds the stacks that must move together, because a network or a volume does not span two clusters. Pure.
 
 import { PREDEFINED_NETWORKS } from "../../../proto/model/network/driver.ts";
-import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { Fields } from "../../docker/json/fields.ts";
-import type { DockerNetwork, DockerService } from "../docker-types.ts";
+import { type DockerNetwork, type DockerService, networkIdsOf, stackOf } from "../docker-types.ts";
 
 export interface Group {
   readonly stacks: readonly string[];
   readonly services: readonly DockerService[];
   /** What joins the stacks, such as "network proxy". */
   readonly shared: readonly string[];
-}
-
-/** A service without a stack becomes a stack of its own. */
-export function stackOf({ Spec }: DockerService): string {
-  return Spec.Labels?.[STACK_LABEL] ?? Spec.Name;
 }
 
 export function groupsOf(services: readonly DockerService[], networks: readonly DockerNetwork[]): readonly Group[] {
@@ -40,11 +34,11 @@ export function groupsOf(services: readonly DockerService[], networks: readonly 
 }
 
 /** It reads the JSON itself, so that a service that tsswarm rejects still holds back its group. */
-function linksOf({ Spec }: DockerService, networks: readonly DockerNetwork[]): readonly string[] {
-  const spec = Fields.of(Spec);
-  const task = spec.object("TaskTemplate");
-  const attached = [...task.objects("Networks"), ...spec.objects("Networks")]
-    .flatMap((each) => networks.find(({ Id }) => Id === each.string("Target"))?.Name ?? [])
+function linksOf(service: DockerService, networks: readonly DockerNetwork[]): readonly string[] {
+  const { Spec } = service;
+  const task = Fields.of(Spec).object("TaskTemplate");
+  const attached = networkIdsOf(service)
+    .flatMap((id) => networks.find(({ Id }) => Id === id)?.Name ?? [])
     .filter((name) => !PREDEFINED_NETWORKS.includes(name));
   const volumes = task
     .object("ContainerSpec")

@@ -33,7 +33,9 @@ export async function checkHosts(
   const hasVolumes = services.some(({ volumes }) => volumes.length > 0);
   for (const node of swarm.nodes) {
     const problem = problemOf(node, clusters);
-    const hasTasks = tasks.some((task) => task.NodeID === node.ID && (isLive(task) || hasVolumes));
+    const hasTasks = tasks.some(
+      (task) => task.NodeID === node.ID && (isLive(task) || hasVolumes || task.Status.State === "orphaned"),
+    );
     if (problem !== undefined && (hasTasks || (node.Status.State === "ready" && ports.some(isIngressPort))))
       obstacles.add(`host ${node.Description.Hostname}: ${problem}: add it to tsswarm, or remove it from the swarm`);
   }

@@ -1,11 +1,14 @@
 // Compares where a service may run in the two clusters. Pure.
 
+import { invalid } from "../../../proto/base/errors.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { isIngressPort } from "../../../proto/model/network/port.ts";
 import type { NormalizedNode, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { meetsConstraints, parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { isGlobal, replicasOf } from "../../../proto/model/service/mode.ts";
-import { type DockerTask, isRunning } from "../docker-types.ts";
+import { Fields } from "../../docker/json/fields.ts";
+import { readServiceSpec } from "../../docker/json/swarm/read-service.ts";
+import { type DockerService, type DockerTask, isRunning } from "../docker-types.ts";
 import type { DockerHost, Swarm } from "../survey.ts";
 import type { Findings } from "./findings.ts";
 
@@ -52,8 +55,38 @@ export function checkPlacement({ hosts }: Swarm, { after, before, hasData, tasks
     );
   else if (lost.length > 0 || allowed.some((host) => !inDocker.includes(host)))
     findings.differences.add(`${name}: its constraints allow ${names(allowed)}, and in Docker ${names(inDocker)}`);
+  const closed =
+    hasData && !isGlobal(after) ? used.filter(({ dockerNode }) => dockerNode.Spec.Availability !== "active") : [];
+  if (closed.length > 0)
+    findings.obstacles.add(`${name}: Docker could not start it again on ${names(closed)}: make the node active there`);
   if (hasHostPort && !hasData && used.length > 0 && allowed.length > used.length && replicasOf(after) !== undefined)
     findings.differences.add(`${name}: its host ports may move from ${names(used)} to other nodes: add a constraint`);
+}
+
+/**
+ * Docker cannot tie a slot to a node, but it gives a new task to the allowed node that has the fewest. Throws
+ * InvalidArgument if starting the slots one by one would not put them on these nodes.
+ */
+export function checkedOrder(service: string, nodeIds: readonly string[]): readonly string[] {
+  for (const [at, next] of nodeIds.entries()) {
+    const placed = nodeIds.slice(0, at);
+    const load = (node: string): number => placed.filter((each) => each === node).length;
+    if (placed.some((other) => other !== next && load(other) <= load(next)))
+      throw invalid(
+        `Docker could not return slot ${at + 1} of ${service} to its volume: give each slot a node of its own`,
+      );
+  }
+  return nodeIds;
+}
+
+/** Whether Docker would place a new task of the service on the host. */
+export function dockerAllows(service: DockerService["Spec"], host: DockerHost): boolean {
+  const { Spec, Status } = host.dockerNode;
+  return (
+    Spec.Availability === "active" &&
+    Status.State === "ready" &&
+    allows(readServiceSpec(Fields.of(service)), asInDocker(host))
+  );
 }
 
 function allows({ task }: NormalizedServiceSpec, node: NormalizedNode): boolean {

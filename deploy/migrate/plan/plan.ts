@@ -5,14 +5,15 @@ import { CopyDockerVolumeRequest_Step as Step } from "../../../proto/gen/migrate
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import type { OperationClient } from "../../client/operation.ts";
+import { stackOf } from "../docker-types.ts";
 import { all, findHosts } from "../hosts.ts";
 import { type Migration, type MovedService, type VolumeCopy, readRecords } from "../record.ts";
 import { readCluster, readSwarm } from "../survey.ts";
 import { type TraefikRoutes, traefikRoutes } from "../traefik/routes.ts";
 import { copyStep } from "../copy-step.ts";
-import { copiesOf, nodesInOrder, volumeNames } from "./copies.ts";
+import { copiesOf, volumeNames } from "./copies.ts";
 import { Findings } from "./findings.ts";
-import { type Group, groupsOf, stackOf } from "./groups.ts";
+import { type Group, groupsOf } from "./groups.ts";
 import { type Clusters, checkHosts } from "./hosts.ts";
 import { planObjects } from "./objects.ts";
 import { planService } from "./service.ts";
@@ -64,8 +65,6 @@ export async function planGroup(client: OperationClient, clusters: Clusters, gro
   const copies: GroupPlan["copies"][number][] = [];
   for (const name of volumeNames(services))
     copies.push(...(await findings.attempt(`volume ${name}`, () => measure(client, { clusters, services }, name))));
-  for (const service of services)
-    if (!service.isIdle) await findings.attempt(service.name, () => nodesInOrder(service, copies));
   await checkHosts(client, { clusters, services }, findings);
   const networks = await planObjects(client, { cluster, swarm, services }, findings);
   return { stacks: group.stacks, shared: group.shared, services, networks, copies, findings };

@@ -10,11 +10,10 @@ import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { Fields } from "../../docker/json/fields.ts";
 import { serviceWarnings } from "../../docker/json/swarm/read-container.ts";
 import { readServiceSpec } from "../../docker/json/swarm/read-service.ts";
-import { type DockerService, NOWHERE, PARKED_LABEL, isLive, isRunning, isWanted } from "../docker-types.ts";
+import { type DockerService, NOWHERE, PARKED_LABEL, isLive, isRunning, isWanted, stackOf } from "../docker-types.ts";
 import type { MovedService } from "../record.ts";
 import type { Swarm } from "../survey.ts";
 import type { Findings } from "./findings.ts";
-import { stackOf } from "./groups.ts";
 import type { Clusters } from "./hosts.ts";
 import { checkPlacement, withConstraints, withOurNodeIds } from "./placement.ts";
 import { planStorage } from "./storage.ts";
@@ -38,6 +37,8 @@ export function planService({ cluster, swarm }: Clusters, service: DockerService
   if (isJob(converted) && !isIdle) findings.obstacles.add(`${name}: the job is still running: wait until it has ended`);
   else if (!isIdle && (running !== wanted || running !== tasks.filter(isWanted).length))
     findings.obstacles.add(`${name}: Docker runs ${running} of its ${wanted} tasks: repair it, or scale it down`);
+  else if (tasks.some((task) => isLive(task) && !isWanted(task)))
+    findings.obstacles.add(`${name}: Docker has yet to stop one of its tasks: see "docker service ps ${name}"`);
   const hasEnded = isIdle && (isJob(converted) || wanted > 0 || (isGlobal(converted) && tasks.length > 0));
   if (hasEnded)
     note(`it has already run, and does not run again until you ${isJob(converted) ? "update" : "start"} it`);

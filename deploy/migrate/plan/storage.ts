@@ -18,10 +18,14 @@ import { type DockerService, SERVICE_ID_LABEL, isRunning } from "../docker-types
 import type { MovedService } from "../record.ts";
 import type { DockerHost, Swarm } from "../survey.ts";
 import type { Findings } from "./findings.ts";
-import { withConstraints } from "./placement.ts";
+import { checkedOrder, withConstraints } from "./placement.ts";
 
-type Storage = Pick<MovedService, "boundTo" | "namedVolumes" | "spec" | "volumes"> & { readonly hasData: boolean };
+type Storage = Pick<MovedService, "isBound" | "namedVolumes" | "nodeIds" | "spec" | "volumes"> & {
+  readonly hasData: boolean;
+};
 
+/** Data that is stored in Docker's directory, unlike a bind of all its volumes or logs. */
+const IN_DOCKER = /^\/var\/lib\/docker\/(?!containers(\/|$)|volumes\/?$)./;
 /** Docker generates these names. */
 const ANONYMOUS = /^[0-9a-f]{64}$/;
 
@@ -37,7 +41,8 @@ export function planStorage(
   const anonymous = anonymousVolumes(used, { service, spec });
   const namedVolumes = isSingle ? anonymous : [];
   for (const { name, target } of anonymous)
-    if (isSingle) note(`its anonymous volume at ${target} is copied, and mounted by name (${name.slice(0, 12)}...)`);
+    if (isSingle)
+      note(`its anonymous volume at ${target} is copied: in your stack file, mount it as the external volume ${name}`);
     else note(`its anonymous volumes at ${target} start empty, as after any update`);
   const mounts = [
     ...spec.task.container.mounts.filter((mount) => !namedVolumes.some(({ target }) => target === mount.target)),
@@ -47,7 +52,13 @@ export function planStorage(
   const slots = running.map(({ Slot = 0 }) => Slot);
   if (local.some(isPerSlot) && slots.some((slot) => slot > slots.length))
     throw invalid(`its volumes belong to the slots ${slots.join(", ")}, and tsswarm leaves no gaps: scale it up first`);
-  const written = dataMountsOf(mounts).filter(({ source, type }) => type !== Mount_Type.BIND || !isSystemPath(source));
+  const bySlot = running
+    .toSorted((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0))
+    .flatMap(({ NodeID }) => used.find(({ dockerNode }) => dockerNode.ID === NodeID)?.node.id ?? []);
+  const nodeIds = local.some(isPerSlot) ? checkedOrder(spec.name, bySlot) : [...new Set(bySlot)];
+  const written = dataMountsOf(mounts).filter(
+    ({ source, type }) => type !== Mount_Type.BIND || !isSystemPath(source) || IN_DOCKER.test(source),
+  );
   const onHost = written.filter((mount) => storageKindOf(mount) === "shared" && !isOnFileServer(mount));
   const paths = onHost.map(({ source }) => source).join(", ");
   const [home] = isSingle && paths !== "" ? used : [];
@@ -59,7 +70,8 @@ export function planStorage(
     spec: withConstraints({ ...spec, task }, [...new Set(constraints)]),
     namedVolumes,
     volumes: local.flatMap((mount) => namesOf(mount, { spec, hosts: swarm.hosts })),
-    boundTo: home?.node.id ?? "",
+    nodeIds: local.length > 0 || home !== undefined ? nodeIds : [],
+    isBound: home !== undefined,
     hasData: written.length > 0,
   };
 }

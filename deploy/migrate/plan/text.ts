@@ -6,8 +6,9 @@ import { shellWord } from "../../../proto/base/shell.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { table } from "../../client/describe/table.ts";
 import { hostOf } from "../copy-step.ts";
-import { type DockerTask, isLive } from "../docker-types.ts";
+import { isLive, stackOf } from "../docker-types.ts";
 import type { Migration, MovedService } from "../record.ts";
+import type { Swarm } from "../survey.ts";
 import type { TraefikRoutes } from "../traefik/routes.ts";
 import { type Clusters, problemOf } from "./hosts.ts";
 import type { GroupPlan, Plan } from "./plan.ts";
@@ -33,9 +34,7 @@ export function planText({ clusters, groups, migrations, routes }: Plan): string
   return [
     table([["HOST", "ROLE IN DOCKER", "STATUS"], ...hosts]),
     ...groups.map((group) => groupText(group, clusters) + routesOf(group)),
-    ...migrations.map(
-      (each) => `${each.stacks.join(", ")}: ${stateText(each, clusters.swarm.tasks)}\n${routesOf(each)}`,
-    ),
+    ...migrations.map((each) => `${each.stacks.join(", ")}: ${stateText(each, clusters.swarm)}\n${routesOf(each)}`),
     ...(routes.length > 0
       ? ["The routes lack the middlewares that Traefik's own configuration adds to its entry points.\n"]
       : []),
@@ -43,16 +42,23 @@ export function planText({ clusters, groups, migrations, routes }: Plan): string
   ].join("\n");
 }
 
-/** Whether the stacks have moved, and none of their tasks has started in Docker since. */
-export function isSettled({ phase, services }: Migration, tasks: readonly DockerTask[]): boolean {
-  const ids = services.map(({ dockerId }) => dockerId);
-  return phase === "done" && !tasks.some((task) => isLive(task) && ids.includes(task.ServiceID));
+/** The services of the migration's stacks that have tasks in Docker. A pipeline may have added or recreated them. */
+export function runningInDocker(
+  { stacks }: Migration,
+  { services, tasks }: Pick<Swarm, "services" | "tasks">,
+): readonly string[] {
+  const ids = new Set(tasks.filter(isLive).map(({ ServiceID }) => ServiceID));
+  return services.filter((each) => ids.has(each.ID) && stacks.includes(stackOf(each))).map(({ Spec }) => Spec.Name);
 }
 
-export function stateText(migration: Migration, tasks: readonly DockerTask[] = []): string {
+export function isSettled(migration: Migration, swarm: Swarm): boolean {
+  return migration.phase === "done" && runningInDocker(migration, swarm).length === 0;
+}
+
+export function stateText(migration: Migration, swarm?: Swarm): string {
   const { phase, stacks, target } = migration;
   const [over, back] = ["stack", "back"].map((verb) => `"tsswarm migrate ${verb} ${stacks.join(" ")}"`);
-  if (isSettled(migration, tasks)) return "moved";
+  if (phase === "done" && (swarm === undefined || isSettled(migration, swarm))) return "moved";
   if (phase === "done") return `moved, but Docker runs it again; stop whatever deploys there, and run ${over}`;
   return target === "tsswarm"
     ? `partly moved; continue with ${over}, or undo it with ${back}`

@@ -91,3 +91,6 @@ export async function assertKeepsRows(swarm: SwarmLab, { acknowledged }: LoadRes
     [],
   );
 }
+
+/** A shell command that succeeds only in Docker's containers. */
+export const IS_DOCKER = "grep -q /dockerd/data/containers/ /proc/self/mountinfo";

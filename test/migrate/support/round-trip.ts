@@ -49,6 +49,7 @@ export async function testRoundTrip(docker: DockerVersion): Promise<void> {
     await assertRunsIn(swarm, "docker");
     await assertNoTrace(swarm);
     assert.deepEqual(await dockerSpecs(swarm), specs);
+    assert.equal(await swarm.docker("w1", "service", "ps", "--format", "{{.Node}}", "shop_db"), "w2\n", "one task");
     await load.untilWritable();
 
     output += await migrate(swarm, "stack", ...STACKS);

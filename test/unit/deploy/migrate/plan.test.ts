@@ -1,0 +1,176 @@
+// The pure rules of a migration: groups, the conversion of services, where data is, and the firewall's rules.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { readFirewall } from "../../../../deploy/migrate/host/firewall.ts";
+import { nodesOf } from "../../../../deploy/migrate/move/tsswarm-data.ts";
+import { copiesOf } from "../../../../deploy/migrate/plan/copies.ts";
+import { Findings } from "../../../../deploy/migrate/plan/findings.ts";
+import { groupsOf } from "../../../../deploy/migrate/plan/groups.ts";
+import { checkedOrder } from "../../../../deploy/migrate/plan/placement.ts";
+import { planService } from "../../../../deploy/migrate/plan/service.ts";
+import { Node } from "../../../../proto/gen/objects.ts";
+import { VolumePolicy } from "../../../../proto/gen/specs.ts";
+import { VolumeCopy } from "../../../../proto/gen/volumes.ts";
+import { normalizeNode } from "../../../../proto/model/objects.ts";
+
+const NETWORKS = ["proxy", "back", "host"].map((Name) => ({ Id: `id-${Name}`, Name }));
+const volume = (Source) => ({ Type: "volume", Source, Target: `/${Source}` });
+
+function service(Name, { Mounts = [], networks = [], ...rest } = {}) {
+  const Labels = Name.includes("_") ? { "com.docker.stack.namespace": Name.split("_")[0] } : {};
+  const Networks = networks.map((name) => ({ Target: `id-${name}` }));
+  const TaskTemplate = { ContainerSpec: { Image: "app:1", Mounts }, Networks };
+  return {
+    ID: Name,
+    Version: { Index: 1 },
+    Spec: { Name, Labels, TaskTemplate, Mode: { Replicated: { Replicas: 1 } }, ...rest },
+  };
+}
+
+function task(ServiceID, node, State = "running") {
+  const DesiredState = State === "running" ? State : "shutdown";
+  const Status = { State, ContainerStatus: { ContainerID: "c" } };
+  return {
+    ID: `${ServiceID}-${node}`,
+    ServiceID,
+    NodeID: `docker-${node}`,
+    Slot: 1,
+    CreatedAt: "2026-01-01",
+    DesiredState,
+    Status,
+  };
+}
+
+/** Both hosts have the volumes `data` and `logs`. */
+function swarmOf(tasks) {
+  const hosts = ["a", "b"].map((name) => ({
+    name,
+    node: normalizeNode(Node.create({ id: name })),
+    dockerNode: { ID: `docker-${name}`, Spec: { Availability: "active" }, Description: {}, Status: {} },
+    containers: [],
+    volumes: ["data", "logs"].map((Name) => ({ Name, Driver: "local" })),
+  }));
+  return { hosts, tasks, networks: NETWORKS };
+}
+
+function plan(found, tasks = [task(found.ID, "b")], volumePolicy = "wait") {
+  const findings = new Findings();
+  return { ...planService({ swarm: swarmOf(tasks), cluster: { volumePolicy } }, found, findings), findings };
+}
+
+test("stacks are grouped through networks and volumes, but not through the host's network", () => {
+  const services = [
+    service("a_web", { networks: ["proxy"] }),
+    service("b_web", { networks: ["proxy", "host"] }),
+    service("b_db", { Mounts: [volume("data")] }),
+    service("backup", { Mounts: [volume("data")] }),
+    service("c_agent", { networks: ["host", "back"] }),
+  ];
+  assert.deepEqual(
+    groupsOf(services, NETWORKS).map(({ shared, stacks }) => [stacks, shared]),
+    [
+      [
+        ["a", "b", "backup"],
+        ["network proxy", "volume data"],
+      ],
+      [["c"], []],
+    ],
+  );
+});
+
+test("a service stops first if it writes data, also in Docker's directory, or is on the host's network", () => {
+  const bind = (Source, ReadOnly = false) => ({ Mounts: [{ Type: "bind", Source, Target: "/x", ReadOnly }] });
+  const stopsFirst = (options) => plan(service("s_app", options)).stopsFirst;
+  for (const options of [
+    bind("/srv/db"),
+    bind("/var/lib/docker/volumes/pg/_data"),
+    bind("/var/lib/docker/pg"),
+    { networks: ["host"] },
+  ])
+    assert.equal(stopsFirst(options), true, JSON.stringify(options));
+  for (const options of [
+    {},
+    bind("/srv/db", true),
+    bind("/var/run/docker.sock"),
+    bind("/var/lib/docker/volumes"),
+    bind("/var/lib/docker/containers"),
+  ])
+    assert.equal(stopsFirst(options), false, JSON.stringify(options));
+});
+
+test("ports that Docker chose keep their numbers", () => {
+  const Ports = [
+    { Protocol: "tcp", TargetPort: 80, PublishedPort: 8080 },
+    { Protocol: "udp", TargetPort: 80 },
+    { Protocol: "tcp", TargetPort: 80 },
+  ];
+  const Endpoint = { Ports: Ports.map((port, at) => ({ PublishedPort: 30_000 + at, ...port })) };
+  const { spec } = plan({ ...service("s_web", { EndpointSpec: { Ports } }), Endpoint });
+  assert.deepEqual(
+    spec.endpoint.ports.map(({ publishedPort }) => publishedPort),
+    [8080, 30_001, 30_002],
+  );
+});
+
+test("a task of a removed node is no obstacle, and one that has yet to stop is", () => {
+  const found = service("s_db");
+  const obstacles = (old) => [...plan(found, [task("s_db", "b"), old]).findings.obstacles];
+  assert.deepEqual(obstacles(task("s_db", "gone", "orphaned")), []);
+  assert.match(obstacles({ ...task("s_db", "a"), DesiredState: "shutdown" })[0], /yet to stop/);
+});
+
+test("a service with a volume waits for it in a cluster whose policy would start it empty", () => {
+  const found = service("s_db", { Mounts: [volume("data")] });
+  assert.equal(plan(found, undefined, "empty").spec.onVolumeUnavailable, VolumePolicy.WAIT);
+  assert.equal(plan(found).spec.onVolumeUnavailable, undefined);
+});
+
+test("the current copy is where the task runs or last ran, and is never guessed", () => {
+  const found = service("s_db", { Mounts: [volume("data")] });
+  const nodes = (tasks) => copiesOf(swarmOf(tasks), [plan(found, tasks)], "data").map(({ nodeId }) => nodeId);
+  assert.deepEqual(nodes([task("s_db", "b"), task("s_db", "a", "failed")]), ["b"]);
+  assert.deepEqual(
+    nodes([task("s_db", "a", "failed"), { ...task("s_db", "b", "complete"), CreatedAt: "2026-02-01" }]),
+    ["b"],
+  );
+  assert.throws(() => nodes([]), /exists on a, b, and no task shows which is current/);
+});
+
+test("a task returns to the node that has all of its volumes, and their homes", () => {
+  const moved = plan(service("s_db", { Mounts: [volume("data"), volume("logs")] }));
+  const copies = ["data a", "data b", "logs a", "logs b"].map((text) => ({
+    name: text.slice(0, 4),
+    nodeId: text.at(-1),
+  }));
+  const home = (name, nodeId) => VolumeCopy.create({ name, nodeId, homeOf: ["s_db"] });
+  assert.equal(nodesOf(moved, { copies, stored: [] })[0], "b");
+  assert.deepEqual(nodesOf(moved, { copies, stored: [home("data", "a")] }), ["a"]);
+  assert.throws(
+    () => nodesOf(moved, { copies, stored: [home("data", "a"), home("logs", "b")] }),
+    /no node has all the data/,
+  );
+  assert.throws(
+    () => nodesOf({ ...moved, isBound: true }, { copies, stored: [home("data", "a")] }),
+    /no node has all the data/,
+  );
+});
+
+test("slots can return only in an order that Docker's scheduler follows", () => {
+  for (const order of ["abc", "aab", "aabb"]) assert.deepEqual(checkedOrder("db", order.split("")), order.split(""));
+  for (const order of ["aba", "abb"]) assert.throws(() => checkedOrder("db", order.split("")), /slot 3 of db/);
+});
+
+test("iptables-legacy with a policy of DROP is found, and so are rules for Docker's interfaces", () => {
+  const own = "-A DOCKER-USER -o docker_gwbridge -p tcp --dport 5432 -j DROP";
+  const rules = `-P FORWARD DROP\n-A FORWARD -o docker0 -j DOCKER\n${own}\n-A DOCKER-USER -i eth0 -j DROP\n`;
+  assert.deepEqual(readFirewall({ version: "iptables v1.8.9 (legacy)", rules }), {
+    dropsForwarded: true,
+    dockerOnlyRules: [own],
+  });
+  assert.equal(readFirewall({ version: "iptables v1.8.9 (nf_tables)", rules }).dropsForwarded, false);
+  assert.equal(
+    readFirewall({ version: "iptables v1.8.9 (legacy)", rules: `${rules}-A FORWARD -i ts+ -j ACCEPT` }).dropsForwarded,
+    false,
+  );
+});
