@@ -139,8 +139,7 @@ test("a pinned image is pulled by its digest, or copied if its registry is gone"
     const output = await migrate(swarm, "stack", name);
     assert.equal(output.includes("Docker's image is copied"), name === "copied", output);
     if (name === "pulled") assert.match(await lab.run("service", "inspect", name), new RegExp(digest));
-    // Without a registry, another node gets it from the first.
-    const node = name === "copied" ? "w2" : "w1";
+    // This node cannot reach the registry, and gets the image from the first.
     await lab.run(
       "service",
       "update",
@@ -148,7 +147,7 @@ test("a pinned image is pulled by its digest, or copied if its registry is gone"
       "--constraint-rm",
       "node.hostname==w1",
       "--constraint-add",
-      `node.hostname==${node}`,
+      "node.hostname==w2",
       name,
     );
     assert.equal(await lab.run("exec", `${name}.1`, "sh", "-c", "echo $NAME"), `${name}\n`);
@@ -160,7 +159,6 @@ test("a pinned image is pulled by its digest, or copied if its registry is gone"
 });
 
 test("the plan names each obstacle", async () => {
-  await lab.create("taken", "--publish", "9000:80", "--replicas", "0", IMAGE);
   await lab.run("volume", "create", "exists");
   await Promise.all([
     create("a_port", "--publish published=9000,target=80,mode=host", "sleep 1000"),
@@ -170,6 +168,7 @@ test("the plan names each obstacle", async () => {
     create("e_broken", "--detach --constraint node.labels.missing==true"),
     create("f_writer", "--mount src=written,dst=/data --constraint node.hostname==w2"),
   ]);
+  await lab.create("taken", "--publish", "9000:80", "--replicas", "0", IMAGE);
   await swarm.docker("w2", "run", "--detach", "--name", "other", "--volume", "written:/data", IMAGE);
   const plan = await migrate(swarm, "plan");
   for (const obstacle of [

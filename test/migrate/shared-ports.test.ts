@@ -26,7 +26,9 @@ test("new connections go to the port's user at once, and the setting outlasts th
   mkdirSync(`${lab.scratch}/www`);
   writeFileSync(`${lab.scratch}/www/index.html`, "other");
   const stopping = new AbortController();
-  const server = lab.on("m1", ["busybox", "httpd", "-f", "-p", "8080", "-h", `${lab.scratch}/www`], stopping);
+  const server = lab.on("m1", ["busybox", "httpd", "-f", "-p", "8080", "-h", `${lab.scratch}/www`], {
+    signal: stopping.signal,
+  });
   t.after(() => stopping.abort());
   await eventually(
     async () => (await share(PortUser.TSSWARM))[0],

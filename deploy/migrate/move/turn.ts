@@ -73,7 +73,7 @@ export async function checkReturn(move: Move, migration: Migration, swarm: Swarm
 }
 
 /** Returns a warning if one of the group's services was updated. */
-function checkService({ services, stacks }: Migration, { spec, specVersion }: NormalizedService): string | undefined {
+function checkService({ services, stacks }: Migration, { previousSpec, spec }: NormalizedService): string | undefined {
   const moved = services.find(({ name }) => name === spec.name);
   if (moved === undefined) {
     const sharesVolume = spec.task.container.mounts.some(({ source }) => volumeNames(services).includes(source));
@@ -84,7 +84,7 @@ function checkService({ services, stacks }: Migration, { spec, specVersion }: No
     throw preconditionError(
       `service ${spec.name} mounts other volumes than in Docker, so its data would not return: mount ${volumesOf(moved.spec) || "none"}`,
     );
-  if (specVersion === 1) return undefined;
+  if (previousSpec === undefined) return undefined;
   const isSameImage = imageWithDigest(spec.task.container) === imageWithDigest(moved.spec.task.container);
   return `${spec.name} was updated in tsswarm, and returns to its earlier ${isSameImage ? "" : "image and "}settings`;
 }

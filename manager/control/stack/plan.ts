@@ -102,8 +102,8 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   if (network.internal && !found.spec.internal) throw fieldError("internal", `it exists and is not internal; ${fix}`);
   if (hasEncryptedOption(network) && !isEncrypted(found.spec, draft.view.clusters.all()[0]?.spec))
     throw fieldError("options", `it exists and is not encrypted; ${fix}`);
-  // Options that have no effect are no reason to recreate a network.
-  const had = withEffectiveOptions(found.spec);
+  // Options that have no effect are no reason to recreate a network, and any subnet suits a file that names none.
+  const had = withEffectiveOptions(network.ipam.length === 0 ? { ...found.spec, ipam: [] } : found.spec);
   const differing = Object.entries(withEffectiveOptions(network)).filter(
     ([key, value]) => !equalValues(value, Reflect.get(had, key)),
   );
