@@ -131,8 +131,9 @@ test("a pinned image is pulled by its digest, or copied if its registry is gone"
   t.after(() => registry.stop());
   for (const name of ["pulled", "copied"]) {
     const image = `${registry.host}/${name}:1`;
-    const container = (await docker("create", IMAGE)).trim();
-    await docker("commit", "--change", `ENV NAME=${name}`, container, image);
+    // It shares no layer with the demo image, which tsswarm has in another compression.
+    await docker("export", "--output", `${lab.scratch}/root.tar`, (await docker("create", IMAGE)).trim());
+    await docker("import", "--change", `ENV NAME=${name} PATH=/bin`, `${lab.scratch}/root.tar`, image);
     const digest = /sha256:\w{64}/.exec(await docker("push", image))?.[0] ?? "";
     await create(name, `--constraint node.hostname==${DOCKER_MANAGER}`, "sleep 1000", `${image}@${digest}`);
     if (name === "copied") await registry.stop();

@@ -322,12 +322,17 @@ export class DefaultBridge {
 
   /** Call it after these ports, such as "8080/tcp", have changed in `shared`. */
   async followShared(names: readonly string[]): Promise<void> {
-    for (const [taskId, { ports }] of this.#reserved)
-      for (const port of ports.filter((each) => names.includes(printPort(each)))) {
+    const isNamed = (port: PortConfig): boolean => names.includes(printPort(port));
+    for (const [taskId, { ports }] of this.#reserved) {
+      for (const port of ports.filter(isNamed)) {
         await this.claims.release(port, taskId);
         if (this.#reserved.has(taskId)) await this.#keep(port, taskId);
       }
-    await this.#build(this.#started());
+      if (!ports.some(isNamed) || !this.#attached.has(taskId)) continue;
+      await this.#kernel.publish(this.#elementsOf(taskId));
+      await this.#kernel.withdraw(this.#portsOf(taskId, { ofDocker: true }).flatMap(portElements));
+      await this.redirectFlows(this.#portsOf(taskId));
+    }
     await this.#followPorts();
   }
 
@@ -375,13 +380,14 @@ export class DefaultBridge {
     await this.redirectFlows([...this.#attached].flatMap((taskId) => this.#portsOf(taskId)));
   }
 
-  #portsOf(taskId: string): readonly ContainerPort[] {
+  /** The ports that are routed to the task, or else the shared ones that Docker serves. */
+  #portsOf(taskId: string, { ofDocker = false } = {}): readonly ContainerPort[] {
     const reserved = this.#reserved.get(taskId);
     if (reserved === undefined) return [];
     const { v4, v6 = [] } = this.#addressOf(reserved);
     const addresses = [v4, v6].flat();
-    const routed = reserved.ports.filter((port) => this.shared.userOf(printPort(port)) !== "docker");
-    return routed.map((port) => ({ port, hostIp: port.hostIp, addresses }));
+    const ports = reserved.ports.filter((port) => (this.shared.userOf(printPort(port)) === "docker") === ofDocker);
+    return ports.map((port) => ({ port, hostIp: port.hostIp, addresses }));
   }
 
   #wanted(subnet: IpRange): DesiredBridge {

@@ -42,6 +42,8 @@ export interface Health {
 }
 
 const POLL_MS = 250;
+/** Each check lists a cluster's tasks, and this wait can be long. */
+const HEALTH_POLL_MS = 1_000;
 
 export function say({ onProgress }: Move, message: string): void {
   onProgress({ kind: "migrating", message });
@@ -52,8 +54,12 @@ export function namesOf(items: readonly { readonly name: string }[]): string {
 }
 
 /** Waits until `problem` returns undefined. */
-export async function until({ client, timeoutMs }: Move, problem: () => Promise<string | undefined>): Promise<void> {
-  await poll(client, { everyMs: POLL_MS, read: problem }, (text, elapsedMs) => {
+export async function until(
+  { client, timeoutMs }: Move,
+  problem: () => Promise<string | undefined>,
+  everyMs: number = POLL_MS,
+): Promise<void> {
+  await poll(client, { everyMs, read: problem }, (text, elapsedMs) => {
     if (text === undefined) return true;
     if (elapsedMs < timeoutMs) return undefined;
     throw new SwarmError("FailedPrecondition", `after ${printDuration(timeoutMs)}, ${text}`);
@@ -64,12 +70,13 @@ export async function until({ client, timeoutMs }: Move, problem: () => Promise<
 export function untilHealthy(move: Move, read: () => Promise<Health>): Promise<void> {
   const { client, monitorMs = 0 } = move;
   let steady: { readonly ids: string; readonly sinceMs: number } | undefined;
-  return until({ ...move, timeoutMs: move.timeoutMs + monitorMs }, async () => {
+  const check = async (): Promise<string | undefined> => {
     const { problem, taskIds } = await read();
     const [ids, nowMs] = [taskIds.toSorted().join(), client.clock.monotonicMs()];
     steady = problem !== undefined ? undefined : steady?.ids === ids ? steady : { ids, sinceMs: nowMs };
     return steady !== undefined && nowMs - steady.sinceMs >= monitorMs
       ? undefined
       : (problem ?? "tasks keep restarting");
-  });
+  };
+  return until({ ...move, timeoutMs: move.timeoutMs + monitorMs }, check, HEALTH_POLL_MS);
 }

@@ -54,33 +54,27 @@ async function handOver(move: Move, planned: Migration): Promise<Migration> {
   const [from, to] = [SIDES[opposite(target)], SIDES[target]];
   // After a failure, the target still has what no service writes, and its readers keep serving.
   const names = volumeNames(services.filter(({ stopsFirst }) => stopsFirst || serving !== target));
-  const locate = async (): Promise<readonly [all: Migration, outdated: Migration]> => {
-    const located = await saveRecord(move.client, await from.locate(move, planned));
-    return [
-      located,
-      {
-        ...located,
-        copies: located.copies.filter(({ isDeleted, name }) => isDeleted !== true && names.includes(name)),
-      },
-    ];
-  };
-  const [, early] = await locate();
+  const withOutdated = (migration: Migration): Migration => ({
+    ...migration,
+    copies: migration.copies.filter(({ isDeleted, name }) => isDeleted !== true && names.includes(name)),
+  });
+  // Data can move at any time until its writers have stopped.
+  const locate = async (): Promise<Migration> => saveRecord(move.client, await from.locate(move, planned));
+  const early = withOutdated(await locate());
   await sharePorts(move, early);
   if (early.copies.length > 0) say(move, `Copying ${namesOf(early.copies)} while ${from.title} runs`);
   await copyVolumes(move, early, Step.PRECOPY);
   // The target has tasks only if an earlier attempt failed, or someone has started them. Their volumes are replaced.
-  await to.stop(
-    move,
-    early,
-    services.filter(({ stopsFirst, volumes }) => stopsFirst || volumes.some(({ name }) => names.includes(name))),
-  );
+  const users = services.filter((each) => each.stopsFirst || each.volumes.some(({ name }) => names.includes(name)));
+  await to.stop(move, early, users);
   if (target === "tsswarm") await removeVolumes(move, early);
   await locate();
   const stopping = services.filter(({ stopsFirst }) => stopsFirst);
   const paused = namesOf(stopping.filter(({ isIdle }) => !isIdle));
   if (paused !== "") say(move, `Stopping ${paused} in ${from.title}`);
   await from.stop(move, early, stopping);
-  const [migration, outdated] = await locate();
+  const migration = await locate();
+  const outdated = withOutdated(migration);
   if (outdated.copies.length > 0) say(move, "Copying the last changes");
   await copyVolumes(move, outdated, Step.FINAL);
   // Docker's volume may be new on this node.
