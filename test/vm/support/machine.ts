@@ -114,12 +114,9 @@ export class Machine {
   }
 
   /** Runs a shell script as root in the VM. `stdout` includes stderr. */
-  async run(script: string): Promise<Ran> {
+  async run(script: string, timeoutMs = PATIENCE_MS): Promise<Ran> {
     const input = `${Buffer.from(script).toString("base64")}\n`;
-    const said = await this.#wire.run(["busybox", "nc", this.address, `${SHELL_PORT}`], {
-      input,
-      timeoutMs: PATIENCE_MS,
-    });
+    const said = await this.#wire.run(["busybox", "nc", this.address, `${SHELL_PORT}`], { input, timeoutMs });
     const [whole, output = "", code = ""] = /^([\s\S]*)\nexit (\d+)\n$/.exec(said.stdout) ?? [];
     if (whole === undefined)
       throw new Error(`${this.name} said nothing whole to "${script}": ${said.stdout}${said.stderr}`);
@@ -127,8 +124,8 @@ export class Machine {
   }
 
   /** Runs a script that must succeed, and returns its output. */
-  async must(script: string): Promise<string> {
-    const { code, stdout } = await this.run(script);
+  async must(script: string, timeoutMs = PATIENCE_MS): Promise<string> {
+    const { code, stdout } = await this.run(script, timeoutMs);
     if (code !== 0) throw new Error(`${this.name}: "${script}" ended with ${code}: ${stdout}`);
     return stdout;
   }

@@ -46,6 +46,14 @@ export const RECIPES = {
     architecture: "amd64",
     packages: ["linux-image-cloud-amd64", "curl", "wireguard-go"],
   },
+  "debian-12-docker": {
+    suite: "bookworm",
+    architecture: "amd64",
+    // Docker starts no container without apparmor_parser, and loads its own profile.
+    packages: ["linux-image-cloud-amd64", "docker.io", "apparmor", "iptables", "rsync"],
+    masked: ["apparmor.service"],
+    formats: ["deb"],
+  },
   "debian-13-network": {
     suite: "trixie",
     architecture: "amd64",

@@ -1,4 +1,4 @@
-// The tasks of a service, as `service ps` on a manager lists them.
+// The tasks of a service or a node, as a manager lists them.
 
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { type Machine, PATIENCE_MS } from "./machine.ts";
@@ -18,8 +18,17 @@ export const isRunning = ({ CurrentState }: Task): boolean => CurrentState.start
 export const runOnBoth = (tasks: readonly Task[]): boolean =>
   new Set(tasks.filter(isRunning).map(({ Node }) => Node)).size === 2;
 
-export async function tasksOf(manager: Machine, service: string): Promise<readonly Task[]> {
-  const rows = await manager.tsswarm("service", "ps", "--no-trunc", "--format", "json", service);
+export function tasksOf(manager: Machine, service: string): Promise<readonly Task[]> {
+  return listTasks(manager, ["service", "ps", service]);
+}
+
+/** Unlike `tasksOf`, needs no service to exist. */
+export function tasksOn(manager: Machine): Promise<readonly Task[]> {
+  return listTasks(manager, ["node", "ps", manager.name]);
+}
+
+async function listTasks(manager: Machine, command: readonly string[]): Promise<readonly Task[]> {
+  const rows = await manager.tsswarm(...command, "--no-trunc", "--format", "json");
   return rows
     .split("\n")
     .filter((row) => row !== "")
