@@ -46,7 +46,7 @@ export async function findHosts(client: OperationClient): Promise<readonly Host[
   const nodes = (await retry(client, list, { isFirstCall: true })).nodes.map(normalizeNode);
   const hosts = await all(nodes, async (node): Promise<Host> => {
     const host = { node, name: nodeName(node), daemon: undefined, docker: undefined };
-    if (isDown(node)) return { ...host, problem: "its tsswarm node is down" };
+    if (isDown(node) || node.description.engineVersion === "") return { ...host, problem: "its tsswarm node is down" };
     if (isTooOld(node)) return { ...host, problem: `its tsswarm is older than ${firstReleaseOfLevel(LEVEL)}` };
     const reached = { ...host, daemon: onNode(node.id), problem: "" };
     try {
