@@ -83,7 +83,8 @@ test(
     const unchanged = await sh("ENDPOINT_MODE=dnsrr LBSWARM=false tsswarm stack deploy -c compose.yml shop 2>&1");
     assert.equal(unchanged, "Stack shop is up to date\n");
 
-    await sh("tsswarm stack deploy -c compose.yml shop");
+    // A Traefik that runs on would learn of the virtual IP only at its next refresh.
+    await sh("tsswarm stack deploy --detach=false -c compose.yml shop; tsswarm service update --force shop_traefik");
     await untilServed();
     assert.deepEqual(await responsesDuring("tsswarm service update --force shop_web"), ["shop é\n"]);
 
