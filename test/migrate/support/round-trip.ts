@@ -81,6 +81,8 @@ export async function testRoundTrip(docker: DockerVersion): Promise<void> {
   });
 
   test("finish deletes nothing, and its commands remove all of the stacks from Docker", async () => {
+    // The prune of 20.10 has removed the stale copy.
+    await swarm.docker("w1", "volume", "create", "shop_data");
     const text = await migrate(swarm, "finish");
     assert.match(await swarm.docker("w2", "volume", "ls"), /shop_data/);
     assert.match(text, /^Not moved:\n {2}Volumes:\n {4}shop_data on w1\n\n/m);
