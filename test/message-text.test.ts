@@ -32,6 +32,7 @@ const EDITING: readonly string[] = [
   "deploy/dashboard/server/views/services/update.ts",
   "deploy/dashboard/server/views/timeline/describe.ts",
   "deploy/dashboard/web/actions/plan.tsx",
+  "deploy/migrate/plan/objects.ts",
   "native/files/userns-probe.ts",
   "proto/model/monitoring/redact-reason.ts",
   "proto/model/volume/backup-age.ts",

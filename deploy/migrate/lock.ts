@@ -22,7 +22,10 @@ export async function whileLocked<T>(
   const { signal } = holding;
   const token = newId(systemRandom);
   const hold = async ({ daemon }: Host, onTried: () => void): Promise<void> => {
-    if (daemon === undefined) return onTried();
+    if (daemon === undefined) {
+      onTried();
+      return;
+    }
     for (let denials = 0; ;) {
       try {
         for await (const _ of (await daemon.local()).lockMigration({ token }, { signal })) onTried();

@@ -14,10 +14,17 @@ import { VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { VolumeCopy } from "../../../../proto/gen/volumes.ts";
 import { normalizeNode } from "../../../../proto/model/objects.ts";
 
-const NETWORKS = ["proxy", "back", "host"].map((Name) => ({ Id: `id-${Name}`, Name }));
-const volume = (Source) => ({ Type: "volume", Source, Target: `/${Source}` });
+type Task = ReturnType<typeof task>;
+interface Options {
+  Mounts?: object[];
+  networks?: string[];
+  EndpointSpec?: object;
+}
 
-function service(Name, { Mounts = [], networks = [], ...rest } = {}) {
+const NETWORKS = ["proxy", "back", "host"].map((Name) => ({ Id: `id-${Name}`, Name }));
+const volume = (Source: string) => ({ Type: "volume", Source, Target: `/${Source}` });
+
+function service(Name: string, { Mounts = [], networks = [], ...rest }: Options = {}) {
   const Labels = Name.includes("_") ? { "com.docker.stack.namespace": Name.split("_")[0] } : {};
   const Networks = networks.map((name) => ({ Target: `id-${name}` }));
   const TaskTemplate = { ContainerSpec: { Image: "app:1", Mounts }, Networks };
@@ -28,7 +35,7 @@ function service(Name, { Mounts = [], networks = [], ...rest } = {}) {
   };
 }
 
-function task(ServiceID, node, State = "running") {
+function task(ServiceID: string, node: string, State = "running") {
   const DesiredState = State === "running" ? State : "shutdown";
   const Status = { State, ContainerStatus: { ContainerID: "c" } };
   return {
@@ -43,7 +50,7 @@ function task(ServiceID, node, State = "running") {
 }
 
 /** Both hosts have the volumes `data` and `logs`. */
-function swarmOf(tasks) {
+function swarmOf(tasks: Task[]) {
   const hosts = ["a", "b"].map((name) => ({
     name,
     node: normalizeNode(Node.create({ id: name })),
@@ -54,7 +61,7 @@ function swarmOf(tasks) {
   return { hosts, tasks, networks: NETWORKS };
 }
 
-function plan(found, tasks = [task(found.ID, "b")], volumePolicy = "wait") {
+function plan(found: ReturnType<typeof service>, tasks = [task(found.ID, "b")], volumePolicy = "wait") {
   const findings = new Findings();
   return { ...planService({ swarm: swarmOf(tasks), cluster: { volumePolicy } }, found, findings), findings };
 }
@@ -80,8 +87,8 @@ test("stacks are grouped through networks and volumes, but not through the host'
 });
 
 test("a service stops first if it writes data, also in Docker's directory, or is on the host's network", () => {
-  const bind = (Source, ReadOnly = false) => ({ Mounts: [{ Type: "bind", Source, Target: "/x", ReadOnly }] });
-  const stopsFirst = (options) => plan(service("s_app", options)).stopsFirst;
+  const bind = (Source: string, ReadOnly = false) => ({ Mounts: [{ Type: "bind", Source, Target: "/x", ReadOnly }] });
+  const stopsFirst = (options: Options) => plan(service("s_app", options)).stopsFirst;
   for (const options of [
     bind("/srv/db"),
     bind("/var/lib/docker/volumes/pg/_data"),
@@ -115,7 +122,7 @@ test("ports that Docker chose keep their numbers", () => {
 
 test("a task of a removed node is no obstacle, and one that has yet to stop is", () => {
   const found = service("s_db");
-  const obstacles = (old) => [...plan(found, [task("s_db", "b"), old]).findings.obstacles];
+  const obstacles = (old: Task) => [...plan(found, [task("s_db", "b"), old]).findings.obstacles];
   assert.deepEqual(obstacles(task("s_db", "gone", "orphaned")), []);
   assert.match(obstacles({ ...task("s_db", "a"), DesiredState: "shutdown" })[0], /yet to stop/);
 });
@@ -128,7 +135,7 @@ test("a service with a volume waits for it in a cluster whose policy would start
 
 test("the current copy is where the task runs or last ran, and is never guessed", () => {
   const found = service("s_db", { Mounts: [volume("data")] });
-  const nodes = (tasks) => copiesOf(swarmOf(tasks), [plan(found, tasks)], "data").map(({ nodeId }) => nodeId);
+  const nodes = (tasks: Task[]) => copiesOf(swarmOf(tasks), [plan(found, tasks)], "data").map(({ nodeId }) => nodeId);
   assert.deepEqual(nodes([task("s_db", "b"), task("s_db", "a", "failed")]), ["b"]);
   assert.deepEqual(
     nodes([task("s_db", "a", "failed"), { ...task("s_db", "b", "complete"), CreatedAt: "2026-02-01" }]),
@@ -143,7 +150,7 @@ test("a task returns to the node that has all of its volumes, and their homes", 
     name: text.slice(0, 4),
     nodeId: text.at(-1),
   }));
-  const home = (name, nodeId) => VolumeCopy.create({ name, nodeId, homeOf: ["s_db"] });
+  const home = (name: string, nodeId: string) => VolumeCopy.create({ name, nodeId, homeOf: ["s_db"] });
   assert.equal(nodesOf(moved, { copies, stored: [] })[0], "b");
   assert.deepEqual(nodesOf(moved, { copies, stored: [home("data", "a")] }), ["a"]);
   assert.throws(
