@@ -89,7 +89,11 @@ test(
     assert.deepEqual(await responsesDuring("tsswarm service update --force shop_web"), ["shop é\n"]);
 
     await sh("docker run --rm --volume data:/data --entrypoint touch tsswarm/demo:1 /data/file");
-    await sh(/```sh\n(.*?)```/s.exec(GUIDE)?.[1] ?? "false");
+    const copy = /```sh\n(.*?)```/s.exec(GUIDE)?.[1] ?? "false";
+    assert.match(await sh(copy), /^copied data$/m);
     assert.equal(await sh("tsswarm run --rm --volume data:/data --entrypoint ls tsswarm/demo:1 /data"), "file\n");
+    assert.doesNotMatch(await sh(`${copy}\ntrue`), /copied/, "a second copy must not overwrite the data");
+    await sh("docker volume create -o type=none -o o=bind -o device=/srv bound");
+    assert.doesNotMatch(await sh(`${copy.replace("=data", "=bound")}\ntrue`), /copied/);
   },
 );
