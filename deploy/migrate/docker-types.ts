@@ -7,7 +7,6 @@ import type { JsonObject } from "../docker/json/value.ts";
 export type Labels = Readonly<Record<string, string>>;
 
 export interface DockerInfo {
-  readonly ServerVersion: string;
   readonly SecurityOptions?: readonly string[] | null;
   readonly Swarm: { readonly NodeID: string; readonly ControlAvailable: boolean; readonly Cluster?: { ID: string } };
 }

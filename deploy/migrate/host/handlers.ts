@@ -1,6 +1,6 @@
 // The daemon's part of a migration: the calls that reach this host's dockerd, its volumes and its ports.
 
-import { type AgentComponents, findPortConflicts } from "../../../agent/index.ts";
+import { type AgentComponents, findPortConflicts, portKey } from "../../../agent/index.ts";
 import { aborted } from "../../../proto/base/abort.ts";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
 import type { LocalService } from "../../../proto/gen/local.ts";
@@ -55,9 +55,9 @@ async function sharePorts(
   const parsed = names.map((name) => {
     const [, port, protocol] = PORT.exec(name) ?? [];
     if (port === undefined) throw invalid(`invalid port ${JSON.stringify(name.slice(0, 20))}: write it as 8080/tcp`);
-    return { port: Number(port), protocol: protocol as "tcp" | "udp" | "sctp", backends: [] };
+    return { name, port: Number(port), protocol: protocol as "tcp" | "udp" | "sctp", backends: [] };
   });
   await clusterNetworks.sharePorts(new Map(Object.entries(ports).map(([name, user]) => [name, USERS[user]])), signal);
   const bound = await findPortConflicts(bridge.worker, parsed);
-  return { boundPorts: names.filter((name) => bound.has(name.split("/").reverse().join("_"))) };
+  return { boundPorts: parsed.filter((port) => bound.has(portKey(port))).map(({ name }) => name) };
 }

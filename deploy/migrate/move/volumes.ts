@@ -7,11 +7,11 @@ import { copyStep, hostOf } from "../copy-step.ts";
 import { all, onHost } from "../hosts.ts";
 import type { Migration } from "../record.ts";
 import { readCluster } from "../survey.ts";
-import { type Move, until } from "./side.ts";
+import { type Move, say, until } from "./side.ts";
 
 /** Nodes work side by side, each on one volume at a time. */
 export async function copyVolumes(move: Move, { attemptId, copies, target }: Migration, step: Step): Promise<void> {
-  const { client, hosts, onProgress } = move;
+  const { client, hosts } = move;
   await all([...Map.groupBy(copies, ({ nodeId }) => nodeId).values()], async (onNode) => {
     for (const copy of onNode) {
       const { retainedPath } = await copyStep(client, hosts, {
@@ -21,8 +21,7 @@ export async function copyVolumes(move: Move, { attemptId, copies, target }: Mig
         toDocker: target === "docker",
       });
       const where = `${retainedPath} on ${hostOf(hosts, copy.nodeId).name}`;
-      if (retainedPath !== "")
-        onProgress({ kind: "migrating", message: `Docker's earlier files are retained in ${where}` });
+      if (retainedPath !== "") say(move, `Docker's earlier files are retained in ${where}`);
     }
   });
 }

@@ -7,13 +7,12 @@ import type { FileKindName } from "../../../proto/model/secrets/files.ts";
 import type { OperationClient } from "../../client/operation.ts";
 import { sendStack } from "../../client/operations/stack/send.ts";
 import { Fields } from "../../docker/json/fields.ts";
+import { VNI_OPTION } from "../../docker/json/network.ts";
 import { readNetwork } from "../../docker/json/read-network.ts";
 import { type DockerFile, SERVICE_ID_LABEL } from "../docker-types.ts";
 import type { MovedService } from "../record.ts";
 import type { Cluster, Swarm } from "../survey.ts";
 import type { Findings } from "./findings.ts";
-
-const VXLAN_IDS = "com.docker.network.driver.overlay.vxlanid_list";
 
 interface Subject {
   readonly swarm: Swarm;
@@ -56,7 +55,7 @@ export async function planObjects(
     }
     const [read] = await findings.attempt(title, () => [readNetwork(Fields.of(found)).spec]);
     if (read === undefined) continue;
-    const { [VXLAN_IDS]: _, ...options } = read.options;
+    const { [VNI_OPTION]: _, ...options } = read.options;
     const spec = NetworkSpec.create({ ...read, options });
     const fits = (await dryRun(client, { name: "migrate", networks: [spec] })).obstacles.length === 0;
     if (!fits) findings.differences.add(`${title}: it gets another subnet`);

@@ -8,7 +8,7 @@ import { routeFromFields } from "../../../proto/model/routes/text.ts";
 import { type Effect, type Settings, effectsOf, isTrue, listOf, localName } from "./middlewares.ts";
 import { type Site, sitesOfRule } from "./rule.ts";
 
-export interface Labeled {
+export interface TraefikService {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
 }
@@ -46,7 +46,7 @@ const HTTP_ENTRY_POINT = /^(?:web|http)$/i;
 const TLS_ENTRY_POINT = /^(?:web-?secured?|https|secure|ssl|tls)$/i;
 
 /** Labels that define no HTTP object have the kind "other", with their first two segments as the name. */
-export function definitionsOf({ name: owner, labels }: Labeled): readonly Definition[] {
+export function definitionsOf({ name: owner, labels }: TraefikService): readonly Definition[] {
   const entries = Object.entries(labels).map(([key, value]) => [key.toLowerCase(), value.trim()] as const);
   if (entries.some(([key, value]) => key === "traefik.enable" && !isTrue(value))) return [];
   const found = new Map<string, Definition & { readonly settings: Map<string, string> }>();

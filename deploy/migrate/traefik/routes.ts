@@ -6,13 +6,8 @@ import { quoted } from "../../../proto/model/routes/hosts.ts";
 import { hasLogin, routeName } from "../../../proto/model/routes/routes.ts";
 import { printRoute } from "../../../proto/model/routes/text.ts";
 import { routeProblem } from "../../../proto/model/routes/validate.ts";
-import { type Candidate, candidatesOf, definitionsOf } from "./routers.ts";
+import { type Candidate, type TraefikService, candidatesOf, definitionsOf } from "./routers.ts";
 import { covers } from "./rule.ts";
-
-export interface TraefikService {
-  readonly name: string;
-  readonly labels: Readonly<Record<string, string>>;
-}
 
 export interface TraefikRoutes {
   readonly service: string;

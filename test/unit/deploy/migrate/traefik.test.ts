@@ -2,7 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type TraefikRoutes, type TraefikService, traefikRoutes } from "../../../../deploy/migrate/traefik/routes.ts";
+import type { TraefikService } from "../../../../deploy/migrate/traefik/routers.ts";
+import { type TraefikRoutes, traefikRoutes } from "../../../../deploy/migrate/traefik/routes.ts";
 import { parseRoute, printRoute } from "../../../../proto/model/routes/text.ts";
 import { routeProblem } from "../../../../proto/model/routes/validate.ts";
 import { fc } from "../../../support/fast-check.ts";
