@@ -12,7 +12,7 @@ import { SIDES, advance, opposite, retire, undo } from "./move/steps.ts";
 import { checkReturn, turn, withRedeployed } from "./move/turn.ts";
 import { runningInDocker, stateText } from "./plan/text.ts";
 import { type Migration, readRecords } from "./record.ts";
-import { readCluster, readSwarm } from "./survey.ts";
+import { readServices, readSwarm } from "./survey.ts";
 
 export async function migrate(
   client: OperationClient,
@@ -56,7 +56,7 @@ async function resume(move: Move & MigrateRequest, found: Migration | undefined)
 }
 
 async function checkDeployed({ client }: Move, { services, stacks }: Migration): Promise<void> {
-  const deployed = (await readCluster(client)).services;
+  const deployed = await readServices(client);
   if (deployed.some(({ spec }) => services.some(({ name }) => name === spec.name))) return;
   throw preconditionError(
     `${stacks.join(", ")} moved, and was then removed from tsswarm: deploy it again, or run "tsswarm migrate back ${stacks.join(" ")}"`,

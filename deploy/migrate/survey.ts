@@ -84,18 +84,30 @@ export function containersOn(client: OperationClient, host: Host): Promise<reado
   return docker(client, host, "GET /containers/json");
 }
 
+async function readObjects(
+  client: OperationClient,
+  kinds: Parameters<typeof readSnapshot>[1],
+): Promise<readonly NonNullable<StoreChange["object"]>[]> {
+  return (await retry(client, () => readSnapshot(client, kinds))).flatMap(({ object }) => object ?? []);
+}
+
+export async function readServices(client: OperationClient): Promise<Cluster["services"]> {
+  return (await readObjects(client, ["service"]))
+    .flatMap((object) => (object.$case === "service" ? normalizeService(object.value) : []))
+    .filter(({ pendingDelete }) => !pendingDelete);
+}
+
+export async function readVolumes(client: OperationClient): Promise<Cluster["volumes"]> {
+  return (await readObjects(client, ["volume"])).flatMap((object) => (object.$case === "volume" ? object.value : []));
+}
+
 export async function readCluster(client: OperationClient): Promise<Cluster> {
-  const changes = await retry(client, () =>
-    readSnapshot(client, ["cluster", "service", "volume", "network", "secret", "config"]),
-  );
-  const objects = changes.flatMap(({ object }): NonNullable<StoreChange["object"]>[] => (object ? [object] : []));
+  const objects = await readObjects(client, ["cluster", "network", "secret", "config"]);
   const names = (kind: "network" | "secret" | "config"): ReadonlySet<string> =>
     new Set(objects.flatMap((object) => (object.$case === kind ? (object.value.spec?.name ?? []) : [])));
   return {
-    services: objects
-      .flatMap((object) => (object.$case === "service" ? normalizeService(object.value) : []))
-      .filter(({ pendingDelete }) => !pendingDelete),
-    volumes: objects.flatMap((object) => (object.$case === "volume" ? object.value : [])),
+    services: await readServices(client),
+    volumes: await readVolumes(client),
     volumePolicy: volumePolicyOf(
       objects.flatMap((object) => (object.$case === "cluster" ? normalizeCluster(object.value) : []))[0],
     ),

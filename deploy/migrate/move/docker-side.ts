@@ -6,7 +6,7 @@ import { isSwarmError, preconditionError, unlessCode } from "../../../proto/base
 import type { JsonObject } from "../../docker/json/value.ts";
 import { hostOf } from "../copy-step.ts";
 import * as Docker from "../docker-types.ts";
-import { all, docker, dockerBytes, withDocker } from "../hosts.ts";
+import { type DockerCall, all, docker, dockerBytes, withDocker } from "../hosts.ts";
 import { writersOf } from "../plan/copies.ts";
 import type { Migration, MovedService, VolumeCopy } from "../record.ts";
 import { containersOn, dockerManager } from "../survey.ts";
@@ -33,7 +33,7 @@ export const DOCKER_SIDE: ClusterSide = {
   },
 };
 
-function query<T>({ client, hosts }: Move, route: string, call?: Parameters<typeof docker>[3]): Promise<T> {
+function query<T>({ client, hosts }: Move, route: string, call?: DockerCall): Promise<T> {
   return docker(client, dockerManager(hosts), route, call);
 }
 
@@ -42,8 +42,12 @@ function inspect(move: Move, { dockerId }: MovedService): Promise<Docker.DockerS
 }
 
 async function tasksOf(move: Move, services: readonly MovedService[]): Promise<readonly Docker.DockerTask[]> {
-  const tasks = await query<readonly Docker.DockerTask[]>(move, "GET /tasks");
-  return tasks.filter(({ ServiceID }) => services.some(({ dockerId }) => dockerId === ServiceID));
+  const service = services.map(({ dockerId }) => dockerId);
+  if (service.length === 0) return [];
+  const list = (call?: DockerCall): Promise<readonly Docker.DockerTask[]> => query(move, "GET /tasks", call);
+  // The filter fails for a service that was removed, whose tasks may still run.
+  const tasks = (await list({ filters: { service } }).catch(unlessCode("NotFound"))) ?? (await list());
+  return tasks.filter(({ ServiceID }) => service.includes(ServiceID));
 }
 
 async function update(move: Move, service: MovedService, change: (spec: JsonObject) => JsonObject): Promise<void> {

@@ -10,7 +10,7 @@ import { all, onHost } from "../hosts.ts";
 import { volumeNames } from "../plan/copies.ts";
 import { checkedOrder } from "../plan/placement.ts";
 import type { Migration, MovedService, VolumeCopy } from "../record.ts";
-import { readCluster } from "../survey.ts";
+import { readVolumes } from "../survey.ts";
 import type { Move } from "./side.ts";
 
 export async function locateData(move: Move, migration: Migration): Promise<Migration> {
@@ -21,7 +21,7 @@ export async function locateData(move: Move, migration: Migration): Promise<Migr
   const busy = operations.find(({ volume }) => names.includes(volume));
   if (busy !== undefined)
     throw preconditionError(`a ${busy.kind} of volume ${busy.volume} is in progress: wait for it`);
-  const { volumes } = await readCluster(client);
+  const volumes = await readVolumes(client);
   const copies = (await all(names, (name) => copiesOf(move, { name, migration, stored: volumes }))).flat();
   const services = migration.services.map((service) => ({
     ...service,

@@ -15,7 +15,7 @@ import { sendStack } from "../../client/operations/stack/send.ts";
 import { followDeployment, watchSteps } from "../../client/operations/stack/wait.ts";
 import { all } from "../hosts.ts";
 import type { Migration, MovedService } from "../record.ts";
-import { readCluster } from "../survey.ts";
+import { readServices, readVolumes } from "../survey.ts";
 import { type ClusterSide, type Health, type Move, namesOf, until, untilHealthy } from "./side.ts";
 import { locateData } from "./tsswarm-data.ts";
 
@@ -31,9 +31,7 @@ async function stop(move: Move, _migration: Migration, services: readonly MovedS
     );
     await untilDeployed(move, stack);
   });
-  const existing = (await readCluster(client)).services.filter(({ spec }) =>
-    services.some(({ name }) => name === spec.name),
-  );
+  const existing = (await readServices(client)).filter(({ spec }) => services.some(({ name }) => name === spec.name));
   await all(existing, ({ id }) =>
     retry(client, () => control.removeService({ ref: id, hidesWarning: true }, client)).catch(unlessCode("NotFound")),
   );
@@ -62,14 +60,14 @@ async function start(move: Move, migration: Migration): Promise<void> {
   const control = await client.control();
   // The leader must know where the data is before it places a task.
   await until(move, async () => {
-    const { volumes } = await readCluster(client);
+    const volumes = await readVolumes(client);
     const unknown = copies.filter(
       ({ name, nodeId }) => !volumes.some((copy) => copy.name === name && copy.nodeId === nodeId),
     );
     return unknown.length === 0 ? undefined : `the leader has no report of volume ${namesOf(unknown)}`;
   });
   await all(stacksOf(services), (stack) => untilDeployed(move, stack));
-  const existing = (await readCluster(client)).services.map(({ spec }) => spec.name);
+  const existing = (await readServices(client)).map(({ spec }) => spec.name);
   const missing = services.filter(({ name }) => !existing.includes(name));
   await untilGone(move, missing);
   const { jobs = [], others = [] } = Object.groupBy(missing, ({ spec }) => (isJob(spec) ? "jobs" : "others"));

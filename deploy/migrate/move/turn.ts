@@ -14,14 +14,14 @@ import { withDocker } from "../hosts.ts";
 import { volumeNames } from "../plan/copies.ts";
 import { dockerAllows } from "../plan/placement.ts";
 import { type Migration, type Side, saveRecord } from "../record.ts";
-import { type Swarm, readCluster } from "../survey.ts";
+import { type Swarm, readServices } from "../survey.ts";
 import { isMarked } from "./docker-specs.ts";
 import type { Move } from "./side.ts";
 import { locateData } from "./tsswarm-data.ts";
 
 /** The record gets tsswarm's current specs, so that another turn restores the changes made there. */
 export async function turn({ client, hosts }: Move, migration: Migration, target: Side): Promise<Migration> {
-  const deployed = (await readCluster(client)).services;
+  const deployed = await readServices(client);
   const services = migration.services.map((service) => {
     const spec = deployed.find((each) => each.spec.name === service.name)?.spec;
     return {
@@ -57,7 +57,7 @@ export async function checkReturn(move: Move, migration: Migration, swarm: Swarm
   const removed = migration.services.find(({ dockerId }) => !swarm.services.some(({ ID }) => ID === dockerId));
   if (removed !== undefined)
     throw preconditionError(`service ${removed.name} was removed from Docker, so there is no way back`);
-  const warnings = (await readCluster(client)).services.flatMap((service) => checkService(migration, service) ?? []);
+  const warnings = (await readServices(client)).flatMap((service) => checkService(migration, service) ?? []);
   const { copies, services } = await locateData(move, migration);
   for (const { dockerSpec, name, nodeIds, spec } of services) {
     const closed = swarm.hosts.find((host) => nodeIds.includes(host.node.id) && !dockerAllows(dockerSpec, host));

@@ -6,7 +6,7 @@ import { type VolumeCopy as StoredCopy, VolumeDisk_State } from "../../../proto/
 import { copyStep, hostOf } from "../copy-step.ts";
 import { all, onHost } from "../hosts.ts";
 import type { Migration } from "../record.ts";
-import { readCluster } from "../survey.ts";
+import { readVolumes } from "../survey.ts";
 import { type Move, say, until } from "./side.ts";
 
 /** Nodes work side by side, each on one volume at a time. */
@@ -51,7 +51,7 @@ export async function removeVolumes(move: Move, migration: Migration): Promise<v
       },
     );
   await until(move, async () => {
-    const left = (await readCluster(client)).volumes.filter((copy) => isCopied(copy) || isSpare(copy));
+    const left = (await readVolumes(client)).filter((copy) => isCopied(copy) || isSpare(copy));
     // While the home exists, a deleted replica would be created again.
     const problems = [...(await all(copies, remove)), ...(await all(left.filter(isSpare), remove))];
     return problems.find((text) => text !== undefined) ?? (left[0] && `the leader still lists volume ${left[0].name}`);
