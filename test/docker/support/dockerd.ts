@@ -38,6 +38,8 @@ const INIT = `
   [ -z "$3" ] || hostname "$3"
   cd "$2"
   mount -t tmpfs run /run
+  # Its load balancers ignore the data root.
+  mount --mkdir -t tmpfs files /var/lib/docker
   mount --mkdir --no-canonicalize --bind . "$2"
   cd /
   if [ -f "$1/resolv.conf" ]; then
