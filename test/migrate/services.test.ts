@@ -5,16 +5,17 @@ import { mkdirSync } from "node:fs";
 import { test } from "node:test";
 import { demoImage } from "../../deploy/lab/demo-image.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { all } from "../../deploy/migrate/hosts.ts";
 import { startRegistry } from "../support/registry/real-registry.ts";
 import { IS_DOCKER, migrate, tryMigrate } from "./support/checks.ts";
-import { DOCKER_MANAGER, NODES, onAll, openSwarmLab } from "./support/swarm-lab.ts";
+import { DOCKER_MANAGER, NODES, openSwarmLab } from "./support/swarm-lab.ts";
 
 const swarm = await openSwarmLab({
   name: "kinds",
   docker: process.env["TSSWARM_TEST_DOCKER"] === "20.10" ? "20.10" : "28.5",
 });
 const { lab } = swarm;
-await onAll(NODES, (node) => swarm.docker(node, "load", "--input", demoImage()));
+await all(NODES, (node) => swarm.docker(node, "load", "--input", demoImage()));
 const docker = (...args: readonly string[]) => swarm.docker(DOCKER_MANAGER, ...args);
 const IMAGE = "tsswarm/demo:1";
 /** Logs which cluster started the container to /data/log. */
@@ -60,7 +61,7 @@ async function inDocker(prefix: string, script: string): Promise<readonly string
 test("volumes per slot, per node, anonymous and with options keep their data", async () => {
   const [bound, host] = [`${lab.scratch}/bound`, `${lab.scratch}/host`];
   for (const dir of [bound, host]) mkdirSync(dir);
-  await onAll(NODES, (node) =>
+  await all(NODES, (node) =>
     swarm.docker(node, "volume", "create", "-o", "type=none", "-o", "o=bind", "-o", `device=${bound}`, "bound"),
   );
   const w2 = (await swarm.docker("w2", "info", "--format", "{{.Swarm.NodeID}}")).trim();
@@ -84,12 +85,12 @@ test("volumes per slot, per node, anonymous and with options keep their data", a
   await migrate(swarm, "stack", "mix");
   assert.equal(await lab.run("exec", "mix_slots.2", "cat", "/data/log"), "2d2t");
   assert.match(await lab.run("service", "ls"), /mix_once +replicated +0\/0/);
-  await onAll(NODES, (node) => swarm.docker(node, "system", "prune", "--all", "--force", "--volumes"));
+  await all(NODES, (node) => swarm.docker(node, "system", "prune", "--all", "--force", "--volumes"));
   await lab.run("service", "update", "--quiet", "--mount-add", "src=new,dst=/new", "mix_host");
   assert.match((await tryMigrate(swarm, "back", "mix")).stderr, /mix_host mounts other volumes than in Docker/);
   await lab.run("service", "rollback", "--quiet", "mix_host");
   await migrate(swarm, "back", "mix");
-  await onAll(NODES, (node) => swarm.docker(node, "load", "--input", demoImage()));
+  await all(NODES, (node) => swarm.docker(node, "load", "--input", demoImage()));
   assert.deepEqual(await inDocker("mix_", "cat /data/log"), [
     "mix_anonymous.1:dtd",
     ...NODES.map(() => "mix_global:dtd"),

@@ -1,10 +1,11 @@
 // The images of the stacks in stacks.ts. Only Docker has them, with the same IDs on every node.
 
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { all } from "../../../deploy/migrate/hosts.ts";
 import { writeTar } from "../../../deploy/packaging/demo-image/tar-writer.ts";
 import { type StandIn, postgresStandIn } from "../../cluster/support/example-images.ts";
 import { file } from "../../stateful/support/debian-image.ts";
-import { DOCKER_MANAGER, NODES, type SwarmLab, onAll } from "./swarm-lab.ts";
+import { DOCKER_MANAGER, NODES, type SwarmLab } from "./swarm-lab.ts";
 
 export const IMAGES = { web: "shop/web:1", db: "shop/postgres:15", edge: "edge/proxy:1" } as const;
 
@@ -41,7 +42,7 @@ export async function loadImages(swarm: SwarmLab): Promise<void> {
     await swarm.docker(DOCKER_MANAGER, "import", ...flags, path, name);
   }
   await swarm.docker(DOCKER_MANAGER, "save", "--output", path, ...Object.values(IMAGES));
-  await onAll(
+  await all(
     NODES.filter((node) => node !== DOCKER_MANAGER),
     (node) => swarm.docker(node, "load", "--input", path),
   );

@@ -41,15 +41,18 @@ function report(event: LoadEvent): void {
 
 async function request(url: string): Promise<void> {
   const atMs = Date.now();
+  let step = "connecting";
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      get(url, { agent: false, signal: AbortSignal.timeout(ANSWER_MS_MAX) }, resolve).on("error", reject);
+      get(url, { agent: false, signal: AbortSignal.timeout(ANSWER_MS_MAX) }, resolve)
+        .on("socket", (socket) => socket.once("connect", () => (step = "connected")))
+        .on("error", reject);
     });
     const body = await text(response);
     if (response.statusCode === 200 && body.startsWith(plan.site)) report({ kind: "response", atMs, url, body });
     else report({ kind: "failure", atMs, url, error: `status ${response.statusCode}: ${body}` });
   } catch (error) {
-    report({ kind: "failure", atMs, url, error: String(error) });
+    report({ kind: "failure", atMs, url, error: `${step}: ${String(error)}` });
   }
 }
 

@@ -4,12 +4,13 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { labDir } from "../../../deploy/lab/lab.ts";
+import { all } from "../../../deploy/migrate/hosts.ts";
 import { runProgram } from "../../cluster/support/program.ts";
 import type { DockerVersion } from "../../docker/support/dockerd.ts";
 import { STACKS, assertKeepsRows, assertNoTrace, assertRunsIn, dockerSpecs, migrate, tryMigrate } from "./checks.ts";
 import { startLoad } from "./load.ts";
 import { SECRETS, deployStacks } from "./stacks.ts";
-import { NODES, onAll, openSwarmLab } from "./swarm-lab.ts";
+import { NODES, openSwarmLab } from "./swarm-lab.ts";
 
 export async function testRoundTrip(docker: DockerVersion): Promise<void> {
   const swarm = await openSwarmLab({ name: "trip", docker });
@@ -40,7 +41,7 @@ export async function testRoundTrip(docker: DockerVersion): Promise<void> {
 
     const images = () => Promise.all(NODES.map((node) => swarm.docker(node, "images", "--quiet", "shop/*")));
     const before = await images();
-    await onAll(NODES, (node) => swarm.docker(node, "system", "prune", "--all", "--force", "--volumes"));
+    await all(NODES, (node) => swarm.docker(node, "system", "prune", "--all", "--force", "--volumes"));
     if (docker !== "20.10") await swarm.docker("w2", "volume", "prune", "--all", "--force");
     assert.deepEqual(await images(), before);
 

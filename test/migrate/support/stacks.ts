@@ -5,11 +5,12 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { all } from "../../../deploy/migrate/hosts.ts";
 import { runProgram } from "../../cluster/support/program.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { DB_PASSWORD, query } from "./database.ts";
 import { loadImages } from "./images.ts";
-import { DOCKER_MANAGER, NODES, type SwarmLab, onAll } from "./swarm-lab.ts";
+import { DOCKER_MANAGER, NODES, type SwarmLab } from "./swarm-lab.ts";
 
 /** By their names in Docker. */
 export const SECRETS: { readonly shop_db_password: string; readonly edge_key: Buffer } = {
@@ -35,7 +36,7 @@ export async function deployStacks(swarm: SwarmLab): Promise<void> {
   await loadImages(swarm);
   await swarm.docker(DOCKER_MANAGER, "network", "create", "--driver", "overlay", "proxy");
   await swarm.docker(DOCKER_MANAGER, "secret", "create", "edge_key", `${FILES}/edge_key`);
-  await onAll(NODES, (node) => swarm.docker(DOCKER_MANAGER, "node", "update", "--label-add", "edge=true", node));
+  await all(NODES, (node) => swarm.docker(DOCKER_MANAGER, "node", "update", "--label-add", "edge=true", node));
   await withDbOnW2(swarm, () => deploy("shop"));
   await deploy("edge");
   await createTableAndStaleCopy(swarm);
@@ -48,7 +49,7 @@ export async function deployStacks(swarm: SwarmLab): Promise<void> {
  */
 export async function withDbOnW2(swarm: SwarmLab, action: () => Promise<void>): Promise<void> {
   const setOthers = (availability: string) =>
-    onAll(["m1", "w1"], (node) => swarm.docker(DOCKER_MANAGER, "node", "update", "--availability", availability, node));
+    all(["m1", "w1"], (node) => swarm.docker(DOCKER_MANAGER, "node", "update", "--availability", availability, node));
   const tasks = () => swarm.docker(DOCKER_MANAGER, "node", "ps", "--quiet", "--filter", "name=shop_db", "w2");
   const before = await tasks();
   await setOthers("pause");

@@ -7,6 +7,9 @@ import { delimiter, join } from "node:path";
 import { after } from "node:test";
 import { cgroupRoot, labDir, labNodePaths } from "../../../deploy/lab/lab.ts";
 import { BIN_DIR } from "../../../deploy/lab/process.ts";
+import type { Topology } from "../../../deploy/lab/topology.ts";
+import { all } from "../../../deploy/migrate/hosts.ts";
+import { openCgroups } from "../../../native/index.ts";
 import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { DOCKER_PROGRAMS, type DockerVersion, type Dockerd, launchDockerd } from "../../docker/support/dockerd.ts";
@@ -14,29 +17,37 @@ import { cachePath } from "../../support/setup-cache.ts";
 
 export const NODES: readonly string[] = ["m1", "w1", "w2"];
 export const DOCKER_MANAGER = "w1";
+/**
+ * One default share for each container of both clusters. By default they would together get as much CPU time as one of
+ * the machine's daemons, and requests would time out beside other labs.
+ */
+const CPU_SHARES = 16 * 1024;
 
 export interface SwarmLabOptions {
   /** At most 6 letters. */
   readonly name: string;
   readonly docker: DockerVersion;
+  readonly topology?: Topology;
 }
 
 /** Like `openTestLab`, this registers the teardown. */
-export async function openSwarmLab({ docker, name }: SwarmLabOptions): Promise<SwarmLab> {
+export async function openSwarmLab({ docker, ...options }: SwarmLabOptions): Promise<SwarmLab> {
   // With dockerd and iptables in their PATH, the daemons leave Docker's port free and expect its chains.
   const installed = [DOCKER_PROGRAMS[docker][0], cachePath("iptables/usr/sbin")];
   process.env["PATH"] = [process.env["PATH"], ...installed].join(delimiter);
   // Hooks run in order, so Docker stops before the lab is removed.
   const cleanups = new AsyncDisposableStack();
   after(() => cleanups.disposeAsync());
-  const swarm = new SwarmLab(await openTestLab({ name, workers: 2 }), docker, cleanups);
+  const swarm = new SwarmLab(await openTestLab({ ...options, workers: 2 }), docker, cleanups);
   removeAfterExit(swarm.lab.lab.name);
   try {
-    await onAll(NODES, (node) => swarm.startDockerd(node));
+    const [cgroups, root] = [openCgroups(), cgroupRoot(swarm.lab.lab.name)];
+    (cgroups.find(root) ?? cgroups.create(root, {})).update({ cpu: { shares: CPU_SHARES } });
+    await all(NODES, (node) => swarm.startDockerd(node));
     const address = swarm.lab.address(DOCKER_MANAGER);
     await swarm.docker(DOCKER_MANAGER, "swarm", "init", "--advertise-addr", address);
     const token = (await swarm.docker(DOCKER_MANAGER, "swarm", "join-token", "--quiet", "worker")).trim();
-    await onAll(
+    await all(
       NODES.filter((node) => node !== DOCKER_MANAGER),
       (node) =>
         swarm.docker(node, "swarm", "join", "--advertise-addr", swarm.lab.address(node), "--token", token, address),
@@ -58,12 +69,6 @@ function removeAfterExit(name: string): void {
   }).unref();
 }
 
-/** Waits for all nodes even if one fails, so that nothing starts during the teardown. */
-export async function onAll(nodes: readonly string[], action: (node: string) => Promise<unknown>): Promise<void> {
-  for (const result of await Promise.allSettled(nodes.map(action)))
-    if (result.status === "rejected") throw result.reason;
-}
-
 export class SwarmLab {
   readonly lab: TestLab;
   readonly version: DockerVersion;
@@ -75,7 +80,7 @@ export class SwarmLab {
     this.lab = lab;
     this.version = version;
     this.cleanups = cleanups;
-    cleanups.defer(() => onAll(NODES, (node) => this.killDockerd(node)));
+    cleanups.defer(() => all(NODES, (node) => this.killDockerd(node)));
   }
 
   /** Runs a Docker command that must succeed, and returns its output. */
