@@ -12,6 +12,8 @@ import type { Target } from "../client/contexts/selection.ts";
 export interface Context extends OperationClient {
   /** Passes subsequent signals to `handler` instead of ending the command. */
   takeSignals(handler: (name: string) => void): void;
+  /** Keeps the command running if its terminal hangs up or its output fails. For work that must not stop halfway. */
+  outliveOutput?(): void;
   readonly stdin: Readable & { readonly isTTY?: boolean; setRawMode?(raw: boolean): unknown };
   readonly stdout: Writable & { readonly isTTY?: boolean; readonly columns?: number; readonly rows?: number };
   readonly stderr: Context["stdout"];

@@ -24,6 +24,12 @@ function openContext(target: Target, signal: AbortSignal): Omit<OpenClient, "cli
     takeSignals: (handler) => {
       for (const name of FORWARDED_SIGNALS) process.on(name, () => handler(name)).removeListener(name, stop);
     },
+    outliveOutput: () => {
+      const ignore = (): void => undefined;
+      process.on("SIGHUP", ignore);
+      process.stdout.removeListener("error", exitOnOutputError).on("error", ignore);
+      process.stderr.on("error", ignore);
+    },
     // Opening stdin takes milliseconds, and few commands read it.
     get stdin() {
       return process.stdin;
@@ -67,6 +73,13 @@ function report(error: unknown): number {
   if (unforeseen && process.env["TSSWARM_DEBUG"] !== undefined)
     process.stderr.write(`${(error as Error).stack ?? ""}\n`);
   return 1;
+}
+
+/** A closed pipe (`| head`) ends the command quietly. Other errors are reported, such as a backup's full disk. */
+function exitOnOutputError(error: NodeJS.ErrnoException): void {
+  if (error.code === "EPIPE") process.exit();
+  process.stderr.write(`cannot write the output: ${errorText(error)}\n`);
+  process.exit(1);
 }
 
 /** `tsswarm help service create` is `tsswarm service create --help`. */
@@ -121,13 +134,7 @@ const interrupt = new AbortController();
 const stop = (): void => interrupt.abort(new SwarmError("Cancelled", "interrupted"));
 process.on("SIGINT", stop);
 process.on("SIGTERM", stop);
-process.stdout.on("error", (error: NodeJS.ErrnoException) => {
-  // A closed pipe (`| head`) ends the command quietly. Other errors must be reported, or a full disk would silently
-  // truncate a backup.
-  if (error.code === "EPIPE") process.exit();
-  process.stderr.write(`cannot write the output: ${errorText(error)}\n`);
-  process.exit(1);
-});
+process.stdout.on("error", exitOnOutputError);
 
 /** Not awaited here, because the bundle is a script and cannot use top-level await. */
 export const ended: Promise<void> = run(withoutHelpWord(process.argv.slice(2)), interrupt.signal)

@@ -49,6 +49,7 @@ function addMove(command: Command, context: Context, target: Side): Command {
         monitorMs: monitor === undefined ? undefined : parseDuration(monitor),
       };
       const request = { ...times, stacks: [...new Set(stacks)].sort(), target, stopFirst, credentialEnv: context.env };
+      context.outliveOutput?.();
       try {
         await migrate(context, request, (event) => {
           if (event.kind === "warning") warn(context, event.message);

@@ -27,13 +27,8 @@ export async function migrate(swarm: SwarmLab, ...words: readonly string[]): Pro
   return stdout + stderr;
 }
 
-/** Sends SIGKILL to the command some time after it has printed the line. */
-export async function killAt(
-  { lab }: SwarmLab,
-  words: readonly string[],
-  line: RegExp,
-  delayMs: number,
-): Promise<void> {
+/** Starts the command, and resolves once it has printed the line. */
+export async function runUntil({ lab }: SwarmLab, words: readonly string[], line: RegExp) {
   const env = { ...process.env, TSSWARM_HOST: `unix://${labNodePaths(lab.lab.name, "m1").socket}` };
   const child = spawn(`${BIN_DIR}/tsswarm`, ["migrate", ...words], { env, timeout: TIMEOUT_MS });
   const closed = once(child, "close");
@@ -43,11 +38,17 @@ export async function killAt(
       stream.setEncoding("utf8").on("data", (text: string) => line.test((output += text)) && resolve());
   });
   await Promise.race([printed, closed]);
+  assert.match(output, line);
+  return { child, closed };
+}
+
+/** Sends SIGKILL to the command some time after it has printed the line. */
+export async function killAt(swarm: SwarmLab, words: readonly string[], line: RegExp, delayMs: number): Promise<void> {
+  const { child, closed } = await runUntil(swarm, words, line);
   await sleep(delayMs);
   child.kill("SIGKILL");
   await closed;
-  assert.match(output, line);
-  assert.equal(child.signalCode, "SIGKILL", `the command ended before it was killed: ${output}`);
+  assert.equal(child.signalCode, "SIGKILL", `the command ended within ${delayMs} ms of ${line.source}`);
 }
 
 /** Only that cluster runs tasks, it serves both ports on every node, and the job has not run again. */
@@ -70,8 +71,9 @@ export async function assertNoTrace(swarm: SwarmLab): Promise<void> {
     assert.equal(await swarm.lab.run(...list.split(" ")), "");
   assert.doesNotMatch(await swarm.lab.run("network", "ls"), /proxy|shop/);
   assert.doesNotMatch(await swarm.lab.run("volume", "ls", "--cluster"), /shop/);
-  assert.doesNotMatch(await swarm.docker(DOCKER_MANAGER, "service", "ls"), /tsswarm/);
-  for (const node of NODES) assert.doesNotMatch(await swarm.docker(node, "ps", "--all"), /tsswarm/);
+  assert.doesNotMatch(await swarm.docker(DOCKER_MANAGER, "service", "ls", "--format", "{{.Name}}"), /tsswarm/);
+  for (const node of NODES)
+    assert.doesNotMatch(await swarm.docker(node, "ps", "--all", "--format", "{{.Names}}"), /tsswarm/);
 }
 
 export async function dockerSpecs(swarm: SwarmLab): Promise<unknown> {

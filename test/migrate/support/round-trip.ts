@@ -7,7 +7,16 @@ import { labDir } from "../../../deploy/lab/lab.ts";
 import { all } from "../../../deploy/migrate/hosts.ts";
 import { runProgram } from "../../cluster/support/program.ts";
 import type { DockerVersion } from "../../docker/support/dockerd.ts";
-import { STACKS, assertKeepsRows, assertNoTrace, assertRunsIn, dockerSpecs, migrate, tryMigrate } from "./checks.ts";
+import {
+  STACKS,
+  assertKeepsRows,
+  assertNoTrace,
+  assertRunsIn,
+  dockerSpecs,
+  migrate,
+  runUntil,
+  tryMigrate,
+} from "./checks.ts";
 import { startLoad } from "./load.ts";
 import { SECRETS, deployStacks } from "./stacks.ts";
 import { NODES, openSwarmLab } from "./swarm-lab.ts";
@@ -53,7 +62,11 @@ export async function testRoundTrip(docker: DockerVersion): Promise<void> {
     assert.equal(await swarm.docker("w1", "service", "ps", "--format", "{{.Node}}", "shop_db"), "w2\n", "one task");
     await load.untilWritable();
 
-    output += await migrate(swarm, "stack", ...STACKS);
+    // An SSH session breaks while the database is stopped.
+    const { child, closed } = await runUntil(swarm, ["stack", ...STACKS], /^Stopping shop_db/m);
+    for (const stream of [child.stdout, child.stderr]) stream.destroy();
+    child.kill("SIGHUP");
+    assert.deepEqual(await closed, [0, null]);
     await assertRunsIn(swarm, "tsswarm");
     await load.untilWritable();
     const result = await load.stop();
