@@ -44,13 +44,13 @@ export async function openSwarmLab({ docker, ...options }: SwarmLabOptions): Pro
     const [cgroups, root] = [openCgroups(), cgroupRoot(swarm.lab.lab.name)];
     (cgroups.find(root) ?? cgroups.create(root, {})).update({ cpu: { shares: CPU_SHARES } });
     await all(NODES, (node) => swarm.startDockerd(node));
-    const address = swarm.lab.address(DOCKER_MANAGER);
-    await swarm.docker(DOCKER_MANAGER, "swarm", "init", "--advertise-addr", address);
+    const addresses = (node: string) => ["--advertise-addr", swarm.lab.address(node), "--listen-addr", "eth0"];
+    await swarm.docker(DOCKER_MANAGER, "swarm", "init", ...addresses(DOCKER_MANAGER));
     const token = (await swarm.docker(DOCKER_MANAGER, "swarm", "join-token", "--quiet", "worker")).trim();
     await all(
       NODES.filter((node) => node !== DOCKER_MANAGER),
       (node) =>
-        swarm.docker(node, "swarm", "join", "--advertise-addr", swarm.lab.address(node), "--token", token, address),
+        swarm.docker(node, "swarm", "join", ...addresses(node), "--token", token, swarm.lab.address(DOCKER_MANAGER)),
     );
     await swarm.untilDockerNodesReady();
     return swarm;

@@ -23,9 +23,10 @@ test("a 0.3.0 manager drops no setting, and each command asks for an upgrade", a
   const commands = ["whatif --each", "doctor --cluster", "node reboot --all", UPGRADE];
   for (const line of [...commands, ...SETTINGS.map((flags) => `swarm update ${flags}`)])
     await assert.rejects(current(line), /upgrade/i, line);
+  await assert.rejects(current("migrate plan"), /m1: its tsswarm is older than 0\.4\.0/);
 });
 
-test("a 0.3.0 worker is predicted, but is not checked, upgraded or rebooted", async () => {
+test("a 0.3.0 worker is predicted, but is not checked, upgraded, rebooted or migrated", async () => {
   await earlier(`service create -q --name=web --constraint=node.role==worker --no-resolve-image ${DEMO}`);
   await mixed.upgrade("m1");
   await lab.untilRunning("web", 1);
@@ -33,6 +34,7 @@ test("a 0.3.0 worker is predicted, but is not checked, upgraded or rebooted", as
   await assert.rejects(current("doctor --cluster"), /UNKNOWN +unchecked\/old-node\/w1.*WARNING +mixed-versions/s);
   await assert.rejects(current(UPGRADE), /node w1 is too old for managed upgrades/);
   await assert.rejects(current("node reboot w1"), /its daemon is too old/);
+  await assert.rejects(current("migrate plan"), /w1: its tsswarm is older than 0\.4\.0/);
 });
 
 test("the 0.3.0 CLI keeps the settings", async () => {
