@@ -186,17 +186,16 @@ export class LayerStore {
     const removed: string[] = [];
     for (const chainId of [...this.#layers.keys()]) {
       const trash = await this.#lock.run(chainId, async () => {
-        if (!this.#layers.has(chainId) || this.#pins.has(chainId) || isReferenced(chainId)) return undefined;
-        const [dir, name] = [join(this.#dir, digestHex(chainId)), this.#temporary(digestHex(chainId))];
-        await rename(dir, name).catch(async (error: unknown) => {
-          if (!isDiskFull(error)) throw error;
-          // There is no space for the longer name. Remove layer.json first, so that a crash leaves a layer that counts
-          // as incomplete.
-          await rm(join(dir, "layer.json"), { force: true });
-          this.#layers.delete(chainId);
-          await removeStored(this.#storage, dir);
-        });
+        const metadata = this.#layers.get(chainId);
+        if (metadata === undefined || this.#pins.has(chainId) || isReferenced(chainId)) return undefined;
+        // Forget it before the first wait: a load that pins it from now on must unpack it again.
         this.#layers.delete(chainId);
+        const [dir, name] = [join(this.#dir, digestHex(chainId)), this.#temporary(digestHex(chainId))];
+        const isRenamed = await invalidate(dir, name).catch((error: unknown) => {
+          this.#layers.set(chainId, metadata);
+          throw error;
+        });
+        if (!isRenamed) await removeStored(this.#storage, dir);
         return name;
       });
       if (trash === undefined) continue;
@@ -268,5 +267,20 @@ export class LayerStore {
 
   #temporary(name: string): string {
     return join(this.#dir, `${name}${TEMPORARY}${Buffer.from(this.#random.bytes(8)).toString("hex")}`);
+  }
+}
+
+/**
+ * Makes a layer count as incomplete after a crash: renames it to `trash`, or removes its layer.json if there is no space
+ * for the longer name. Returns whether it was renamed.
+ */
+async function invalidate(dir: string, trash: string): Promise<boolean> {
+  try {
+    await rename(dir, trash);
+    return true;
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+    await rm(join(dir, "layer.json"), { force: true });
+    return false;
   }
 }
