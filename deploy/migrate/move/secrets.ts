@@ -44,11 +44,11 @@ export async function readSecrets(
     Placement: { Constraints: [`node.id==${host.dockerNode.ID}`] },
   };
   await removeExport(move);
+  let ref = "";
   try {
     const { ID } = await docker<{ ID: string }>(client, manager, "POST /services/create", {
       body: { Name: EXPORT_SERVICE, TaskTemplate },
     });
-    let ref = "";
     await until(move, async () => {
       const [task] = await docker<DockerTask[]>(client, manager, "GET /tasks", { filters: { service: [ID] } });
       if (task?.DesiredState === "shutdown")
@@ -75,11 +75,16 @@ export async function readSecrets(
         Buffer.concat(frames.flatMap(([stream, data]) => (stream === STDOUT ? [data] : []))),
       );
     }
-    return contents;
   } finally {
     // After an interruption, the next command removes it.
     if (!client.signal.aborted) await removeExport(move);
   }
+  // Docker removes the container, which has the secrets mounted, only after its service.
+  await until(move, async () => {
+    const left = await docker(client, host, "GET /containers/{ref}/json", { ref }).catch(unlessCode("NotFound"));
+    return left === undefined ? undefined : "Docker has not removed the container that read the secrets";
+  });
+  return contents;
 }
 
 export async function removeExport({ client, hosts }: Move): Promise<void> {
