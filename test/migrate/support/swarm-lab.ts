@@ -17,6 +17,8 @@ import { cachePath } from "../../support/setup-cache.ts";
 
 export const NODES: readonly string[] = ["m1", "w1", "w2"];
 export const DOCKER_MANAGER = "w1";
+/** Not 2377, so that a node can be a manager in both clusters. */
+const DOCKER_PORT = 2378;
 /**
  * One default share for each container of both clusters. By default they would together get as much CPU time as one of
  * the machine's daemons, and requests would time out beside other labs.
@@ -44,13 +46,13 @@ export async function openSwarmLab({ docker, ...options }: SwarmLabOptions): Pro
     const [cgroups, root] = [openCgroups(), cgroupRoot(swarm.lab.lab.name)];
     (cgroups.find(root) ?? cgroups.create(root, {})).update({ cpu: { shares: CPU_SHARES } });
     await all(NODES, (node) => swarm.startDockerd(node));
-    const addresses = (node: string) => ["--advertise-addr", swarm.lab.address(node), "--listen-addr", "eth0"];
+    const address = (node: string) => `${swarm.lab.address(node)}:${DOCKER_PORT}`;
+    const addresses = (node: string) => ["--advertise-addr", address(node), "--listen-addr", `eth0:${DOCKER_PORT}`];
     await swarm.docker(DOCKER_MANAGER, "swarm", "init", ...addresses(DOCKER_MANAGER));
     const token = (await swarm.docker(DOCKER_MANAGER, "swarm", "join-token", "--quiet", "worker")).trim();
     await all(
       NODES.filter((node) => node !== DOCKER_MANAGER),
-      (node) =>
-        swarm.docker(node, "swarm", "join", ...addresses(node), "--token", token, swarm.lab.address(DOCKER_MANAGER)),
+      (node) => swarm.docker(node, "swarm", "join", ...addresses(node), "--token", token, address(DOCKER_MANAGER)),
     );
     await swarm.untilDockerNodesReady();
     return swarm;
