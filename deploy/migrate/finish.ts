@@ -4,7 +4,7 @@ import { shellWord } from "../../proto/base/shell.ts";
 import type { FileKindName } from "../../proto/model/secrets/files.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import type { OperationClient } from "../client/operation.ts";
-import { HOLD_LABEL, SERVICE_ID_LABEL, stackOf } from "./docker-types.ts";
+import { type DockerContainer, HOLD_LABEL, SERVICE_ID_LABEL, stackOf } from "./docker-types.ts";
 import { findHosts } from "./hosts.ts";
 import { isSettled, section, stateText } from "./plan/text.ts";
 import { type Migration, readRecords, recordName } from "./record.ts";
@@ -13,11 +13,12 @@ import { type Swarm, readCluster, readSwarm } from "./survey.ts";
 export async function finishText(client: OperationClient): Promise<string> {
   const hosts = await findHosts(client);
   const migrations = await readRecords(client);
+  const records = migrations.map(recordName);
   const unreached = hosts.flatMap(({ daemon, name, problem }) => (daemon === undefined ? `${name}: ${problem}` : []));
   const parts = [section("Not checked", unreached)];
   if (!hosts.some(({ docker }) => docker !== undefined)) {
-    const records = command("tsswarm config rm", migrations.map(recordName));
-    return ["No node runs a dockerd that is in a swarm.\n", ...parts, section("Remove the records", records)].join("");
+    const removal = command("tsswarm config rm", records);
+    return ["No node runs a dockerd that is in a swarm.\n", ...parts, section("Remove the records", removal)].join("");
   }
   const swarm = await readSwarm(client, hosts);
   const moved = migrations.flatMap(({ stacks }) => stacks);
@@ -39,6 +40,11 @@ export async function finishText(client: OperationClient): Promise<string> {
   const { names } = await readCluster(client);
   const lacking = (kind: FileKindName): readonly string[] =>
     swarm[kind].map(({ Spec }) => Spec.Name).filter((name) => !names[kind].has(name));
+  // They remain on a host whose dockerd was down when a stack returned.
+  const strayHolds = swarm.hosts.flatMap(({ containers, name }) => {
+    const removal = removeHolds(containers, (record) => !records.includes(record));
+    return removal.length === 0 ? [] : section(`On ${name}, left by a move that was undone`, removal);
+  });
   const isOver = unmoved.length + standalone.length === 0 && migrations.every((each) => isSettled(each, swarm));
   const rest = [
     section("Stacks", unmoved),
@@ -50,6 +56,7 @@ export async function finishText(client: OperationClient): Promise<string> {
   ].join("");
   return [
     ...migrations.map((each) => migrationText(each, swarm)),
+    ...strayHolds,
     ...(rest === "" ? [] : [`Not moved:\n${rest}`]),
     isOver
       ? 'Docker runs nothing. To remove it, run "docker swarm leave --force" on each host, and uninstall it.\n'
@@ -74,12 +81,7 @@ function migrationText(migration: Migration, swarm: Swarm): string {
     ]),
     ...swarm.hosts.map(({ containers, name, node, volumes }) =>
       section(`On ${name}`, [
-        ...command(
-          "docker rm --force --volumes",
-          containers.flatMap(({ Labels, Names }) =>
-            Labels?.[HOLD_LABEL] === record ? (Names[0]?.slice(1) ?? []) : [],
-          ),
-        ),
+        ...removeHolds(containers, (other) => other === record),
         ...command(
           "docker volume rm",
           volumes.flatMap(({ Name }) =>
@@ -90,6 +92,14 @@ function migrationText(migration: Migration, swarm: Swarm): string {
     ),
     section("On a tsswarm manager", command("tsswarm config rm", [record])),
   ].join("");
+}
+
+function removeHolds(containers: readonly DockerContainer[], isOf: (record: string) => boolean): readonly string[] {
+  const names = containers.flatMap(({ Labels, Names }) => {
+    const record = Labels?.[HOLD_LABEL];
+    return record !== undefined && isOf(record) ? (Names[0]?.slice(1) ?? []) : [];
+  });
+  return command("docker rm --force --volumes", names);
 }
 
 function command(words: string, names: readonly string[]): readonly string[] {

@@ -14,6 +14,10 @@ const { lab } = swarm;
 const docker = (...args: readonly string[]) => swarm.docker(DOCKER_MANAGER, ...args);
 await all(NODES, (node) => swarm.docker(node, "load", "--input", demoImage()));
 await docker("node", "promote", "m1", "w2");
+await eventually(
+  async () => (await docker("node", "ls")).match(/Leader|Reachable/g)?.length === NODES.length || undefined,
+  () => "Docker has three managers",
+);
 await docker("network", "create", "--driver", "overlay", "--opt", "encrypted", "private");
 await swarm.dockerWithInput({ node: DOCKER_MANAGER, input: "hidden" }, "secret", "create", "key", "-");
 const FLAGS = `--quiet --no-resolve-image --stop-signal KILL --entrypoint= --endpoint-mode dnsrr --network private
@@ -28,7 +32,8 @@ test("a move that meets a locked manager says so, and continues once it is unloc
   await lab.kill("m1");
   await lab.start("m1");
   assert.match((await tryMigrate(swarm, "stack", "app")).stderr, /needs to be unlocked/);
-  assert.equal((await lab.tsswarm("m1", ["swarm", "unlock"], { input: key })).code, 0);
+  const unlocked = await lab.tsswarm("m1", ["swarm", "unlock"], { input: key });
+  assert.equal(unlocked.code, 0, unlocked.stderr);
   await eventually(
     async () => /^app: partly moved/m.test((await tryMigrate(swarm, "plan")).stdout) || undefined,
     () => "the nodes reconnect",
@@ -44,5 +49,10 @@ test("it returns while one of Docker's managers is down", async () => {
   const container = (await swarm.docker("w2", "ps", "--quiet", "--filter", "name=^app")).trim();
   assert.equal(await swarm.docker("w2", "exec", container, "cat", "/data/log"), "dtd");
   await swarm.startDockerd("m1");
+  const [, removal = ""] = await eventually(
+    async () => /On m1, left by .*\n\s+docker (rm .*)/m.exec((await tryMigrate(swarm, "finish")).stdout) ?? undefined,
+    () => "finish lists the container that could not be removed",
+  );
+  await swarm.docker("m1", ...removal.split(" "));
   await assertNoTrace(swarm);
 });
