@@ -144,9 +144,9 @@ export class RpcServer {
   }
 
   /** Takes over a listening socket. The returned function closes it and its connections. */
-  async listenTlsOn(fd: number, credentials: ServerCredentials): Promise<() => void> {
+  async listenTlsOn(fd: number, credentials: ServerCredentials, route: RouteConnection): Promise<() => void> {
     const injector = this.#server.createConnectionInjector(credentials);
-    const listener = new Listener((socket) => injector.injectConnection(socket));
+    const listener = new Listener((socket) => route(socket, () => injector.injectConnection(socket)));
     this.#listeners.push(listener);
     const close = (): void => {
       if (!this.#listeners.includes(listener)) return;

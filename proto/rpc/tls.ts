@@ -2,7 +2,7 @@
 // admitted as anonymous, which is how nodes join. A client with a bad certificate is rejected.
 
 import { X509Certificate } from "node:crypto";
-import type { PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
+import type { ConnectionOptions, PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
 import { createSecureContext } from "node:tls";
 import { ChannelCredentials, type ChannelOptions, ServerCredentials } from "@grpc/grpc-js";
 import { SwarmError, causedBy, invalid } from "../base/errors.ts";
@@ -51,7 +51,7 @@ export function serverCredentials(identity: () => TlsIdentity): ServerCredential
   return new NodeServerCredentials(identity);
 }
 
-function serverContext(identity: TlsIdentity): SecureContextOptions {
+export function serverContext(identity: TlsIdentity): SecureContextOptions {
   return { ca: identity.caPem, cert: identity.certPem, key: identity.keyPem, minVersion: "TLSv1.3" };
 }
 
@@ -63,6 +63,15 @@ export function clientCredentials(identity: TlsIdentity): ClientSecurity {
 /** For calling the node with this ID, whatever its role. */
 export function peerCredentials(identity: TlsIdentity, nodeId: string): ClientSecurity {
   return toPeer(contextOf(identity), (certificate) => peerProblem(certificate, nodeId));
+}
+
+/** Like `peerCredentials`, for a connection without gRPC. */
+export function peerConnection(identity: TlsIdentity, nodeId: string): ConnectionOptions {
+  return {
+    secureContext: contextOf(identity),
+    rejectUnauthorized: true,
+    checkServerIdentity: (_host, certificate) => peerProblem(certificate, nodeId),
+  };
 }
 
 /** For calling a manager anonymously, verified against this root certificate. Used to join. */

@@ -196,8 +196,8 @@ export class VolumeJobs {
   async #authorize(requests: AsyncIterator<PipeFrame>, { caller, signal: parent }: CallContext): Promise<AssignedJob> {
     const deadline = { clock: this.#options.clock, ms: FIRST_FRAME_MS_MAX, what: "naming the volume job", parent };
     const first = await withDeadline(deadline, (signal) => abortable(requests.next(), signal));
-    const jobId = first.done === true ? undefined : first.value.jobId;
-    if (jobId === undefined) throw invalid("the first frame must name a volume job");
+    const jobId = first.done === true ? "" : (first.value.jobId ?? "");
+    if (jobId === "") throw invalid("the first frame must name a volume job");
     const assigned = await this.#assigned.until(() => this.#assigned.get(jobId), parent);
     if (assigned === undefined)
       throw notFound("it has not received the volume job; check its connection to the managers");

@@ -17,6 +17,8 @@ import { VOLUME_PIPE } from "../../../proto/rpc/volume-pipe.ts";
 import { joinHostPort, splitHostPort } from "../addresses/addresses.ts";
 import type { DaemonContext } from "../components.ts";
 import { releaseDefaultImagePort } from "./image-port.ts";
+import { withPipeSocket } from "./pipe-socket-client.ts";
+import { PipeSockets } from "./pipe-socket-server.ts";
 
 export interface ImageListenerOptions extends DaemonContext {
   readonly identity: NodeIdentity;
@@ -37,12 +39,12 @@ const PIPE = { "grpc-node.flow_control_window": 2_097_152, "grpc.keepalive_timeo
 
 /** Starts image transfers between nodes, and returns a function that stops them. */
 export async function openImageListener(options: ImageListenerOptions): Promise<() => Promise<void>> {
-  const { clock, identity, listenAddr, logger, nat, options: flags, peers, volumeJobs } = options;
+  const { clock, identity, listenAddr, logger, nat, options: flags, peers, random, volumeJobs } = options;
   const { imagePort: port } = flags;
   const dial = (
     peer: { readonly addr: string; readonly nodeId: string },
     tuning: typeof BULK | typeof PIPE,
-  ): RpcChannel => {
+  ): RpcChannel & { readonly tunnelPath?: string } => {
     const { credentials: own, options: named } = peerCredentials(identity.tls, peer.nodeId);
     const security = { credentials: own, options: { ...named, ...tuning } };
     const tunnel = nat.dial(peer.nodeId);
@@ -52,7 +54,7 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
       channel.close();
       tunnel.close();
     };
-    return { client: channel.client, peer: `${peer.addr} through the tunnel`, close };
+    return { client: channel.client, peer: `${peer.addr} through the tunnel`, close, tunnelPath: tunnel.socket };
   };
   const leaveImages = peers.join(
     (peer) => {
@@ -63,7 +65,10 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
   );
   const leaveJobs = volumeJobs.join(identity.info.nodeId, (peer) => {
     const channel = dial(peer, PIPE);
-    return { client: createClient(VOLUME_PIPE, channel), close: () => channel.close() };
+    const { tunnelPath: path } = channel;
+    const to = path === undefined ? splitHostPort(peer.addr, { flag: "address" }) : { path };
+    const client = withPipeSocket(createClient(VOLUME_PIPE, channel), { ...peer, to, identity: identity.tls, clock });
+    return { client, close: () => channel.close() };
   });
   const leave = (): Promise<void> => {
     leaveImages();
@@ -78,19 +83,21 @@ export async function openImageListener(options: ImageListenerOptions): Promise<
     pingTimeoutMs: PING_TIMEOUT_MS,
   });
   server.add(BULK_BLOBS, peers.handlers, { read: ["worker", "manager"] });
-  server.add(VOLUME_PIPE, volumeJobs.handlers, { pipe: ["worker", "manager"] });
+  const proven = (peer: string): void => server.proven(peer);
+  const sockets = new PipeSockets({ identity: () => identity.tls, proven, clock, random });
+  server.add(VOLUME_PIPE, sockets.wrap(volumeJobs.handlers), { pipe: ["worker", "manager"] });
   const forget = identity.onChange(() => {
     credentials.reload();
     callers.closeUntrusted();
   });
-  const leaveTunnel = nat.serve((fd) => server.listenTlsOn(fd, credentials));
+  const leaveTunnel = nat.serve((fd) => server.listenTlsOn(fd, credentials, sockets.route));
   const { host } = splitHostPort(listenAddr, { flag: "--listen-addr" });
   // Firewalls that follow the manual allow no port after that of hosts with dockerd.
   const ports = flags.isImagePortSet || port === DEFAULTS.imagePortBesideDocker ? [port] : [port, port + 1];
   let problem = "";
   const listen = async (): Promise<boolean> => {
     const gate = await listenOnFirst(ports, (each) =>
-      server.listenTls(joinHostPort({ host, port: each }), credentials),
+      server.listenTls(joinHostPort({ host, port: each }), credentials, sockets.route),
     );
     if (gate.port === 0 && gate.problem === problem) return false;
     ({ problem } = gate);

@@ -2,71 +2,16 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type Duplex, Readable } from "node:stream";
-import { buffer, text } from "node:stream/consumers";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { type TestContext, test } from "node:test";
-import type { DialPeer } from "../../../../agent/volume/jobs/jobs.ts";
-import type { JobHandler, JobRun } from "../../../../agent/volume/types.ts";
+import { test } from "node:test";
 import { aborted } from "../../../../proto/base/abort.ts";
-import { silentLogger } from "../../../../proto/base/log.ts";
-import { VolumeJob } from "../../../../proto/gen/volume-jobs.ts";
-import { tlsChannel } from "../../../../proto/rpc/channel.ts";
-import { createClient } from "../../../../proto/rpc/client.ts";
-import { RpcServer } from "../../../../proto/rpc/server.ts";
-import { tlsCallerOf } from "../../../../proto/rpc/tls-caller.ts";
-import { peerCredentials, serverCredentials } from "../../../../proto/rpc/tls.ts";
-import { VOLUME_PIPE } from "../../../../proto/rpc/volume-pipe.ts";
-import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
+import { JOB, OTHER, type Pair, pair, readAll } from "../../../support/agent/pipe-pair.ts";
 import { settled } from "../../../support/time/manual-clock.ts";
 import { spinUntil } from "../../../support/time/spin-until.ts";
-import { type JobNode, jobNode } from "../../../support/agent/volume-jobs.ts";
 
-const [SOURCE, TARGET, OTHER] = ["s".repeat(25), "t".repeat(25), "o".repeat(25)];
-const JOB = VolumeJob.create({ id: "job", volume: "data", nodeId: TARGET, peerNodeId: SOURCE });
 const MIB = 1_048_576;
-
-interface Pair {
-  readonly source: JobNode;
-  readonly target: JobNode;
-  readonly server: RpcServer;
-  readonly connect: JobRun["connect"];
-}
-
-/** `as` has the node IDs in the two certificates. */
-async function pair(
-  t: TestContext,
-  serve: NonNullable<JobHandler["serve"]>,
-  as = { source: SOURCE, target: TARGET },
-): Promise<Pair> {
-  const ca = await makeClusterCa({ seed: 5 });
-  const sourceTls = await ca.certify({ role: "worker", nodeId: as.source });
-  const targetTls = await ca.certify({ role: "worker", nodeId: as.target });
-  const dial: DialPeer = ({ addr, nodeId }) => {
-    const channel = tlsChannel(addr, peerCredentials(targetTls, nodeId));
-    return { client: createClient(VOLUME_PIPE, channel), close: () => channel.close() };
-  };
-  const started = Promise.withResolvers<JobRun>();
-  const run: JobHandler["run"] = (each) => {
-    started.resolve(each);
-    return aborted(each.signal).then(() => ({}));
-  };
-  const [source, target] = [jobNode({ run, serve }), jobNode({ run })];
-  const leaves = [source.jobs.join(SOURCE, dial), target.jobs.join(TARGET, dial)];
-  const server = new RpcServer({ logger: silentLogger, callerOf: tlsCallerOf });
-  server.add(VOLUME_PIPE, source.jobs.handlers, { pipe: ["worker"] });
-  const credentials = serverCredentials(() => sourceTls);
-  const port = await server.listenTls("127.0.0.1:0", credentials);
-  t.after(() => Promise.all([...leaves.map((leave) => leave()), server.close(0)]));
-  source.assign([JOB]);
-  target.assign([JOB], { peerAddr: `127.0.0.1:${port}`, peerName: "w1" });
-  return { source, target, server, connect: (await started.promise).connect };
-}
-
-/** Reads to the end without destroying the stream. */
-function readAll(pipe: Duplex): Promise<Buffer> {
-  return buffer(pipe.iterator({ destroyOnReturn: false }));
-}
 
 test("data crosses in both directions, and the peer answers after the caller has ended its half", async (t) => {
   const { connect, source } = await pair(t, async (_job, pipe) => {
@@ -114,9 +59,9 @@ test("a caller that destroys its stream never looks complete to the peer", async
 
 test("both nodes check that the other is the one in the job", async (t) => {
   const serve = (): never => assert.fail("it is served");
-  const wrongCaller = await pair(t, serve, { source: SOURCE, target: OTHER });
+  const wrongCaller = await pair(t, serve, { target: OTHER });
   await assert.rejects(wrongCaller.connect(), { code: "PermissionDenied" });
-  const wrongPeer = await pair(t, serve, { source: OTHER, target: TARGET });
+  const wrongPeer = await pair(t, serve, { source: OTHER });
   await assert.rejects(wrongPeer.connect(), { code: "Unavailable" });
 });
 
@@ -125,20 +70,21 @@ for (const [what, cut] of Object.entries<(both: Pair) => void>({
   "removing the job from the caller": ({ target }: Pair) => target.assign([]),
   "stopping the peer's listener": ({ server }: Pair) => void server.close(0),
 }))
-  test(`${what} fails both halves`, async (t) => {
-    let isAborted = false;
-    const both = await pair(t, async (_job, pipe, signal) => {
-      pipe.write("start");
-      await aborted(signal);
-      isAborted = true;
+  for (const [size, start] of Object.entries({ "a message": "start", "bulk data": Buffer.alloc(MIB) }))
+    test(`${what} fails both halves after ${size}`, async (t) => {
+      let isAborted = false;
+      const both = await pair(t, async (_job, pipe, signal) => {
+        pipe.write(start);
+        await aborted(signal);
+        isAborted = true;
+      });
+      const pipe = await both.connect();
+      await once(pipe, "readable");
+      const failed = assert.rejects(readAll(pipe));
+      cut(both);
+      await failed;
+      await spinUntil(() => isAborted && both.links.slice(1).every(({ toSource }) => toSource.destroyed));
     });
-    const pipe = await both.connect();
-    await once(pipe, "readable");
-    const failed = assert.rejects(readAll(pipe));
-    cut(both);
-    await failed;
-    await spinUntil(() => isAborted);
-  });
 
 test("a new connection is served only after the previous one has been aborted and has ended", async (t) => {
   const steps: string[] = [];
