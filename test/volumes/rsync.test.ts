@@ -220,6 +220,30 @@ test("a pass is tried again when the source's daemon restarts, and a complete co
   assert.equal(await nodes.target.staging.isComplete("move"), true);
 });
 
+test("a repeated pre-copy runs rsync only if a file has changed", async (t) => {
+  for (const change of ["true", "echo 2 > f"]) {
+    const nodes = await openNodes(t);
+    shell("mkdir sub; echo 1 > f; ln f sub/link; ln -s f symlink", nodes.from);
+    await letFilesAge();
+    const real = handlerOf(nodes.source);
+    let passes = 0;
+    const serve: typeof real.serve = (...args) => {
+      if (++passes === 2) shell(change, nodes.from);
+      return real.serve(...args);
+    };
+    const work = { $case: "copy", value: CopyWork.create({ stagedId: "move" }) } as const;
+    const run = testJobRun({ volume: "data", work }, { peer: { ...real, serve } });
+    // Every pass seems to take a minute, so there are two.
+    const clock = { ...systemClock, monotonicMs: () => passes * 60_000 };
+    await createCopyHandler({ volumes: nodes.target, clock, random: seededRandom(1) }).run(run);
+    const outcomes = (await run.peerEnded()).map(({ status }) => status);
+    assert.deepEqual(outcomes, ["fulfilled", change === "true" ? "rejected" : "fulfilled"]);
+    assert.deepEqual(describeTree(nodes.to), describeTree(nodes.from));
+    await copy(nodes, { final: true });
+    assert.deepEqual(describeTree(nodes.to), describeTree(nodes.from));
+  }
+});
+
 test("a pre-copy tolerates a busy volume, and the final pass does not", async (t) => {
   const nodes = await openNodes(t);
   shell("for n in $(seq 200); do echo $n > f$n; done", nodes.from);

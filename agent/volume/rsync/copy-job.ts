@@ -40,6 +40,7 @@ async function copy({ clock, random, volumes }: CopyDeps, run: JobRun): Promise<
   if (await staging.isComplete(work.stagedId)) return {};
   rsyncPath();
   let doneBytes = 0;
+  let isRepeat = false;
   const attempt = async (): Promise<void> => {
     const earlierBytes = doneBytes;
     const onProgress = (progress: { readonly doneBytes: number; readonly totalBytes: number }): void => {
@@ -48,7 +49,8 @@ async function copy({ clock, random, volumes }: CopyDeps, run: JobRun): Promise<
     };
     const pipe: Duplex = await run.connect();
     try {
-      await receiveVolume({ copies, staging, name: job.volume, work, pipe, onProgress }, signal);
+      await receiveVolume({ copies, staging, name: job.volume, work, pipe, isRepeat, onProgress }, signal);
+      isRepeat = true;
     } finally {
       pipe.destroy();
     }

@@ -21,12 +21,14 @@ export interface Receiving {
   readonly name: string;
   readonly work: CopyWork;
   readonly pipe: Duplex;
+  /** Whether this job has already finished a pass. The final job has only one. */
+  readonly isRepeat: boolean;
   /** Counts only the files that this pass has to copy. */
   readonly onProgress: (progress: { readonly doneBytes: number; readonly totalBytes: number }) => void;
 }
 
 export async function receiveVolume(receiving: Receiving, signal: AbortSignal): Promise<void> {
-  const { copies, name, onProgress, pipe, staging, work } = receiving;
+  const { copies, isRepeat, name, onProgress, pipe, staging, work } = receiving;
   const { bootId, createdAtMs, labels, lineage } = await readOffer(pipe);
   const template = { name, labels, createdAtMs, options: {} };
   checkPlain(template);
@@ -38,6 +40,8 @@ export async function receiveVolume(receiving: Receiving, signal: AbortSignal): 
     await mirror.receive(readManifest(pipe));
     const wanted = await readSize(pipe);
     const kept = await mirror.prune({ source: `${bootId} ${createdAtMs}`, final: work.final }, signal);
+    // No file has changed. The final pass repairs anything else, and does not get shorter if this one does it too.
+    if (isRepeat && kept.entries === wanted.entries && kept.bytes === wanted.bytes) return;
     await mirror.checkRoom(staging, { kept, wanted, what: `volume ${name}` });
     const totalBytes = Math.max(0, wanted.bytes - kept.bytes);
     const report = (bytes: number): void => onProgress({ doneBytes: Math.min(bytes, totalBytes), totalBytes });

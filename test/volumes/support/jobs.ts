@@ -22,7 +22,7 @@ export interface TestJobRun extends JobRun {
   /** What the peer has sent over all connections. */
   readonly receivedBytes: () => number;
   /** Resolves when the peer's handler has settled for every connection so far. */
-  readonly peerEnded: () => Promise<unknown>;
+  readonly peerEnded: () => Promise<readonly PromiseSettledResult<void>[]>;
 }
 
 /** Returns the argument for a handler's `run`. */
