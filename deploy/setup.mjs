@@ -200,14 +200,16 @@ const TOOLS = {
   security: ["postgresql", "dockerd"],
   apps: ["mariadb", "wordpress"],
   vm: ["postgresql"],
-  bench: ["registry-tools", "build-peers", "image-peers", "caddy", "pebble", "postgresql", "sshd"],
+  bench: ["registry-tools", "build-peers", "image-peers", "dockerd", "runc", "caddy", "pebble", "postgresql", "sshd"],
 };
 
+const BUILDX = { dir: "buildx", name: "docker-buildx", version: "0.34.1" };
 const RCLONE = { dir: "rclone", name: "rclone", version: "1.73.3" };
 
 /** Programs that Debian 12 lacks, by profile. They come from conda-forge, and tests that need a missing one are skipped. */
 const CONDA = {
-  images: [{ dir: "buildx", name: "docker-buildx", version: "0.34.1" }],
+  images: [BUILDX],
+  bench: [BUILDX],
   compose: [{ dir: "compose", name: "docker-compose", version: "5.5.1" }],
   docker: [
     { dir: "traefik", name: "traefik", version: "3.7.1" },

@@ -271,7 +271,7 @@ const LAYERS: readonly Layer[] = [
     name: "deploy/docker/compose",
     files: /^deploy\/docker\/compose\//,
     may: /^proto\/(gen|model|base|parse|fields)\//,
-    packages: /^(yaml|node:path|node:net)$/,
+    packages: /^(yaml|yaml\/util|node:path|node:net)$/,
     forbidden: PURE,
   },
   {

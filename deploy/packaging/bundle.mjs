@@ -52,6 +52,7 @@ await packCommand("deploy/cli/main.ts", {
   alias: {
     // The Node build of yaml prints its input if the user has LOG_STREAM or LOG_TOKENS set.
     yaml: "./node_modules/yaml/browser/index.js",
+    "yaml/util": "./node_modules/yaml/browser/dist/util.js",
     // The generated code needs only the reader and the writer, and the index also loads reflection.
     "@bufbuild/protobuf/wire": "./node_modules/@bufbuild/protobuf/dist/esm/wire/binary-encoding.js",
   },

@@ -15,7 +15,7 @@ export const ORIGIN: unique symbol = Symbol("origin");
 
 export interface Origin {
   readonly at: SourceLocation;
-  readonly keys: ReadonlyMap<string, SourceLocation>;
+  readonly keys: ReadonlyMap<string, { readonly at: SourceLocation }>;
   /** "fields" if the format defines the keys, "names" if the user chooses them. */
   readonly kind: "fields" | "names";
 }
@@ -28,7 +28,7 @@ export type Named<T> = Readonly<Record<string, T>> & Located;
 
 /** The location of a key, or of the mapping itself if the key is absent. */
 export function locationOf(mapping: Located, key = ""): SourceLocation | undefined {
-  return mapping[ORIGIN]?.keys.get(key) ?? mapping[ORIGIN]?.at;
+  return mapping[ORIGIN]?.keys.get(key)?.at ?? mapping[ORIGIN]?.at;
 }
 
 export function withLocation(at: SourceLocation | undefined, message: string): string {
@@ -67,11 +67,17 @@ export function mapNamed<T, U>(
   mapping: Named<T> | undefined,
   change: (value: T, name: string) => U | undefined,
 ): Named<U> {
-  const entries = Object.entries(mapping ?? {}).flatMap(([name, value]) => {
-    const changed = change(value, name);
-    return changed === undefined ? [] : [[name, changed] as const];
-  });
-  return { ...Object.fromEntries(entries), [ORIGIN]: mapping?.[ORIGIN] };
+  const mapped: Record<string, U> = { [ORIGIN]: mapping?.[ORIGIN] };
+  if (mapping !== undefined)
+    for (const name of Object.keys(mapping)) setOwn(mapped, name, change(mapping[name] as T, name));
+  return mapped;
+}
+
+/** Adds an entry unless its value is undefined. A user-chosen name may be "__proto__". */
+export function setOwn<T>(mapping: Record<string, T>, name: string, value: T | undefined): void {
+  if (value === undefined) return;
+  if (name !== "__proto__") mapping[name] = value;
+  else Object.defineProperty(mapping, name, { value, enumerable: true, writable: true, configurable: true });
 }
 
 /** Compares by code point, regardless of the locale. */

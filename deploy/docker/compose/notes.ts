@@ -68,7 +68,7 @@ export class Obstacles extends Notes {
 }
 
 /** Like `map`, but continues after an error about the file, and then throws them together. */
-export function mapAll<T, U>(items: readonly T[], convert: (item: T) => U): U[] {
+export function mapAll<T, U>(items: Iterable<T>, convert: (item: T) => U): U[] {
   const obstacles = new Obstacles();
   const results: U[] = [];
   for (const item of items) obstacles.attempt(() => results.push(convert(item)));

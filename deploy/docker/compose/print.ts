@@ -2,13 +2,14 @@
 // differ from an absent key. In the Compose dialect, $ is printed as $$ so that the output can be read again, as
 // Compose does.
 
-import { Scalar, stringify } from "yaml";
+import { Scalar } from "yaml";
 import { isObject } from "../../../proto/base/json.ts";
 import type { Project } from "./load.ts";
-import { type Named, ORIGIN, mapNamed, sortedBy } from "./location.ts";
+import { type Named, ORIGIN, mapNamed } from "./location.ts";
 import type { ReadContext } from "./read-context.ts";
 import { SERVICE_KEYS } from "./schema/service.ts";
 import { plainScalar } from "./text/scalar.ts";
+import { blockYaml } from "./text/stringify.ts";
 import type { Service } from "./types.ts";
 
 const TOP_KEYS = ["version", "name", "services", "networks", "volumes", "secrets", "configs"];
@@ -36,14 +37,7 @@ export function printProject({ model, reading }: Project): string {
   const services = mapNamed(model.services, (service: Service) =>
     inOrder({ ...service, env_file: service.env_file?.map(({ path }) => path) }, SERVICE_KEYS),
   );
-  const document = printable(inOrder({ ...model, services }, TOP_KEYS), "", reading);
-  return stringify(document, {
-    compat: "yaml-1.1",
-    lineWidth: 0,
-    aliasDuplicateObjects: false,
-    blockQuote: "literal",
-    doubleQuotedAsJSON: true,
-  });
+  return blockYaml(printable(inOrder({ ...model, services }, TOP_KEYS), "", reading));
 }
 
 /** Restores the order of the keys, because merging appends new ones. */
@@ -56,13 +50,17 @@ function printable(value: unknown, path: string, reading: ReadContext): unknown 
   if (typeof value === "string") return asText(isCompose && reading.interpolates ? value.split("$").join("$$") : value);
   if (Array.isArray(value)) return value.map((item) => printable(item, path, reading));
   if (!isObject(value)) return value;
-  const entries = Object.entries(value).filter(([, each]) => each !== undefined);
-  if ((value as Named<unknown>)[ORIGIN]?.kind !== "fields")
-    return new Map(
-      sortedBy(entries, ([name]) => name).map(([name, each]) => [asText(name), printable(each, `${path}.*`, reading)]),
-    );
-  const kept = new Map<string, unknown>();
-  for (const [key, each] of entries) {
+  const kept = new Map<unknown, unknown>();
+  if ((value as Named<unknown>)[ORIGIN]?.kind !== "fields") {
+    const at = `${path}.*`;
+    for (const name of Object.keys(value).sort()) {
+      const each = value[name];
+      if (each !== undefined) kept.set(asText(name), printable(each, at, reading));
+    }
+    return kept;
+  }
+  for (const [key, each] of Object.entries(value)) {
+    if (each === undefined) continue;
     const at = `${path}.${key}`;
     if (!isCompose && (ONLY_WITH_COMPOSE.test(at) || BUILD_ONLY_WITH_COMPOSE.test(at))) continue;
     const inner = printable(each, at, reading);

@@ -75,8 +75,9 @@ export interface ReadContext {
 export const CHARACTERS_PER_VALUE = 64;
 
 /** Stops at the first error, as Docker does. `tsswarm up` reports them all. */
-export function readEach<T, U>({ isUp }: ReadContext, items: readonly T[], read: (item: T) => U): U[] {
-  return isUp ? mapAll(items, read) : items.map((item) => read(item));
+export function readEach<T>({ isUp }: ReadContext, items: Iterable<T>, read: (item: T) => void): void {
+  if (isUp) mapAll(items, read);
+  else for (const item of items) read(item);
 }
 
 /** Returns undefined if `work` has failed with what is now one of the `obstacles`. */

@@ -36,7 +36,8 @@ function resolveEnvironment(key: string, service: Service, reading: ReadContext)
   const env = isStack
     ? reading.env
     : { ...mapNamed(service.environment, (value) => value ?? undefined), ...reading.env };
-  const written = { ...entriesOf(envFiles, { ...reading, env }, service.environment ?? {}), ...service.environment };
+  const inline = service.environment ?? {};
+  const written = envFiles.length === 0 ? inline : { ...entriesOf(envFiles, { ...reading, env }, inline), ...inline };
   const environment = mapNamed(written, (value, name) => {
     if (value === null && mustBeGiven(reading, name) && own(reading.env, name) === undefined)
       throw errorAt(locationOf(written, name), `environment: ${notGiven(name)}`);

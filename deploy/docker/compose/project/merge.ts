@@ -118,7 +118,7 @@ function mergePlainly({ base, over }: Pair, where: Where): unknown {
 function mergeMappings({ base, over = {} }: Pair<Named<unknown>>, { path, dialect }: Where): Named<unknown> {
   const origin = base[ORIGIN] ?? over[ORIGIN];
   const entries = Object.keys({ ...base, ...over }).flatMap((key) => {
-    const isTagged = over[ORIGIN]?.keys.get(key)?.tag !== undefined;
+    const isTagged = over[ORIGIN]?.keys.get(key)?.at.tag !== undefined;
     const step = origin?.kind === "fields" ? key : "*";
     const pair = { base: isTagged ? undefined : own(base, key), over: own(over, key) };
     const value = merge(pair, { path: path === "" ? step : `${path}.${step}`, dialect });

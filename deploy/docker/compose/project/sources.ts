@@ -6,7 +6,6 @@ import { exhausted } from "../../../../proto/base/errors.ts";
 import { type SourceLocation, errorAt, withErrorContext } from "../location.ts";
 import { type Files, type ReadContext, valuesMaxOf } from "../read-context.ts";
 import type { Field } from "../schema/field.ts";
-import { countValues } from "../text/count.ts";
 import { type YamlDocument, documentsOf } from "../text/tree.ts";
 
 export interface Source {
@@ -56,9 +55,11 @@ export class Sources {
     const text = from === undefined ? read() : withErrorContext(from, "compose file", read);
     const file = this.nameOf(path);
     const valuesMax = valuesMaxOf(this.#files);
-    this.#valuesLeft -= countValues(text, this.#valuesLeft);
-    if (this.#valuesLeft < 0) throw exhausted(`${file}: the files have more than ${valuesMax} values`);
-    const documents = documentsOf({ file, text }, valuesMax).filter(({ isEmpty }) => !isEmpty);
+    const onValue = (): void => {
+      this.#valuesLeft -= 1;
+      if (this.#valuesLeft < 0) throw exhausted(`${file}: the files have more than ${valuesMax} values`);
+    };
+    const documents = documentsOf({ file, text }, { valuesMax, onValue }).filter(({ isEmpty }) => !isEmpty);
     this.#documents.set(path, documents);
     return documents;
   }

@@ -2,7 +2,7 @@
 // Errors use Docker's wording, prefixed with the file and the line.
 
 import type { SwarmError } from "../../../../proto/base/errors.ts";
-import { type Named, ORIGIN, type Origin, type SourceLocation, type Located, own, errorAt } from "../location.ts";
+import { type Named, ORIGIN, type Origin, type Located, own, errorAt, setOwn } from "../location.ts";
 import { CHARACTERS_PER_VALUE, type ReadContext, readEach } from "../read-context.ts";
 import type { Node } from "../text/tree.ts";
 import type { Mapping } from "../types.ts";
@@ -50,27 +50,34 @@ export function orNull<T>(read: Reader<T>): Reader<T | undefined> {
   return (field) => (field.node.kind === "null" ? undefined : read(field));
 }
 
-function child({ path, reading }: Field, key: string, node: Node): Field {
+/** Throws if the child is beyond a limit. */
+function charge({ path, reading }: Field, key: string, node: Node): void {
   if (path.length > DEPTH_MAX) throw errorAt(node.at, `values are nested more than ${DEPTH_MAX} deep`);
   reading.spend(node.at, 1 + key.length / CHARACTERS_PER_VALUE);
+}
+
+function child({ path, reading }: Field, key: string, node: Node): Field {
   return { node, path: [...path, key], reading };
 }
 
 /** The raw value of one key, or undefined if it is absent. */
 export function member(field: Field | undefined, key: string): Field | undefined {
   const node = field?.node.kind === "mapping" ? field.node.entries.get(key) : undefined;
-  return field === undefined || node === undefined ? undefined : child(field, key, node);
+  if (field === undefined || node === undefined) return undefined;
+  charge(field, key, node);
+  return child(field, key, node);
 }
 
 export function list<T>(read: Reader<T>): Reader<readonly T[]> {
   return (field) => {
     if (field.node.kind !== "list") throw fieldError(field, "must be a list");
-    const items = field.node.items.map((node, index) => child(field, String(index), node));
-    return readEach(
-      field.reading,
-      items.filter(({ node }) => node.at.tag !== "!reset"),
-      read,
-    );
+    const { items } = field.node;
+    items.forEach((node, index) => charge(field, String(index), node));
+    const values: T[] = [];
+    readEach(field.reading, items.entries(), ([index, node]) => {
+      if (node.at.tag !== "!reset") values.push(read(child(field, String(index), node)));
+    });
+    return values;
   };
 }
 
@@ -82,15 +89,13 @@ export function oneOrList<T>(read: Reader<T>): Reader<readonly T[]> {
 export function named<T>(read: (field: Field, key: string) => T | undefined): Reader<Named<T>> {
   return (field) => {
     if (field.node.kind !== "mapping") throw fieldError(field, "must be a mapping");
-    const keys = new Map<string, SourceLocation>();
-    const entries: (readonly [string, T])[] = [];
-    readEach(field.reading, [...field.node.entries], ([key, node]) => {
-      const entry = child(field, key, node);
-      const value = node.at.tag === "!reset" ? undefined : read(entry, key);
-      keys.set(key, node.at);
-      if (value !== undefined) entries.push([key, value]);
+    const { at, entries: keys } = field.node;
+    const values: Record<string, T> = { [ORIGIN]: { at, keys, kind: "names" } };
+    readEach(field.reading, keys, ([key, node]) => {
+      charge(field, key, node);
+      if (node.at.tag !== "!reset") setOwn(values, key, read(child(field, key, node), key));
     });
-    return { ...Object.fromEntries(entries), [ORIGIN]: { at: field.node.at, keys, kind: "names" } };
+    return values;
   };
 }
 

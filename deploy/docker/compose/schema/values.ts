@@ -2,10 +2,11 @@
 // never interpolated. Forms that only Compose accepts ("3" for a number, true for a label) call `requireCompose`.
 
 import { durationNs, parseBytes } from "../../../../proto/base/units.ts";
-import { type Named, ORIGIN, mapNamed, errorAt, withErrorContext } from "../location.ts";
+import { type Named, ORIGIN, mapNamed, errorAt, setOwn, withErrorContext } from "../location.ts";
 import { CHARACTERS_PER_VALUE, notGiven, variableAt } from "../read-context.ts";
 import { printNs } from "../text/duration.ts";
 import { interpolate } from "../text/interpolate.ts";
+import type { Node } from "../text/tree.ts";
 import {
   type Field,
   type Reader,
@@ -146,11 +147,18 @@ export const textOrTexts: Reader<readonly string[]> = unique(oneOrList(text));
 
 /** Reads a list of strings that is the short form of a mapping. */
 export function listed<T>(field: Field, entryOf: (text: string) => readonly [string, T]): Named<T> {
-  const items = list((item) => ({ at: item.node.at, entry: entryOf(text(item)) }))(field);
-  if (new Set(items.map(({ entry }) => JSON.stringify(entry))).size < items.length) requireCompose(field);
-  const keys = new Map(items.map(({ at, entry: [key] }) => [key, at]));
-  const entries = Object.fromEntries(items.map(({ entry }) => entry));
-  return { ...entries, [ORIGIN]: { at: field.node.at, keys, kind: "names" } };
+  const keys = new Map<string, Node>();
+  const values: Record<string, T> = { [ORIGIN]: { at: field.node.at, keys, kind: "names" } };
+  const replaced = new Set<string>();
+  const isDuplicate = list((item) => {
+    const [key, value] = entryOf(text(item));
+    if (keys.has(key)) replaced.add(JSON.stringify([key, values[key]]));
+    keys.set(key, item.node);
+    setOwn(values, key, value);
+    return replaced.size > 0 && replaced.has(JSON.stringify([key, value]));
+  })(field);
+  if (isDuplicate.includes(true)) requireCompose(field);
+  return values;
 }
 
 const variablesByName = named((field): string | null => {

@@ -1,30 +1,28 @@
-// Counts the values and services of a YAML file without parsing it, so that a file over a limit is rejected before it
-// takes the time and memory.
+// Counts the values and services of a YAML file from its text, so that a file over a limit is rejected before it takes
+// more time and memory than one within it.
 
-import { CST, Lexer } from "yaml";
+import { CST } from "yaml";
 
 /**
- * Counts list items and mapping entries, until there are more than `max`. Aliases are not expanded. A stray bracket or
- * scalar counts too, because the parser stores an error for each.
+ * Returns a function that takes the lexemes of a file in order, and calls `onValue` for each list item and mapping entry.
+ * Aliases are not expanded. A stray bracket or scalar counts too, because the parser stores an error for each.
  */
-export function countValues(text: string, max: number): number {
-  let [values, depth] = [0, 0];
+export function valueCounter(onValue: () => void): (lexeme: string) => void {
+  let depth = 0;
   let [isPlain, followsScalar] = [false, false];
-  for (const token of new Lexer().lex(text)) {
-    const first: string = isPlain ? "'" : token.charAt(0);
+  return (lexeme) => {
+    const first: string = isPlain ? "'" : lexeme.charAt(0);
     isPlain = first === CST.SCALAR;
-    if (isPlain || first === " " || first === "\t") continue;
+    if (isPlain || first === " " || first === "\t") return;
     const isScalar = first === "'" || first === '"' || first === "*" || first === "&" || first === "!";
     const opens = first === "[" || first === "{";
     const closes = first === "]" || first === "}";
     const startsItem = opens || first === "," || first === "-" || first === "?";
-    if (isScalar ? followsScalar : startsItem || (depth === 0 && (closes || first === ":"))) values += 1;
-    if (values > max) break;
+    if (isScalar ? followsScalar : startsItem || (depth === 0 && (closes || first === ":"))) onValue();
     depth = Math.max(0, depth + Number(opens) - Number(closes));
     // A block scalar includes its last line break.
-    followsScalar = isScalar && !token.endsWith("\n");
-  }
-  return values;
+    followsScalar = isScalar && !lexeme.endsWith("\n");
+  };
 }
 
 /** A lower limit on the number of services: the plain keys directly below the first `services` line. */

@@ -2,11 +2,14 @@
 // lines in quoted strings and [lists], and a space before a comment. Real files break both rules, so this repairs the
 // text and parses it again.
 
-import { type Document, LineCounter, isCollection, isScalar, parseAllDocuments, visit } from "yaml";
+import { type Document, isCollection, isScalar, visit } from "yaml";
+import { type Parsed, parseInBatches } from "./batches.ts";
+import { valueCounter } from "./count.ts";
 
-export interface Parsed {
-  readonly documents: readonly Document.Parsed[];
-  lineOf(offset: number): number;
+export interface ValueLimit {
+  readonly valuesMax: number;
+  /** Called for each value of the file, and throws if there are too many. */
+  readonly onValue: () => void;
 }
 
 /** The characters that may be parsed again in total, per value that a file may have. Beyond it, the error is reported. */
@@ -15,27 +18,18 @@ const REREAD_PER_VALUE = 16;
 const FLOW_TOKEN = /(?<!\w)(?:"[^"\\]*(?:\\.[^"\\]*)*"|(?:'[^']*')+)|(?<=\s)#[^\n]*|[[\]{}]|-(?=[,\]])(?<=[[,]\s*-)/gs;
 
 /** All scalars are strings, and aliases are not resolved. Errors are left in the documents. */
-export function parseLeniently(written: string, valuesMax: number): Parsed {
+export function parseLeniently(written: string, { onValue, valuesMax }: ValueLimit): Parsed {
   const rereadMax = valuesMax * REREAD_PER_VALUE;
   let text = written;
-  let parsed = parse(text);
+  let parsed = parseInBatches(text, valueCounter(onValue));
   for (let reread = 0; reread < rereadMax; reread += text.length) {
     const next = repaired(text, parsed, rereadMax);
     if (next === undefined) break;
-    const again = parse(next.text);
+    const again = parseInBatches(next.text, () => undefined);
     if ((firstError(again)?.offset ?? Infinity) < next.end) break;
     [text, parsed] = [next.text, again];
   }
   return parsed;
-}
-
-function parse(text: string): Parsed {
-  const lineCounter = new LineCounter();
-  const options = { schema: "failsafe", resolveKnownTags: false, merge: false, uniqueKeys: false, prettyErrors: false };
-  const documents = parseAllDocuments(text, { ...options, lineCounter });
-  for (const document of documents)
-    document.errors = document.errors.filter(({ message }) => !message.startsWith("Comments must be separated"));
-  return { documents, lineOf: (offset) => lineCounter.linePos(offset).line };
 }
 
 function firstError({ documents }: Parsed): { readonly document: Document; readonly offset: number } | undefined {

@@ -2,17 +2,17 @@
 // so the tree stays small, and code that walks it must limit the expansion. The only Compose features handled here are
 // the tags !reset and !override.
 
-import { type Document, type ParsedNode, type Scalar as YamlScalar, type YAMLMap, isAlias, isMap, isSeq } from "yaml";
+import type { Document } from "yaml";
 import { type SourceLocation, errorAt } from "../location.ts";
+import type { Written } from "./batches.ts";
 import { type Scalar, plainScalar } from "./scalar.ts";
-import { parseLeniently } from "./syntax.ts";
+import { type ValueLimit, parseLeniently } from "./syntax.ts";
 
-type Value =
+export type Node = { readonly at: SourceLocation } & (
   | (Scalar & { readonly written: string })
   | { readonly kind: "list"; readonly items: readonly Node[] }
-  | { readonly kind: "mapping"; readonly entries: ReadonlyMap<string, Node> };
-
-export type Node = Value & { readonly at: SourceLocation };
+  | { readonly kind: "mapping"; readonly entries: ReadonlyMap<string, Node> }
+);
 
 interface Walk {
   readonly anchors: Map<string, Node>;
@@ -22,7 +22,6 @@ interface Walk {
 }
 
 const MERGED_KEYS_MAX = 1_000_000;
-const NULL: Value = { kind: "null", text: "", written: "" };
 
 /**
  * Artifacts of pasting from web pages and crontabs. Most can be legitimate inside a string, so they are reported only
@@ -53,35 +52,41 @@ export interface YamlDocument {
 /** An error in one document does not affect the others. */
 export function documentsOf(
   { file, text }: { readonly file: string; readonly text: string },
-  valuesMax: number,
+  limit: ValueLimit,
 ): readonly YamlDocument[] {
-  const parsed = parseLeniently(text, valuesMax);
-  const locationAt = (offset: number): SourceLocation => ({ file, line: parsed.lineOf(offset) });
-  const isBroken = parsed.documents.some(({ errors }) => errors.length > 0);
+  const { contents, documents, lines } = parseLeniently(text, limit);
+  const locationAt = (offset: number): SourceLocation => ({ file, line: lines.linePos(offset).line });
+  const isBroken = documents.some(({ errors }) => errors.length > 0);
   for (const { pattern, cause, isCertain } of COMMON_MISTAKES) {
     const offset = isBroken || isCertain ? text.search(pattern) : -1;
     if (offset >= 0) throw errorAt({ file, line: text.slice(0, offset).split("\n").length }, cause);
   }
-  return parsed.documents.map((document) => {
+  return documents.map((document, index) => {
     let root: Node | undefined;
     return {
       at: locationAt(document.range[0]),
       isEmpty: document.errors.length === 0 && document.contents?.range[0] === document.contents?.range[1],
-      root: () => (root ??= rootOf(document, { anchors: new Map(), locationAt, mergesLeft: MERGED_KEYS_MAX })),
+      root() {
+        const walk = { anchors: new Map(), locationAt, mergesLeft: MERGED_KEYS_MAX };
+        root ??= rootOf(document, contents[index] ?? null, walk);
+        // It is as large as the tree, and no longer needed.
+        contents[index] = null;
+        return root;
+      },
     };
   });
 }
 
-function rootOf({ errors: [error], contents }: Document.Parsed, walk: Walk): Node {
+function rootOf({ errors: [error] }: Document.Parsed, contents: Written | null, walk: Walk): Node {
   if (error === undefined) return nodeOf(contents, walk);
   const why = error.code === "RESOURCE_EXHAUSTION" ? "it is nested too deeply" : error.message.slice(0, 200);
   throw errorAt(walk.locationAt(error.pos[0]), `invalid YAML: ${why}`);
 }
 
 /** A value in a mapping gets the location of its key. */
-function nodeOf(yaml: ParsedNode | null, walk: Walk, at = walk.locationAt(yaml?.range[0] ?? 0)): Node {
-  if (yaml === null) return { ...NULL, at };
-  if (isAlias(yaml)) {
+function nodeOf(yaml: Written | null, walk: Walk, at = walk.locationAt(yaml?.offset ?? 0)): Node {
+  if (yaml === null) return { kind: "null", text: "", written: "", at };
+  if (yaml.kind === "alias") {
     const target = walk.anchors.get(yaml.source);
     if (target === undefined)
       throw errorAt(
@@ -91,33 +96,36 @@ function nodeOf(yaml: ParsedNode | null, walk: Walk, at = walk.locationAt(yaml?.
     return { ...target, at: { ...target.at, ...at } };
   }
   const { tag, anchor } = yaml;
-  const value: Value = isMap(yaml)
-    ? { kind: "mapping", entries: entriesOf(yaml, walk) }
-    : isSeq(yaml)
-      ? { kind: "list", items: yaml.items.map((item) => nodeOf(item, walk)) }
-      : scalarOf(yaml);
-  const node: Node = { ...value, at: tag === "!reset" || tag === "!override" ? { ...at, tag } : at };
+  const tagged = tag === "!reset" || tag === "!override" ? ({ ...at, tag } as const) : at;
+  const node: Node = !("items" in yaml)
+    ? scalarOf(yaml, tagged)
+    : yaml.kind === "list"
+      ? { kind: "list", items: yaml.items.map((item) => nodeOf(item, walk)), at: tagged }
+      : { kind: "mapping", entries: entriesOf(yaml.items, walk), at: tagged };
   if (anchor !== undefined) walk.anchors.set(anchor, node);
   return node;
 }
 
-function scalarOf({ source: written, tag, type }: YamlScalar.Parsed): Value {
-  const isTyped = tag === undefined || tag === "!override" ? type === "PLAIN" : /:(int|float|bool|null)$/.test(tag);
-  if (isTyped) return { ...plainScalar(written), written };
+function scalarOf({ source: written, tag, kind }: Extract<Written, { source: string }>, at: SourceLocation): Node {
+  const isTyped = tag === undefined || tag === "!override" ? kind === "plain" : /:(int|float|bool|null)$/.test(tag);
+  if (isTyped) {
+    const scalar = plainScalar(written);
+    return { kind: scalar.kind, text: scalar.text, written, at };
+  }
   const text = tag === "tag:yaml.org,2002:binary" ? Buffer.from(written, "base64").toString() : written;
-  return { kind: "string", text, written };
+  return { kind: "string", text, written, at };
 }
 
-function entriesOf(yaml: YAMLMap.Parsed, walk: Walk): ReadonlyMap<string, Node> {
+function entriesOf(items: readonly (Written | null)[], walk: Walk): ReadonlyMap<string, Node> {
   const entries = new Map<string, Node>();
-  for (const pair of yaml.items) {
-    const key = nodeOf(pair.key, walk);
+  for (let index = 0; index < items.length; index += 2) {
+    const key = nodeOf(items[index] ?? null, walk);
     if (key.kind !== "string")
       throw errorAt(key.at, `non-string key: put ${"written" in key ? key.written : "the value"} in quotes`);
     const earlier = entries.get(key.text);
     if (earlier !== undefined)
       throw errorAt(key.at, `mapping key "${key.text}" already defined at line ${earlier.at.line}`);
-    entries.set(key.text, nodeOf(pair.value, walk, key.at));
+    entries.set(key.text, nodeOf(items[index + 1] ?? null, walk, key.at));
   }
   const merged = entries.get("<<");
   if (merged === undefined) return entries;

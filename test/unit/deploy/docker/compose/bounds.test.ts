@@ -3,7 +3,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { countValues } from "../../../../../deploy/docker/compose/text/count.ts";
+import { Lexer } from "yaml";
+import { valueCounter } from "../../../../../deploy/docker/compose/text/count.ts";
+import { documentsOf } from "../../../../../deploy/docker/compose/text/tree.ts";
 import { type Texts, projectOf, shop, web } from "./support/project.ts";
 import { PLACE } from "./support/suite.ts";
 
@@ -73,15 +75,28 @@ test("accepts 500 services that share 100 variables and depend on each other", (
   assert.equal(spec.services.filter((each) => each.spec?.task?.container?.env.length === 100).length, 500);
 });
 
-test("counts values before parsing, but not the punctuation in scalars and comments", () => {
+test("counts values, but not the punctuation in scalars and comments", () => {
   for (const [text, values] of [
     ["a: 1\nb:\n  - c\n  - d: e\n", 5],
     ["a: [b, {c: d, e: f}]", 5],
     ["a: |\n  - b: [c, d]\n  - e\nf: '[g, h]' # i: [j]\nk: -l, m", 3],
     ['"a" "b" "c" ]', 3],
-  ] as const)
-    assert.equal(countValues(text, 100), values, text);
-  assert.equal(countValues("- a\n".repeat(1_000), 100), 101);
+  ] as const) {
+    let counted = 0;
+    const count = valueCounter(() => (counted += 1));
+    for (const lexeme of new Lexer().lex(text)) count(lexeme);
+    assert.equal(counted, values, text);
+  }
+});
+
+test("stops parsing at the first value over the limit", () => {
+  let counted = 0;
+  const onValue = (): void => {
+    counted += 1;
+    if (counted > 100) throw new Error("too many");
+  };
+  assert.throws(() => documentsOf({ file: "a", text: "- a\n".repeat(1_000) }, { valuesMax: 100, onValue }), /too many/);
+  assert.equal(counted, 101);
 });
 
 test("services that a profile disables do not count toward the limit of a stack", () => {
