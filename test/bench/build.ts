@@ -1,22 +1,29 @@
 // Compares POST /build with the classic builder of Debian's dockerd and with Debian's buildah, in interleaved rounds.
-// buildah reads a directory, so tsswarm's time in that comparison includes packing it with tar.
+// buildah reads a directory, so tsswarm's time in that comparison includes packing it with tar. Then compares
+// `tsswarm build` with buildx and the BuildKit in dockerd 28.5.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { demoImage } from "../../deploy/lab/demo-image.ts";
 import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { BIN_DIR } from "../../deploy/lab/process.ts";
 import { containersTool } from "../build/support/podman.ts";
+import { startDockerd } from "../docker/support/dockerd.ts";
 import { ApiClient } from "../support/servers/api-client.ts";
+import { cachePath } from "../support/setup-cache.ts";
 import type { Bench } from "./main.ts";
 import type { BenchRow } from "./support/row.ts";
 import { BenchLab } from "./support/bench-lab.ts";
 import { Docker } from "./support/docker.ts";
 import { inTurns } from "./support/interleave.ts";
+import { run } from "./support/run.ts";
 
+/** Setup downloads it if micromamba is installed. */
+const BUILDX = cachePath("buildx/bin/docker-buildx");
 const STEPS = 10;
 const FILES = 10_000;
 const FOLDERS = 100;
@@ -41,7 +48,11 @@ export const bench: Bench = (signal) =>
       const ours = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
       const rows = await Docker.with((docker) => steps(ours, docker, signal), signal, { runsContainers: true });
       const folder = mkdtempSync(join(tmpdir(), "tsswarm-bench-build-"));
-      return [...rows, await manyFiles(ours, folder).finally(() => rmSync(folder, { recursive: true }))];
+      try {
+        return [...rows, await manyFiles(ours, folder), ...(await besideBuildKit(lab, folder, signal))];
+      } finally {
+        rmSync(folder, { recursive: true });
+      }
     },
     signal,
   );
@@ -80,6 +91,43 @@ function manyFiles(ours: ApiClient, folder: string): Promise<BenchRow> {
     return timed(action);
   });
   return inTurns({ what: "COPY of 10,000 small files", peer_name: "buildah", runs: 5 }, rivals);
+}
+
+/** Both CLIs read the context from a directory. It reuses the one of `manyFiles`. */
+async function besideBuildKit(lab: BenchLab, folder: string, signal: AbortSignal): Promise<readonly BenchRow[]> {
+  if (!existsSync(BUILDX)) return [];
+  const [small, large] = [join(folder, "small"), join(folder, "context")];
+  mkdirSync(small);
+  for (const name of ["a", "b"]) writeFileSync(join(small, name), "");
+  const dockerd = await startDockerd();
+  const clients = [
+    [join(BIN_DIR, "tsswarm"), { TSSWARM_HOST: `unix://${labNodePaths(lab.lab.name, "m1").socket}` }],
+    [BUILDX, { DOCKER_HOST: `unix://${dockerd.socket}`, DOCKER_CONFIG: join(folder, "config") }],
+  ] as const;
+  const compare = (
+    what: string,
+    context: string,
+    dockerfile: (round: number) => string,
+    ...flags: string[]
+  ): Promise<BenchRow> =>
+    inTurns(
+      { what, peer_name: "BuildKit", runs: 5 },
+      clients.map(([program, env]) => (round) => {
+        writeFileSync(join(context, "Dockerfile"), dockerfile(round));
+        execFileSync("sync");
+        const words = [program, "build", "--progress=plain", "-t", "app", ...flags, context];
+        return run(words, { env: { ...process.env, ...env } }, signal);
+      }),
+    );
+  try {
+    return [
+      await compare("CLI: ten steps, all cached", small, () => FROM + MIXED.join("\n")),
+      await compare("CLI: ten RUN true", small, () => FROM + "RUN true\n".repeat(STEPS), "--no-cache"),
+      await compare("CLI: COPY of 10,000 small files", large, (round) => `FROM scratch\nCOPY . /cli${round}\n`),
+    ];
+  } finally {
+    await dockerd.stop();
+  }
 }
 
 /** Returns the number of steps that ran in containers. */
