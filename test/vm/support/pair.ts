@@ -27,15 +27,34 @@ export interface Pair {
   readonly both: <T>(work: (machine: Machine) => Promise<T>) => Promise<T[]>;
 }
 
+interface Machines {
+  readonly folder: string;
+  readonly net: Wire;
+  readonly machines: Machine[];
+}
+
+type Prepare = (machines: readonly Machine[], folder: string) => Promise<void>;
+
 /**
  * Call it at the top of a test file. The machines run Debian, without tsswarm. Their second disk has the packages, unless
  * `prepare` writes to their own disks before they boot, which takes seconds instead of minutes.
  */
-export async function bootMachines(
-  name: SystemName,
-  count: number,
-  prepare?: (machines: readonly Machine[], folder: string) => Promise<void>,
-): Promise<{ folder: string; net: Wire; machines: Machine[] }> {
+export function bootMachines(name: SystemName, count: number, prepare?: Prepare): Promise<Machines> {
+  return startMachines({ name, count, prepare }, (close) => {
+    after(close);
+    onInterrupt(close);
+  });
+}
+
+/** The same outside a test. `onOpen` gets the function that removes the machines, before any of them exists. */
+export async function startMachines(
+  {
+    name,
+    count,
+    prepare,
+  }: { readonly name: SystemName; readonly count: number; readonly prepare: Prepare | undefined },
+  onOpen: (close: () => Promise<void>) => void,
+): Promise<Machines> {
   for (const stale of staleEntries(tmpdir())) rmSync(join(tmpdir(), stale), { recursive: true, force: true });
   const folder = join(tmpdir(), RUN_NAME);
   mkdirSync(folder, { mode: 0o700 });
@@ -44,8 +63,7 @@ export async function bootMachines(
     for (const each of opened.splice(0).reverse()) await each.close();
     rmSync(folder, { recursive: true, force: true });
   };
-  after(close);
-  onInterrupt(close);
+  onOpen(close);
 
   const system = await systemDisk(name);
   const program = prepare === undefined ? await programDisk(folder, RECIPES[name]) : undefined;
