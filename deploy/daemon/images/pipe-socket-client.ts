@@ -1,13 +1,13 @@
 // The caller's side of a volume pipe whose bulk data arrives on a plain TLS connection (pipe-socket-server.ts). Anyone
 // on the path can end that connection, so only the call says whether its data is complete.
 
-import { connect } from "node:tls";
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { causedBy, unavailable } from "../../../proto/base/errors.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { type TlsIdentity, peerConnection } from "../../../proto/rpc/tls.ts";
 import { PIPE_SOCKET, type PipeFrame, type VolumePipeService } from "../../../proto/rpc/volume-pipe.ts";
+import { connectForBulk } from "./bulk-reader.ts";
 
 export interface PipePeer {
   readonly nodeId: string;
@@ -45,7 +45,7 @@ async function* readSocket(
   servername: string,
   outcome: Promise<IteratorResult<PipeFrame>>,
 ): AsyncGenerator<PipeFrame, void, undefined> {
-  const socket = connect({ ...to, ...peerConnection(identity, nodeId), servername });
+  const { chunks, socket } = connectForBulk({ ...to, ...peerConnection(identity, nodeId), servername }, clock);
   socket.setKeepAlive(true, PIPE_SOCKET.keepAliveMs);
   // The peer responds only after the connection has closed, unless the call fails.
   let hasOutcome = false as boolean;
@@ -56,14 +56,16 @@ async function* readSocket(
   outcome.then(close, close);
   let receivedBytes = 0;
   try {
-    for await (const chunk of socket as AsyncIterable<Buffer>) {
+    for await (const chunk of chunks) {
       receivedBytes += chunk.length;
       yield { chunks: [chunk] };
     }
-  } catch (error) {
-    // Otherwise the call has the cause, which may be the peer's own failure.
-    if (receivedBytes === 0 && !hasOutcome) throw causedBy(error, "Unavailable", "cannot open the data connection");
+  } finally {
+    socket.destroy();
   }
+  // Otherwise the call has the cause, which may be the peer's own failure.
+  if (socket.errored !== null && receivedBytes === 0 && !hasOutcome)
+    throw causedBy(socket.errored, "Unavailable", "cannot open the data connection");
   const deadline = { clock, ms: PIPE_SOCKET.waitMs, what: "confirming the transfer" };
   const last = await withDeadline(deadline, (signal) => abortable(outcome, signal));
   if (last.done === true || last.value.socketBytes !== receivedBytes) throw unavailable(PIPE_SOCKET.closed);
