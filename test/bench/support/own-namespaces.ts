@@ -10,8 +10,12 @@ import { interruptible } from "./interrupt.ts";
 import type { BenchRow } from "./row.ts";
 
 /** `program` is a file in this directory. */
-export async function inOwnNamespaces(program: string, signal: AbortSignal): Promise<readonly BenchRow[]> {
-  const child = spawn("unshare", ["-n", "-m", process.execPath, join(import.meta.dirname, program)], {
+export async function inOwnNamespaces(
+  program: string,
+  signal: AbortSignal,
+  args: readonly string[] = [],
+): Promise<readonly BenchRow[]> {
+  const child = spawn("unshare", ["-n", "-m", process.execPath, join(import.meta.dirname, program), ...args], {
     stdio: ["ignore", "pipe", "inherit"],
     // Keeps Ctrl-C from the processes that the program needs for its cleanup.
     detached: true,
