@@ -8,9 +8,9 @@ import { nodeNameOf } from "../../proto/model/node.ts";
 import type { GroupLog } from "../membership/group-log.ts";
 import type { LeaderServices } from "./services.ts";
 import { noLeaderError } from "../rpc/no-leader.ts";
-import { hasQuorum } from "../replication/membership-view.ts";
+import { confirmsLeader, hasQuorum } from "../replication/membership-view.ts";
 import type { Member } from "../replication/membership.ts";
-import { leaderTimeoutFactor } from "../replication/ticker.ts";
+import { ELECTION_MS, leaderTimeoutFactor } from "../replication/ticker.ts";
 import type { Store } from "../store/store.ts";
 
 export type LeaderLocation =
@@ -115,6 +115,12 @@ export class LeaderLocator {
       child.release();
     };
     return { ...child, release, [Symbol.dispose]: release };
+  }
+
+  /** Waits briefly if the leader has disconnected from this manager, because an election is about to start. */
+  async whileUnreachable(signal: AbortSignal): Promise<void> {
+    if (this.where().kind !== "there" || this.isLearner) return;
+    if (!confirmsLeader(this.#options.log.members())) await this.change(2 * ELECTION_MS, signal);
   }
 
   /** Resolves at the next leadership change or after `ms`. Rejects with the signal's reason. */

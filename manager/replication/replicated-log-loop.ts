@@ -279,8 +279,9 @@ export class ReplicatedLogLoop {
 
   #tick(lateMs: number): void {
     const { leader, role } = this.node.basicStatus();
-    // Heartbeats and the election itself keep their pace.
-    const factor = role === "follower" && leader !== NONE ? (this.#options.timeoutFactor?.() ?? 1) : 1;
+    // Only a leader that may have stalled gets more time. One whose process has exited closes its connection.
+    const mayBeStalled = role === "follower" && leader !== NONE && this.#transport.lastContactMs(leader) !== undefined;
+    const factor = mayBeStalled ? (this.#options.timeoutFactor?.() ?? 1) : 1;
     this.#ticks += 1;
     if (!this.#wasNotifiedOfRemoval && this.#ticks % factor === 0) this.node.tick();
     this.#append.flush();

@@ -28,6 +28,7 @@ export function dispatcherHandlers({ leadership, managers }: AgentHandlersOption
   return {
     async *session(request, context) {
       rejectForwarded(context);
+      await leadership.whileUnreachable(context.signal);
       const found = await leadership.leaderWait().find(context.signal);
       if (found.kind === "here") yield* found.leading.dispatcher.handlers.session(request, context);
       else yield SessionMessage.create({ managers: managers(), leaderAddr: found.member.addr });

@@ -32,6 +32,7 @@ export class MemoryNetwork {
   readonly #options: MemoryNetworkOptions;
   readonly #ends = new Map<RaftId, End>();
   readonly #cut = new Set<string>();
+  readonly #stalled = new Set<RaftId>();
   snapshots = 0;
 
   constructor(options: MemoryNetworkOptions) {
@@ -53,6 +54,11 @@ export class MemoryNetwork {
 
   heal(): void {
     this.#cut.clear();
+  }
+
+  /** The member no longer sends or receives, but its connections stay open. */
+  stall(id: RaftId): void {
+    this.#stalled.add(id);
   }
 
   leave(id: RaftId): void {
@@ -97,6 +103,7 @@ export class MemoryNetwork {
       const to = this.#ends.get(message.to);
       const back = this.#ends.get(from.raftId);
       if (to === undefined || this.#cut.has(`${from.raftId} ${message.to}`)) return;
+      if (this.#stalled.has(from.raftId) || this.#stalled.has(message.to)) return;
       if (to.receiver.isRemoved(from.raftId)) {
         if (!this.#cut.has(`${message.to} ${from.raftId}`)) back?.receiver.removed();
         return;

@@ -276,6 +276,24 @@ test("a follower's agents learn where the leader is", async () => {
   await group.close();
 });
 
+test("a follower does not send agents to a leader that has just exited", async () => {
+  const group = await ManagerGroup.of(3, { seed: 12 });
+  group.kill(group.machine("m1"));
+  const request = { description: NodeDescription.create({ hostname: "m3" }), sessionId: "" };
+  const stop = new AbortController();
+  const context = { ...group.asNode(group.machine("m3")), signal: stop.signal };
+  const answers = ["m2", "m3"].map(async (name) => {
+    const session = group.dispatcher(group.machine(name)).session(request, context);
+    for await (const { leaderAddr } of session) return leaderAddr || group.machine(name).addr;
+    return assert.fail("the session ended");
+  });
+  const [first, second] = await group.settle(Promise.all(answers));
+  assert.equal(first, second);
+  assert.notEqual(first, group.machine("m1").addr);
+  stop.abort();
+  await group.close();
+});
+
 test("a watch ends when its manager loses leadership, and restarts on the next leader", async () => {
   const group = await ManagerGroup.of(3, { seed: 13 });
   const control = group.managerOf("m2").control;

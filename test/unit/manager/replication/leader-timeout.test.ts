@@ -14,16 +14,26 @@ for (const [nodes, minMs, maxMs] of [
 ] as const)
   test(`with ${nodes} nodes, a silent leader is replaced after ${minMs} to ${maxMs} ms`, async () => {
     const group = await LogGroup.of(3, { seed: 1, timeoutFactor: leaderTimeoutFactor(nodes) });
-    const { raftId } = group.kill(group.lead().self.raftId).self;
+    const { followers } = group;
+    const { raftId } = group.lead().self;
+    group.network.stall(raftId);
     await group.clock.advance(minMs);
     assert.deepEqual(
-      group.followers.map(({ log }) => log.status().leader?.raftId),
+      followers.map(({ log }) => log.status().leader?.raftId),
       [raftId, raftId],
     );
-    await group.until("another member leads", () => group.leader !== undefined, maxMs - minMs);
+    await group.until("another member leads", () => followers.some((each) => each === group.leader), maxMs - minMs);
     assert.equal(await group.write(group.lead()), "committed");
     await group.close();
   });
+
+test("a leader that closed its connections is replaced as quickly as in a small cluster", async () => {
+  const group = await LogGroup.of(3, { seed: 1, timeoutFactor: leaderTimeoutFactor(1_000) });
+  group.kill(group.lead().self.raftId);
+  await group.until("another member leads", () => group.leader !== undefined, 3_000);
+  assert.equal(await group.write(group.lead()), "committed");
+  await group.close();
+});
 
 test("a busy leader of a large cluster does not transfer its load to the next manager", () => {
   const verdict = (loopDelayMs: number, timeoutFactor: number): string | undefined => {
