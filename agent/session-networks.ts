@@ -11,6 +11,7 @@ import type { AcknowledgeTableRequest, NetworkTableMessage, NetworksService } fr
 import type { RoutersService } from "../proto/gen/routes.ts";
 import type { AttachmentClient } from "../proto/model/network/attachment-client.ts";
 import { DRAIN_TIMEOUT_MS_MAX } from "../proto/model/routes/drain.ts";
+import { HeldTable } from "./held-table.ts";
 import type { RouterLink } from "./router-link.ts";
 import type { KnownNetworks } from "./task-report.ts";
 
@@ -98,8 +99,9 @@ export async function followNetworks(
   });
   const group = new Group(signal);
   group.spawn(async (stop) => {
-    for await (const message of client.table({ sessionId }, { signal: stop })) {
-      const applied = await follower.take(message, stop);
+    const held = new HeldTable(follower.table);
+    for await (const message of client.table({ sessionId, held: held.digests }, { signal: stop })) {
+      const applied = await follower.take(held.fillIn(message), stop);
       if (applied === undefined) continue;
       sequence = applied;
       due.raise();

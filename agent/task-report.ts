@@ -2,7 +2,7 @@
 // each depends on. Any of them may be missing from the backup.
 
 import type { TaskReport } from "../proto/gen/dispatcher.ts";
-import type { NetworkEntry, NodeEntry, ServiceEntry } from "../proto/gen/networks.ts";
+import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../proto/gen/networks.ts";
 import { Task } from "../proto/gen/objects.ts";
 import type { NormalizedTask } from "../proto/model/objects.ts";
 import { writesLocalVolume } from "../proto/model/restore.ts";
@@ -15,6 +15,7 @@ export interface KnownNetworks {
   readonly networks: ReadonlyMap<string, NetworkEntry>;
   readonly nodes: ReadonlyMap<string, NodeEntry>;
   readonly services: ReadonlyMap<string, ServiceEntry>;
+  readonly endpoints: ReadonlyMap<string, EndpointEntry>;
 }
 
 /** Yields at least one page. */

@@ -7,7 +7,9 @@ interface Cache<Key, Value> {
 
 /** An undefined result is computed again the next time. */
 export function cached<Key, Value>(cache: Cache<Key, Value>, key: Key, compute: (key: Key) => Value): Value {
-  const value = cache.get(key) ?? compute(key);
+  const known = cache.get(key);
+  if (known !== undefined) return known;
+  const value = compute(key);
   cache.set(key, value);
   return value;
 }

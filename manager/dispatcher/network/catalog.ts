@@ -159,14 +159,14 @@ export class NetworkCatalog {
     return this.#tunnels.get(nodeId);
   }
 
-  /** Returns the keys of all entries that the node needs. */
+  /** Returns the keys of all entries that the node needs, some more than once. */
   keysFor(nodeId: string): readonly EntryKey[] {
-    const keys = new Set(this.#nodeKeys);
-    for (const serviceId of this.#published) keys.add(`service/${serviceId}`);
-    for (const id of this.#ingress) for (const key of this.#keysOf(id)) keys.add(key);
+    const keys = [...this.#nodeKeys];
+    for (const serviceId of this.#published) keys.push(`service/${serviceId}`);
+    for (const id of this.#ingress) for (const key of this.#keysOf(id)) keys.push(key);
     for (const [id, { nodes }] of this.#members)
-      if (nodes.has(nodeId)) for (const key of this.#keysOf(id)) keys.add(key);
-    return [...keys];
+      if (nodes.has(nodeId) && !this.#ingress.has(id)) for (const key of this.#keysOf(id)) keys.push(key);
+    return keys;
   }
 
   /** Returns the entry, or undefined if the node does not need it. Returns the same object until the entry changes. */

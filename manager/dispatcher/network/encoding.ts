@@ -7,8 +7,10 @@ import {
   NetworkTableMessage,
   NetworksService,
 } from "../../../proto/gen/networks.ts";
+import { encoded } from "../../../proto/model/encoded.ts";
 import type { Entry } from "./catalog.ts";
 
+const EMPTY = NetworkTableMessage.create();
 const updates = new WeakMap<Entry, Uint8Array>();
 
 /** Returns the entry's update as one field of a table message. */
@@ -23,7 +25,7 @@ export const CachingNetworksService: NetworksService = {
     ...NetworksService.table,
     responseSerialize: (message) =>
       Buffer.concat([
-        NetworkTableMessage.encode({ ...message, changes: [] }).finish(),
+        encoded(NetworkTableMessage, { ...message, changes: [] }),
         ...message.changes.map(({ action, item }) =>
           action === NetworkTableChange_Action.UPDATE && item !== undefined
             ? encodedUpdate(item)
@@ -34,11 +36,5 @@ export const CachingNetworksService: NetworksService = {
 };
 
 function encodeChange(change: NetworkTableChange): Uint8Array {
-  return NetworkTableMessage.encode({
-    complete: false,
-    appliesTo: 0,
-    resultsIn: 0,
-    more: false,
-    changes: [change],
-  }).finish();
+  return encoded(NetworkTableMessage, { ...EMPTY, changes: [change] });
 }

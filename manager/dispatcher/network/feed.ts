@@ -114,9 +114,17 @@ export class NetworkFeed {
   }
 
   /** Streams one node's table until the signal aborts. A new stream for the same node replaces the old one. */
-  async *table(nodeId: string, signal: AbortSignal): AsyncGenerator<NetworkTableMessage, void, undefined> {
+  async *table(
+    nodeId: string,
+    signal: AbortSignal,
+    heldDigests: readonly number[] = [],
+  ): AsyncGenerator<NetworkTableMessage, void, undefined> {
     const previous = this.#subscribers.get(nodeId)?.subscription;
-    const subscription = new NetworkSubscription(nodeId, this.#routing, { common: this.#common, previous });
+    const subscription = new NetworkSubscription(nodeId, this.#routing, {
+      common: this.#common,
+      previous,
+      heldDigests,
+    });
     const subscriber: Subscriber = {
       subscription,
       changed: new Notifier(),

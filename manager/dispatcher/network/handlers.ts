@@ -22,12 +22,12 @@ interface NetworkHandlerDeps {
 
 export function networkHandlers({ feed, restoreReports, sessions, store }: NetworkHandlerDeps): NetworkHandlers {
   return {
-    async *table({ sessionId }, { caller, signal }) {
+    async *table({ held, sessionId }, { caller, signal }) {
       const session = sessions.current(caller, sessionId);
       const stream = session.open("networks", signal);
       try {
         await restoreReports.untilTable(session.nodeId, stream.signal);
-        yield* feed().table(session.nodeId, stream.signal);
+        yield* feed().table(session.nodeId, stream.signal, held?.words);
       } finally {
         stream.release();
       }

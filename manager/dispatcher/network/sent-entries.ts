@@ -8,10 +8,9 @@ export class SentEntries {
   /** Undefined for a common entry that the node lacks. */
   readonly #differences = new Map<EntryKey, Entry | undefined>();
 
-  /** Starts empty. Call `retain` before each change to `common`. */
+  /** Starts equal to `common`. Call `retain` before each change to `common`. */
   constructor(common: ReadonlyMap<EntryKey, Entry>) {
     this.#common = common;
-    for (const key of common.keys()) this.#differences.set(key, undefined);
   }
 
   get(key: EntryKey): Entry | undefined {

@@ -2,12 +2,14 @@
 // its kernel. Pure.
 
 import {
+  type HeldBuckets,
   NetworkTableChange,
   NetworkTableChange_Action,
   type NetworkTableMessage,
 } from "../../../proto/gen/networks.ts";
 import { type Entry, type EntryKey, type NetworkCatalog, parseEntryKey } from "./catalog.ts";
 import { encodedUpdate } from "./encoding.ts";
+import { resumeTable } from "./resume.ts";
 import { SentEntries } from "./sent-entries.ts";
 
 /** Limits per message. */
@@ -21,6 +23,8 @@ export interface SubscriptionOptions {
   readonly common?: ReadonlyMap<EntryKey, Entry>;
   /** The node's last subscription, whose routes stay in its kernel until it applies the initial table. */
   readonly previous?: NetworkSubscription | undefined;
+  /** Of the table that the node holds. */
+  readonly heldDigests?: readonly number[];
 }
 
 export class NetworkSubscription {
@@ -38,12 +42,19 @@ export class NetworkSubscription {
   #topologySequence = 1;
   /** True until the initial table has been sent in full. */
   #first = true;
+  readonly #held: HeldBuckets | undefined;
 
-  constructor(nodeId: string, catalog: EntrySource, { common = new Map(), previous }: SubscriptionOptions = {}) {
+  constructor(nodeId: string, catalog: EntrySource, options: SubscriptionOptions = {}) {
+    const { common = new Map<EntryKey, Entry>(), heldDigests = [], previous } = options;
     this.#sent = new SentEntries(common);
     this.#nodeId = nodeId;
     this.#catalog = catalog;
-    this.#dirty = new Set(catalog.keysFor(nodeId));
+    const keys = catalog.keysFor(nodeId);
+    const resumed = resumeTable({ common, keys, entryOf: (key) => catalog.entryFor(nodeId, key) }, heldDigests);
+    this.#held = resumed && { indexes: resumed.heldBuckets };
+    this.#dirty = new Set(resumed?.missing ?? keys);
+    for (const [key, entry] of resumed?.own ?? []) this.#sent.set(key, entry);
+    for (const key of resumed?.missing ?? common.keys()) this.#sent.set(key, undefined);
     if (previous === undefined) return;
     const served = previous.#sent
       .keys()
@@ -100,7 +111,14 @@ export class NetworkSubscription {
     this.#first = more;
     const appliesTo = this.#sequence;
     this.#sequence += 1;
-    return { complete, appliesTo, resultsIn: this.#sequence, changes, more };
+    return {
+      complete,
+      appliesTo,
+      resultsIn: this.#sequence,
+      changes,
+      more,
+      ...(complete && this.#held && { held: this.#held }),
+    };
   }
 
   acknowledge(sequence: number): void {

@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fc } from "../../../support/fast-check.ts";
+import { HeldTable } from "../../../../agent/held-table.ts";
 import { NetworkTableCopy } from "../../../../agent/network/table/table.ts";
 import { NetworkCatalog } from "../../../../manager/dispatcher/network/catalog.ts";
 import { CachingNetworksService } from "../../../../manager/dispatcher/network/encoding.ts";
@@ -163,6 +164,82 @@ test("nodes that share the feed's entries get their own tables, however late the
     stop.abort();
   });
   await fc.assert(property, { numRuns: 50 });
+});
+
+/** Reads the first table of a new stream, as a node that holds `table`. Returns the number of entries that were sent. */
+async function resume(feed: NetworkFeed, id: string, table: NetworkTableCopy): Promise<number> {
+  const held = new HeldTable(table);
+  const stream = feed.table(id, new AbortController().signal, held.digests.words);
+  const { value } = await stream.next();
+  await stream.return();
+  assert.ok(value !== undefined);
+  table.take(held.fillIn(NetworkTableMessage.decode(CachingNetworksService.table.responseSerialize(value))));
+  return value.changes.length;
+}
+
+test("a node that resumes gets the same table as a new one, from its leader or the next", async (t) => {
+  const turn = fc.tuple(fc.array(steps, { maxLength: 6 }), nodeId, fc.boolean());
+  let partial = 0;
+  const property = fc.asyncProperty(fc.array(turn, { maxLength: 12, size: "max" }), async (run) => {
+    const { clock, store } = await prepared();
+    for (let index = 0; index < 60; index += 1) await addNode(store, `idle-${index}`);
+    const lead = () => new NetworkFeed({ store, clock, logger: silentLogger, signal: t.signal });
+    let feed = lead();
+    store.subscribe((commit) => feed.observe(commit));
+    const tables = new Map(NODES.map((id) => [id, new NetworkTableCopy()]));
+    for (const [batch, id, isElection] of run) {
+      for (const task of ["t1", "t2", "t3", "t4", "t5"])
+        if (store.view().tasks.get(task) === undefined)
+          await addTask(store, task, { state: TaskState.NEW, nodeId: "" });
+      await store.update((tx) => batch.forEach((step) => step(tx)));
+      if (isElection) feed = lead();
+      const table = tables.get(id) ?? assert.fail();
+      const sent = await resume(feed, id, table);
+      if (sent > 0 && sent < table.nodes.size) partial += 1;
+      const fresh = new NetworkTableCopy();
+      follow(new NetworkSubscription(id, new NetworkCatalog(() => store.view())), fresh);
+      assert.deepEqual(rowsOf(table), rowsOf(fresh));
+      assert.equal(await resume(lead(), id, table), 0, "an unchanged table is not sent again");
+    }
+  });
+  await fc.assert(property, { numRuns: 25 });
+  assert.ok(partial > 10, `${partial} tables were sent in part`);
+});
+
+test("an entry that a node kept is withdrawn and removed like one that was sent", async (t) => {
+  const { clock, store } = await prepared();
+  await addTask(store, "t1", { networks: [{ networkId: "front", addresses: ["10.0.0.1/24"] }] });
+  const lead = () => new NetworkFeed({ store, clock, logger: silentLogger, signal: t.signal });
+  const table = new NetworkTableCopy();
+  await resume(lead(), "n1", table);
+  const feed = lead();
+  store.subscribe((commit) => feed.observe(commit));
+  const held = new HeldTable(table);
+  const stream = feed.table("n1", t.signal, held.digests.words);
+  const read = async () => table.take(held.fillIn((await stream.next()).value ?? assert.fail()));
+  await read();
+  feed.acknowledge("n1", table.sequence);
+  let late: readonly string[] | undefined;
+  void feed.withdraw("t1", t.signal).then((ids) => (late = ids));
+  await read();
+  assert.equal(table.endpoints.get("t1")?.serving, false);
+  await settled();
+  assert.equal(late, undefined, "the task may not stop before the node has acknowledged");
+  feed.acknowledge("n1", table.sequence);
+  await settled();
+  assert.deepEqual(late, []);
+  await store.update((tx) => tx.tasks.remove("t1"));
+  await read();
+  assert.deepEqual([table.endpoints.size, [...table.networks.keys()]], [0, ["ingress"]]);
+});
+
+test("digests of an impossible length get the whole table", async (t) => {
+  const { clock, store } = await prepared();
+  const feed = new NetworkFeed({ store, clock, logger: silentLogger, signal: t.signal });
+  for (const length of [3, 1_000_000]) {
+    const { value } = await feed.table("n1", t.signal, Array(length).fill(0)).next();
+    assert.deepEqual([value?.held, value?.changes.length], [undefined, NODES.length + 1]);
+  }
 });
 
 test("a node receives its tasks' networks, all nodes and the ingress network", async () => {
