@@ -60,6 +60,8 @@ export interface ManagerLink {
   readonly routers?: Client<typeof RoutersService>;
   /** If absent, the agent does not report its images. */
   readonly images?: Client<typeof ImageSourcesService>;
+  /** Whether the manager has completed the TLS handshake. */
+  isConnected?(): boolean;
   close(): void;
 }
 
@@ -362,6 +364,11 @@ export class Agent {
             client: link.client,
             sessionId,
             registerTimeoutMs: sessionId === "" ? registerTimeoutMs : REPLY_TIMEOUT_MS,
+            // A manager that has accepted the connection is alive, and has probably queued this node.
+            registerExtensionMs: () =>
+              sessionId === "" && link.isConnected?.() === true
+                ? this.#retries.registerTimeoutMs({ isRedirected: true }) - registerTimeoutMs
+                : 0,
             describe: async () => ({ ...(await executor.describe()), rejoinHash: this.#options.rejoinHash }),
             isDiskNearlyFull: executor.isDiskNearlyFull,
             memoryUsedPercent: this.#options.memoryUsedPercent,

@@ -4,7 +4,7 @@
 
 import { abortable, aborted, withDeadline } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
-import { SwarmError, unavailable } from "../proto/base/errors.ts";
+import { SwarmError, isSwarmError, unavailable } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import {
@@ -49,6 +49,8 @@ export interface SessionOptions {
   /** The session to resume, or empty for a new one. */
   readonly sessionId: string;
   readonly registerTimeoutMs: number;
+  /** Returns how much longer to wait for the registration after that timeout. */
+  readonly registerExtensionMs?: (() => number) | undefined;
   readonly describe: () => Promise<NodeDescription>;
   /** Cheap enough to poll often. If absent, disk pressure is noticed with the rest of the description. */
   readonly isDiskNearlyFull?: (() => Promise<boolean>) | undefined;
@@ -133,10 +135,7 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     const description = await describe(options);
     const request = { description, sessionId: options.sessionId, reportsTasks: true };
     const messages = options.client.session(request, { signal: group.signal })[Symbol.asyncIterator]();
-    const first = await withDeadline(
-      { clock: options.clock, ms: options.registerTimeoutMs, what: "registering with the manager", parent: signal },
-      (deadline) => abortable(messages.next(), deadline),
-    );
+    const first = await untilRegistered(options, messages.next(), signal);
     if (first.done === true) throw streamEnded("session");
     const { leaderAddr, managers, sessionId, wantsTasks } = first.value;
     if (leaderAddr !== "") {
@@ -144,7 +143,6 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
       return { kind: "redirect", leaderAddr, managers };
     }
     await options.onMessage(first.value);
-    options.reporter.repeatAll();
     group.spawn(() => follow(options, messages, description));
     group.spawn((stop) => sendHeartbeats(options, sessionId, stop));
     group.spawn((stop) => takeAssignments(options, sessionId, stop));
@@ -176,6 +174,20 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
   } finally {
     group.stop();
     await group.join();
+  }
+}
+
+async function untilRegistered<T>(options: SessionOptions, reply: Promise<T>, parent: AbortSignal): Promise<T> {
+  const waitAtMost = (ms: number): Promise<T> =>
+    withDeadline({ clock: options.clock, ms, what: "registering with the manager", parent }, (deadline) =>
+      abortable(reply, deadline),
+    );
+  try {
+    return await waitAtMost(options.registerTimeoutMs);
+  } catch (error) {
+    const extensionMs = isSwarmError(error, "DeadlineExceeded") ? (options.registerExtensionMs?.() ?? 0) : 0;
+    if (extensionMs <= 0) throw error;
+    return waitAtMost(extensionMs);
   }
 }
 
@@ -224,6 +236,7 @@ async function takeAssignments(options: SessionOptions, sessionId: string, signa
     options.volumeJobs?.take(message);
     options.logins?.take(logins);
     if (redis !== "unchanged") options.onRedis?.(redis);
+    if (tasks.complete) options.reporter.repeatMissing(tasks.updated);
     await options.worker.assign(tasks);
     sequence = message.resultsIn;
   }

@@ -4,9 +4,11 @@
 
 import { AssertionError } from "../proto/base/assert.ts";
 import type { Clock } from "../proto/base/clock.ts";
+import { equalValues } from "../proto/base/equal.ts";
 import { Notifier } from "../proto/base/notifier.ts";
 import { TaskStatusUpdate } from "../proto/gen/dispatcher.ts";
-import type { TaskStatus } from "../proto/gen/objects.ts";
+import type { Task, TaskStatus } from "../proto/gen/objects.ts";
+import { encoded } from "../proto/model/encoded.ts";
 import { TaskState } from "../proto/model/task/state.ts";
 
 /** The minimum time between batches, and how long a state before RUNNING is delayed. */
@@ -52,9 +54,11 @@ export class StatusReporter {
     this.#pending.delete(taskId);
   }
 
-  /** Resends every status. Called at the start of each session. */
-  repeatAll(): void {
-    for (const id of this.#statuses.keys()) this.#pending.add(id);
+  /** Resends the statuses that a new session's leader lacks, as after a restore. `stored` has all of this node's tasks. */
+  repeatMissing(stored: readonly Pick<Task, "id" | "status">[]): void {
+    const statuses = new Map(stored.map(({ id, status }) => [id, status]));
+    for (const [id, status] of this.#statuses) if (!equalValues(status, statuses.get(id))) this.#pending.add(id);
+    if (this.#pending.size === 0) return;
     this.#due = true;
     this.#wake.raise();
   }
@@ -110,7 +114,7 @@ export class StatusReporter {
     let bytes = 0;
     for (const taskId of this.#pending) {
       const update = { taskId, status: this.#statuses.get(taskId) };
-      bytes += TaskStatusUpdate.encode(update).finish().length;
+      bytes += encoded(TaskStatusUpdate, update).length;
       if (batch.length > 0 && (batch.length >= BATCH_ITEMS_MAX || bytes > BATCH_BYTES_MAX)) break;
       batch.push(update);
       this.#pending.delete(taskId);

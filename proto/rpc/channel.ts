@@ -1,6 +1,6 @@
 // A gRPC channel to one daemon. It connects on first use and reconnects automatically.
 
-import { type ChannelCredentials, type ChannelOptions, Client, credentials } from "@grpc/grpc-js";
+import { type ChannelCredentials, type ChannelOptions, Client, connectivityState, credentials } from "@grpc/grpc-js";
 import { MESSAGE_BYTES_MAX } from "./limits.ts";
 
 const OPTIONS: ChannelOptions = {
@@ -40,6 +40,10 @@ export function tlsChannel(
   security: { readonly credentials: ChannelCredentials; readonly options: ChannelOptions },
 ): RpcChannel {
   return open(addr, security.credentials, { ...KEEPALIVE, ...security.options }, addr);
+}
+
+export function isConnected({ client }: RpcChannel): boolean {
+  return client.getChannel().getConnectivityState(false) === connectivityState.READY;
 }
 
 function open(

@@ -22,7 +22,7 @@ import { DispatcherService } from "../../../proto/gen/dispatcher.ts";
 import type { PackageInfo } from "../../../proto/gen/maintenance.ts";
 import { NetworksService } from "../../../proto/gen/networks.ts";
 import { RoutersService } from "../../../proto/gen/routes.ts";
-import type { RpcChannel } from "../../../proto/rpc/channel.ts";
+import { type RpcChannel, isConnected } from "../../../proto/rpc/channel.ts";
 import { createClient } from "../../../proto/rpc/client.ts";
 import { splitHostPort } from "../addresses/addresses.ts";
 import type { DaemonContext } from "../components.ts";
@@ -99,6 +99,7 @@ export class NodeAgent {
           networks: createClient(NetworksService, channel),
           routers: createClient(RoutersService, channel),
           images: createClient(ImageSourcesService, channel),
+          isConnected: () => isConnected(channel),
           close: () => channel.close(),
         };
       },

@@ -123,18 +123,21 @@ test("the next session resends a failed batch, unless a newer status replaced it
   await second.stop();
 });
 
-test("reports every task after connecting to a manager again", async () => {
+test("after connecting again, reports the statuses that the manager lacks", async () => {
   const clock = new ManualClock();
   const reporter = new StatusReporter({ clock });
-  reporter.report("a", running);
+  for (const id of ["stored", "outdated", "unknown"]) reporter.report(id, running);
   const first = begin(reporter);
   await settled();
   await first.stop();
   assert.equal(reporter.pending, 0);
-  reporter.repeatAll();
+  reporter.repeatMissing([
+    { id: "stored", status: TaskStatus.decode(TaskStatus.encode(running).finish()) },
+    { id: "outdated", status: ready },
+  ]);
   const second = begin(reporter);
   await settled();
-  assert.deepEqual(second.batches, [[{ taskId: "a", status: running }]]);
+  assert.deepEqual(second.batches, [["outdated", "unknown"].map((taskId) => ({ taskId, status: running }))]);
   await second.stop();
 });
 

@@ -5,10 +5,13 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Agent } from "../../../agent/agent.ts";
+import { Agent, type AgentOptions } from "../../../agent/agent.ts";
+import { NetworkTableCopy } from "../../../agent/network/table/table.ts";
+import { aborted } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
+import { NodeEntry } from "../../../proto/gen/networks.ts";
 import { Node, NodeDescription } from "../../../proto/gen/objects.ts";
 import type { StreamOpen } from "../../../proto/gen/streams.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
@@ -33,6 +36,7 @@ interface World {
 async function withAgent(
   body: (world: World) => Promise<void>,
   addresses: readonly string[] = ["m1:2377"],
+  options: Partial<AgentOptions> = {},
 ): Promise<void> {
   const dir = await mkdtemp(join(tmpdir(), "tsswarm-agent-"));
   const managers = Object.fromEntries(addresses.map((address) => [address, new FakeManager()]));
@@ -53,6 +57,7 @@ async function withAgent(
     clock,
     random: seededRandom(7),
     logger: silentLogger,
+    ...options,
   });
   const abort = new AbortController();
   const run = agent.run(abort.signal);
@@ -123,6 +128,7 @@ test("tasks keep running while the manager is down, and it gets all updates when
     manager.batches.length = 0;
     await clock.advance(8_000);
     await spinUntil(() => agent.connection.kind === "connected");
+    manager.assignAll(makeTask("t1"), makeTask("t2"));
     await clock.advance(200);
     assert.equal(stateOf(manager, "t1"), TaskState.FAILED);
     assert.equal(stateOf(manager, "t2"), TaskState.RUNNING);
@@ -208,6 +214,33 @@ test("an agent backs off when managers redirect it to each other", async () => {
     ["m1:2377", "m2:2377"],
   );
 });
+
+for (const [isConnected, seconds] of [
+  [false, 5],
+  [true, 62],
+] as const)
+  test(`one of 1,000 nodes waits ${seconds} s for a manager that has ${isConnected ? "" : "not "}accepted its connection`, async () => {
+    const table = new NetworkTableCopy();
+    table.nodes = new Map(Array.from({ length: 1_000 }, (_, index) => [`n${index}`, NodeEntry.create()]));
+    const calls: AbortSignal[] = [];
+    const session: FakeManager["client"]["session"] = async function* (_request, { signal }) {
+      calls.push(signal);
+      yield* await aborted(signal).then(() => []);
+    };
+    const link = { client: { ...new FakeManager().client, session }, isConnected: () => isConnected, close: () => {} };
+    const networks = { table, take: () => Promise.resolve(undefined), connect: () => undefined };
+    await withAgent(
+      async ({ clock }) => {
+        await spinUntil(() => calls.length === 1);
+        await clock.advance(seconds * 1_000 - 1);
+        assert.equal(calls[0]?.aborted, false);
+        await clock.advance(1);
+        await spinUntil(() => calls[0]?.aborted === true);
+      },
+      ["m1:2377"],
+      { dial: () => link, networks },
+    );
+  });
 
 test("a rejected status ends the session and is resent by the next one", async () => {
   await withAgent(async ({ agent, clock, manager }) => {

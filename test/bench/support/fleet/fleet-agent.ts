@@ -12,7 +12,7 @@ import { systemRandom as random } from "../../../../proto/base/random.ts";
 import { ImageSourcesService } from "../../../../proto/gen/blobs.ts";
 import { DispatcherService } from "../../../../proto/gen/dispatcher.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
-import { type RpcChannel, tlsChannel } from "../../../../proto/rpc/channel.ts";
+import { type RpcChannel, isConnected, tlsChannel } from "../../../../proto/rpc/channel.ts";
 import { createClient } from "../../../../proto/rpc/client.ts";
 import type { Service } from "../../../../proto/rpc/methods.ts";
 import { clientCredentials } from "../../../../proto/rpc/tls.ts";
@@ -67,9 +67,9 @@ export class FleetAgent {
   }
 
   status(): AgentStatus {
-    const { isCurrent: isConnected, sessions } = this.#networks;
+    const { isCurrent, sessions } = this.#networks;
     const runningTasks = this.#runtime.running.size;
-    return { addr: this.#addr, isConnected, sessions, runningTasks, receivedBytes: this.#receivedBytes };
+    return { addr: this.#addr, isConnected: isCurrent, sessions, runningTasks, receivedBytes: this.#receivedBytes };
   }
 
   async #start({ dir, managers, token }: JoinSettings): Promise<void> {
@@ -107,6 +107,7 @@ export class FleetAgent {
       client: createClient(this.#counted(DispatcherService), channel),
       networks: createClient(this.#counted(SharingNetworksService), channel),
       images: createClient(ImageSourcesService, channel),
+      isConnected: () => isConnected(channel),
       close: () => channel.close(),
     };
   }
