@@ -26,7 +26,7 @@ export function withPipeSocket(client: Client<VolumePipeService>, peer: PipePeer
         for (let next = await responses.next(); next.done !== true; next = await responses.next()) {
           const { socketName = "" } = next.value;
           if (socketName === "") yield next.value;
-          else yield* readSocket(peer, socketName, responses.next());
+          else yield* readSocket(peer, socketName, { outcome: responses.next(), signal: options.signal });
         }
       } finally {
         // It waits for a pending read, which ends with the call's signal.
@@ -43,17 +43,18 @@ async function* offerSocket(input: AsyncIterable<PipeFrame>): AsyncGenerator<Pip
 async function* readSocket(
   { clock, identity, nodeId, to }: PipePeer,
   servername: string,
-  outcome: Promise<IteratorResult<PipeFrame>>,
+  { outcome, signal }: { readonly outcome: Promise<IteratorResult<PipeFrame>>; readonly signal: AbortSignal },
 ): AsyncGenerator<PipeFrame, void, undefined> {
   const { chunks, socket } = connectForBulk({ ...to, ...peerConnection(identity, nodeId), servername }, clock);
   socket.setKeepAlive(true, PIPE_SOCKET.keepAliveMs);
-  // The peer responds only after the connection has closed, unless the call fails.
-  let hasOutcome = false as boolean;
+  let hasFailed = false as boolean;
   const close = (): void => {
-    hasOutcome = true;
+    hasFailed = true;
     socket.destroy();
   };
-  outcome.then(close, close);
+  // Through the tunnel's forwarder, the peer's confirmation can overtake the last data.
+  outcome.then(({ done }) => done === true && close(), close);
+  signal.addEventListener("abort", close, { once: true });
   let receivedBytes = 0;
   try {
     for await (const chunk of chunks) {
@@ -61,12 +62,13 @@ async function* readSocket(
       yield { chunks: [chunk] };
     }
   } finally {
+    signal.removeEventListener("abort", close);
     socket.destroy();
   }
   // Otherwise the call has the cause, which may be the peer's own failure.
-  if (socket.errored !== null && receivedBytes === 0 && !hasOutcome)
+  if (socket.errored !== null && receivedBytes === 0 && !hasFailed)
     throw causedBy(socket.errored, "Unavailable", "cannot open the data connection");
   const deadline = { clock, ms: PIPE_SOCKET.waitMs, what: "confirming the transfer" };
-  const last = await withDeadline(deadline, (signal) => abortable(outcome, signal));
+  const last = await withDeadline(deadline, (until) => abortable(outcome, until));
   if (last.done === true || last.value.socketBytes !== receivedBytes) throw unavailable(PIPE_SOCKET.closed);
 }

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import type { JobHandler } from "../../../../agent/volume/types.ts";
 import { aborted } from "../../../../proto/base/abort.ts";
@@ -45,6 +46,28 @@ for (const older of [undefined, "source", "target"] as const)
     );
     assert.equal(proven.length, older ? 0 : 1);
   });
+
+test("the peer's confirmation may overtake the last data, as it does in the tunnel's forwarder", async (t) => {
+  const { connect, links } = await pair(t, async (_job, pipe) => {
+    pipe.write(BULK);
+    await once(pipe, "data");
+    pipe.write("the end");
+  });
+  const pipe = await connect();
+  let receivedBytes = 0;
+  pipe.on("data", ({ length }: Buffer) => (receivedBytes += length));
+  await spinUntil(() => receivedBytes === BULK.length);
+  const { toSource, toTarget } = defined(links[1], "the data connection");
+  const delayed = buffer(toSource.unpipe(toTarget));
+  const ended = once(pipe, "end");
+  pipe.write("go on");
+  const rest = await delayed;
+  await once(defined(links[0], "the call").toSource, "data");
+  for (let turn = 0; turn < 20; turn += 1) await settled();
+  toTarget.end(rest);
+  await ended;
+  assert.equal(receivedBytes, BULK.length + "the end".length);
+});
 
 test("small messages need no second connection", async (t) => {
   const { connect, links } = await pair(t, (_job, pipe) => Promise.try(() => void pipe.write("renewal")));
