@@ -1,11 +1,10 @@
 // The network table that this node holds when a session starts. The leader omits the buckets that have not changed, and
 // this fills them in, so the node's networks always get a complete table.
 
-import { type NetworkTableChange, NetworkTableChange_Action, type NetworkTableMessage } from "../proto/gen/networks.ts";
+import { NetworkTableChange_Action, type NetworkTableMessage } from "../proto/gen/networks.ts";
+import type { Entry } from "../proto/model/network/entry-id.ts";
 import { DIGESTED_ENTRIES_MAX, TableDigests } from "../proto/model/network/table-digests.ts";
 import type { KnownNetworks } from "./task-report.ts";
-
-type Entry = NonNullable<NetworkTableChange["item"]>;
 
 export class HeldTable {
   #entries: readonly Entry[];

@@ -38,6 +38,7 @@ export function resumeTable(
   if (digests === undefined) return undefined;
   const heldBuckets = digests.sharedWith(heldDigests);
   const held = new Set(heldBuckets);
+  // Usually every bucket matches, which spares a second pass over the entries.
   if (2 * held.size < heldDigests.length)
     for (const entries of [common, own])
       for (const [key, entry] of entries) if (!held.has(digests.bucketOf(entry))) missing.add(key);

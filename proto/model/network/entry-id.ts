@@ -2,6 +2,8 @@
 
 import type { NetworkTableChange } from "../../gen/networks.ts";
 
-export function entryId(entry: NonNullable<NetworkTableChange["item"]>): string {
+export type Entry = NonNullable<NetworkTableChange["item"]>;
+
+export function entryId(entry: Entry): string {
   return entry.$case === "endpoint" ? entry.value.taskId : entry.value.id;
 }

@@ -6,8 +6,7 @@ import { cached } from "../../base/cached.ts";
 import { sha256Hex } from "../../base/sha256.ts";
 import { NetworkTableChange, NetworkTableChange_Action } from "../../gen/networks.ts";
 import { encoded } from "../encoded.ts";
-
-type Entry = NonNullable<NetworkTableChange["item"]>;
+import type { Entry } from "./entry-id.ts";
 
 /** 96 bits of an entry's SHA-256. Signed integers need no allocation. */
 interface Hash {
