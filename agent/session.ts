@@ -178,16 +178,14 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
 }
 
 async function untilRegistered<T>(options: SessionOptions, reply: Promise<T>, parent: AbortSignal): Promise<T> {
-  const waitAtMost = (ms: number): Promise<T> =>
-    withDeadline({ clock: options.clock, ms, what: "registering with the manager", parent }, (deadline) =>
-      abortable(reply, deadline),
-    );
+  const waitAtMost = (ms: number, what: string): Promise<T> =>
+    withDeadline({ clock: options.clock, ms, what, parent }, (deadline) => abortable(reply, deadline));
   try {
-    return await waitAtMost(options.registerTimeoutMs);
+    return await waitAtMost(options.registerTimeoutMs, "registering with the manager");
   } catch (error) {
     const extensionMs = isSwarmError(error, "DeadlineExceeded") ? (options.registerExtensionMs?.() ?? 0) : 0;
     if (extensionMs <= 0) throw error;
-    return waitAtMost(extensionMs);
+    return waitAtMost(extensionMs, "waiting in the manager's queue to register");
   }
 }
 
