@@ -38,7 +38,7 @@ test("a new cluster has only warnings, and passes once they are accepted, also t
     ["even-managers", "no-daily-check", "no-state-backup", "no-webhook", "whatif/quorum"],
   );
   const env = { TSSWARM_CONTEXT_DATA: await lab.run("user", "create", "ada", "--role", "admin") };
-  const remotely = ["env", "-u", "TSSWARM_HOST", `${BIN_DIR}/tsswarm`, "doctor", "--cluster"];
+  const remotely = ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, "doctor", "--cluster"];
   const accepted = await lab.on("w1", [...remotely, ...ids.flatMap((id) => ["--accept", id])], { env });
   assert.equal(accepted.code, 0, accepted.stderr);
   assert.match(await lab.run("doctor", "--cluster"), /^No risks found, apart from \d+ accepted/);

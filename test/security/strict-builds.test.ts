@@ -51,15 +51,7 @@ test("each stack has its own cache mounts, whatever namespace its file names", a
     const build = "{context: ., args: {BUILDKIT_CACHE_MOUNT_NS: shop}}";
     writeFileSync(`${dir}/c.yml`, `services: {web: {build: ${build}}}`);
     writeFileSync(`${dir}/Dockerfile`, `${FROM}RUN --mount=type=cache,target=/c touch /c/${step}; echo seen /c/*`);
-    const { code, stderr } = await lab.tsswarm("m1", [
-      "stack",
-      "deploy",
-      "--plan",
-      "--build",
-      "-c",
-      `${dir}/c.yml`,
-      stack,
-    ]);
+    const { code, stderr } = await lab.tsswarm("m1", ["stack", "deploy", "--build", "-c", `${dir}/c.yml`, stack]);
     assert.equal(code, 0, stderr);
     assert.doesNotMatch(stderr, /warn/i);
     return /^#\d+ [\d.]+ seen (.*)$/m.exec(stderr)?.[1];
