@@ -12,13 +12,11 @@ import {
   type ServiceEntry,
 } from "../../../proto/gen/networks.ts";
 import type { CertificateEntry, RouteEntry, RouterEntry } from "../../../proto/gen/routes.ts";
-import { entryId } from "../../../proto/model/network/entry-id.ts";
+import { type Entry, type RoutingKind, entryId, isRoutingKind } from "../../../proto/model/network/entry-id.ts";
 import type { NetworkTable, TableChanges } from "../component.ts";
 
-type Item = NonNullable<NetworkTableChange["item"]>;
-type Rows = { readonly [Kind in Item["$case"]]: Map<string, Extract<Item, { readonly $case: Kind }>["value"]> };
-type RoutingKind = "router" | "route" | "certificate";
-type NetworkKind = Exclude<Item["$case"], RoutingKind>;
+type Rows = { readonly [Kind in Entry["$case"]]: Map<string, Extract<Entry, { readonly $case: Kind }>["value"]> };
+type NetworkKind = Exclude<Entry["$case"], RoutingKind>;
 type ChangedIds = { readonly [Kind in keyof TableChanges]: Set<string> };
 
 /** The entries that only routers get. They include private keys, so they are never encoded for the table file. */
@@ -99,7 +97,7 @@ export class NetworkTableCopy implements NetworkTable {
     const changes = NETWORK_KINDS.flatMap((kind) =>
       [...this.#rows[kind].values()].map((value) => ({
         action: NetworkTableChange_Action.UPDATE,
-        item: { $case: kind, value } as Item,
+        item: { $case: kind, value } as Entry,
       })),
     );
     return NetworkTableMessage.encode({ complete: true, appliesTo: 0, resultsIn: 0, changes, more: false }).finish();
@@ -111,7 +109,7 @@ export class NetworkTableCopy implements NetworkTable {
     const changes = NETWORK_KINDS.flatMap((kind) =>
       [...changed[TABLES[kind]]].map((id) => {
         const value = this.#rows[kind].get(id);
-        const item = { $case: kind, value: value ?? { id, taskId: id } } as Item;
+        const item = { $case: kind, value: value ?? { id, taskId: id } } as Entry;
         return NetworkTableChange.fromPartial({ action: value === undefined ? REMOVE : UPDATE, item });
       }),
     );
@@ -121,15 +119,11 @@ export class NetworkTableCopy implements NetworkTable {
   #apply({ action, item }: NetworkTableChange, changed: ChangedIds): void {
     if (item === undefined) return;
     const id = entryId(item);
-    if (isNetworkKind(item.$case)) changed[TABLES[item.$case]].add(id);
-    const rows = this.#rows[item.$case] as Map<string, Item["value"]>;
+    if (!isRoutingKind(item.$case)) changed[TABLES[item.$case]].add(id);
+    const rows = this.#rows[item.$case] as Map<string, Entry["value"]>;
     if (action === NetworkTableChange_Action.REMOVE) rows.delete(id);
     else rows.set(id, item.value);
   }
-}
-
-function isNetworkKind(kind: Item["$case"]): kind is NetworkKind {
-  return kind in TABLES;
 }
 
 function emptyRows(): Rows {

@@ -3,11 +3,10 @@
 
 import { never } from "../../../proto/base/assert.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
-import type { NetworkTableChange } from "../../../proto/gen/networks.ts";
 import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import { isEncrypted, knowsEncryption } from "../../../proto/model/network/encryption.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
-import { entryId } from "../../../proto/model/network/entry-id.ts";
+import { type Entry, entryId } from "../../../proto/model/network/entry-id.ts";
 import { changesHttpEndpoints, httpEndpoint, withoutClosedPorts } from "../../routing/entries.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -26,7 +25,6 @@ import {
 } from "./entries.ts";
 import { tunnelEntries } from "./tunnels.ts";
 
-export type Entry = NonNullable<NetworkTableChange["item"]>;
 export type EntryKind = Entry["$case"];
 /** Kind and id: "endpoint/<task id>". */
 export type EntryKey = `${EntryKind}/${string}`;

@@ -8,7 +8,7 @@ import {
   NetworksService,
 } from "../../../proto/gen/networks.ts";
 import { encoded } from "../../../proto/model/encoded.ts";
-import type { Entry } from "./catalog.ts";
+import type { Entry } from "../../../proto/model/network/entry-id.ts";
 
 const EMPTY = NetworkTableMessage.create();
 const updates = new WeakMap<Entry, Uint8Array>();

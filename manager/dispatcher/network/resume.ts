@@ -1,7 +1,8 @@
 // Compares a node's table with the digests of the one that it holds, so that it gets only what it lacks. Pure.
 
+import { type Entry, isRoutingKind } from "../../../proto/model/network/entry-id.ts";
 import { DIGESTED_ENTRIES_MAX, TableDigests } from "../../../proto/model/network/table-digests.ts";
-import type { Entry, EntryKey } from "./catalog.ts";
+import type { EntryKey } from "./catalog.ts";
 
 interface WantedTable {
   /** The entries that every node has. */
@@ -31,7 +32,7 @@ export function resumeTable(
   for (const key of keys) {
     const entry = common.has(key) ? undefined : entryOf(key);
     if (entry === undefined) continue;
-    if (entry.$case === "router" || entry.$case === "route" || entry.$case === "certificate") missing.add(key);
+    if (isRoutingKind(entry.$case)) missing.add(key);
     else own.set(key, entry);
   }
   const digests = TableDigests.like(heldDigests, [...common.values(), ...own.values()]);

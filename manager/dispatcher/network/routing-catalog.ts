@@ -5,6 +5,7 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import type { RouterConfig } from "../../../proto/gen/route-specs.ts";
 import type { RouteEntry } from "../../../proto/gen/routes.ts";
 import type { NormalizedNode, NormalizedTask } from "../../../proto/model/objects.ts";
+import type { Entry } from "../../../proto/model/network/entry-id.ts";
 import { DashboardTargetSource } from "../../routing/dashboard-targets.ts";
 import {
   ROUTER_ID,
@@ -20,7 +21,7 @@ import { resourcesOf } from "../../routing/resources.ts";
 import { isDraining, isRouter, liveRoutes } from "../../routing/stored-routes.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { type Entry, type EntryKey, type TableInvalidation, parseEntryKey } from "./catalog.ts";
+import { type EntryKey, type TableInvalidation, parseEntryKey } from "./catalog.ts";
 import { endpointLocation } from "./entries.ts";
 import type { EntrySource } from "./subscription.ts";
 

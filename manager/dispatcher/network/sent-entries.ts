@@ -1,7 +1,8 @@
 // The entries that were last sent to one node. Nodes, published services and their tasks are in every table, so a copy
 // for each node would grow with the square of the cluster. Only the differences from one common table are stored.
 
-import type { Entry, EntryKey } from "./catalog.ts";
+import type { Entry } from "../../../proto/model/network/entry-id.ts";
+import type { EntryKey } from "./catalog.ts";
 
 export class SentEntries {
   readonly #common: ReadonlyMap<EntryKey, Entry>;

@@ -7,7 +7,8 @@ import {
   NetworkTableChange_Action,
   type NetworkTableMessage,
 } from "../../../proto/gen/networks.ts";
-import { type Entry, type EntryKey, type NetworkCatalog, parseEntryKey } from "./catalog.ts";
+import type { Entry } from "../../../proto/model/network/entry-id.ts";
+import { type EntryKey, type NetworkCatalog, parseEntryKey } from "./catalog.ts";
 import { encodedUpdate } from "./encoding.ts";
 import { resumeTable } from "./resume.ts";
 import { SentEntries } from "./sent-entries.ts";

@@ -6,9 +6,10 @@ import { knowsEncryption } from "../../../proto/model/network/encryption.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf, isUnidentified, keptTasks, unreportedNodes } from "../../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
+import type { Entry } from "../../../proto/model/network/entry-id.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import type { TableInvalidation, Entry, EntryKey } from "../network/catalog.ts";
+import type { TableInvalidation, EntryKey } from "../network/catalog.ts";
 import type { EntrySource } from "../network/subscription.ts";
 
 interface KeptEntry {
