@@ -11,6 +11,7 @@ import { isOnDownNode } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId } from "../../volumes/copies.ts";
 import { operationOn } from "../../volumes/epochs/busy.ts";
+import { activationErrorOf } from "../../volumes/epochs/jobs.ts";
 import { createJob } from "../../volumes/jobs.ts";
 import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../../volumes/names.ts";
 import { originOf } from "../../volumes/origin.ts";
@@ -83,6 +84,9 @@ function ownCopies(tx: ReadTx, expiry: NormalizedExpiry): readonly NormalizedVol
 
 function isChanging(tx: ReadTx, name: string): boolean {
   const kind = operationOn(tx, name)?.kind;
-  // An activation on a node that is down may never end.
-  return kind === "activation" ? !tx.volumes.byName(name).some((copy) => isOnDownNode(tx, copy)) : kind !== undefined;
+  if (kind !== "activation") return kind !== undefined;
+  // An activation may never end if its node is down, or has lost the volume. Only a staged one can still add a copy.
+  const isStuck = (copy: NormalizedVolumeCopy): boolean =>
+    isOnDownNode(tx, copy) || (copy.activation?.stagedId === "" && activationErrorOf(tx, copy) !== "");
+  return !tx.volumes.byName(name).some(isStuck);
 }

@@ -11,7 +11,7 @@ import type { StoreEvent } from "../../store/events.ts";
 import { isOnDownNode } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHome } from "../../volumes/copies.ts";
-import { createJob, hasFailed, isFinished } from "../../volumes/jobs.ts";
+import { createJob, hasFailed, hasSucceeded, isFinished } from "../../volumes/jobs.ts";
 import { VolumeNames, currentAndPreviousMounts } from "../../volumes/names.ts";
 import { WakeTimes } from "../../wake-times.ts";
 
@@ -49,10 +49,13 @@ export class DeletionPass implements Pass {
       tx.volumes.byName(name).filter(({ expiryId }) => expiryId !== undefined);
     const jobs = tx.volumeJobs.byVolume(name).filter(isOwn);
     const hasContainer = jobs.some((job) => hasFailed(job) && job.status.why?.code === "volume-in-use");
+    // A node reports no removal of a volume that it did not have.
+    const isDeleted = ({ expiryId, nodeId }: NormalizedVolumeCopy): boolean =>
+      jobs.some((job) => job.nodeId === nodeId && job.ownerId === expiryId && hasSucceeded(job));
     for (const copy of markedCopies()) {
       if (!tx.fits(limit, [copy])) return "full";
       if (hasContainer || isUsedAgain(tx, copy)) tx.volumes.update({ ...copy, expiryId: undefined });
-      else if (copy.missing || !copy.reported) tx.volumes.remove(copy.id);
+      else if (copy.missing || !copy.reported || isDeleted(copy)) tx.volumes.remove(copy.id);
     }
     const copies = markedCopies();
     if (copies.length === 0) this.#marked.delete(name);

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pauseExpiries } from "../../../../manager/backup/pause-expiries.ts";
 import { expireNow, expiryOf } from "../../../../manager/control/stack/expiry.ts";
+import { activateCopy } from "../../../../manager/volumes/epochs/activate.ts";
 import { storeReports } from "../../../../manager/volumes/reports.ts";
 import { BackupDestination } from "../../../../proto/gen/backups.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
@@ -33,6 +34,8 @@ function shop({ image = "good:1", mounts = [own("shop_data")], node = "n1" } = {
 class Previews extends StackCluster {
   /** The volumes and tags that the nodes have deleted. */
   readonly deleted: string[] = [];
+  /** The volumes that the nodes do not have: activations fail, and removals are not reported. */
+  readonly lost = new Set<string>();
 
   get lifetimeMs(): number | undefined {
     return expiryOf(this.fake.view, "shop")?.lifetimeMs;
@@ -48,13 +51,22 @@ class Previews extends StackCluster {
     this.until(() => {
       for (const job of this.fake.view.volumeJobs.all()) {
         const { nodeId, status, volume, work } = job;
-        if (status.state !== VolumeJobStatus_State.PENDING || work?.$case.startsWith("remove") !== true) continue;
+        if (status.state !== VolumeJobStatus_State.PENDING) continue;
+        const failed = {
+          ...status,
+          state: VolumeJobStatus_State.FAILED,
+          error: "missing",
+          changedAtMs: this.fake.nowMs,
+        };
+        if (work?.$case === "activate" && this.lost.has(volume))
+          this.fake.commit((tx) => tx.volumeJobs.update({ ...job, status: failed }));
+        if (work?.$case.startsWith("remove") !== true) continue;
         const names = work.$case === "removeImages" ? work.value.images.map(({ tag }) => tag) : [volume];
         this.deleted.push(...names.map((name) => `${name} on ${nodeId}`));
         this.fake.commit((tx) =>
           tx.volumeJobs.update({ ...job, status: { ...status, state: VolumeJobStatus_State.SUCCEEDED } }),
         );
-        if (volume !== "") this.report(nodeId, volume, { present: false, removed: true });
+        if (volume !== "" && !this.lost.has(volume)) this.report(nodeId, volume, { present: false, removed: true });
       }
       return this.fake.nowMs >= endMs;
     });
@@ -197,6 +209,15 @@ test("a restored state expires nothing until a deploy sets a lifetime", async ()
   cluster.assertStays(20);
   await cluster.deploy(shop(), TEN_SECONDS);
   cluster.assertGoes(15);
+});
+
+test("a volume that its node has lost during an activation goes with its stack", async () => {
+  const cluster = await deployed();
+  cluster.fake.commit((tx) => activateCopy(tx, tx.volumes.byName("shop_data")[0], { services: [], now: tx.atMs }));
+  cluster.lost.add("shop_data");
+  cluster.report("n1", "shop_data", { present: false });
+  cluster.assertGoes(15);
+  assert.deepEqual(cluster.fake.view.volumes.all(), []);
 });
 
 test("only the stack's own unused volumes go, and for a deployer only those with its prefix", async () => {
