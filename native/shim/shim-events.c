@@ -285,8 +285,9 @@ static void send_exit(struct client *client, const struct proc *proc, int code) 
 static void finish_container(struct shim *shim, struct proc *proc, int code) {
     shim_on_oom(shim);
     log_finish(&shim->log);
-    report_ready(shim, proc->failure.text[0] == '\0' ? "the container's init process was killed" : proc->failure.text);
     write_exit(shim, proc, code);
+    /* After a failed creation, the caller may remove or reuse the directory at once. */
+    report_ready(shim, proc->failure.text[0] == '\0' ? "the container's init process was killed" : proc->failure.text);
     reply_start(shim, code, proc->failure.text[0] == '\0' ? "the container was killed" : proc->failure.text);
     for (struct client *client = shim->clients; client != NULL; client = client->next)
         if (!client->session || client->proc == proc)
