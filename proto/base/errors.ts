@@ -73,9 +73,10 @@ export function fromErrorData(data: ErrorData): SwarmError {
   return new SwarmError(data.code, data.message, data);
 }
 
-/** The message of any thrown value. */
+/** The message of any thrown value. If a `using` cleanup failed as well, that of the first error. */
 export function errorText(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  if (!(error instanceof Error)) return String(error);
+  return "suppressed" in error ? errorText(error.suppressed) : error.message;
 }
 
 /** An InvalidArgument error. */
