@@ -91,8 +91,11 @@ export class NodeCopies {
       const copy = this.#newCopy({ name: volume, options, dataId: stagedId, lastWrite: stagedId });
       if (work.$case === "restore") this.staged.set(stagedId, { copy });
     } else if (work?.$case === "activate") this.#activate(volume, work.value);
-    else if (work?.$case === "remove") this.remove(volume);
-    else if (work?.$case === "retire") this.#retire(volume, work.value);
+    else if (work?.$case === "remove") {
+      this.remove(volume);
+      // A state from before the volume was reported starts its task on a new one.
+      this.#world.writes?.allow({ volume, lastWrite: "" });
+    } else if (work?.$case === "retire") this.#retire(volume, work.value);
     else if (work?.$case === "copy") this.#copy(this.#pull(job, work.value), work.value);
     else if (work?.$case === "replicate") this.beginTransfer(job, work.value.epoch)();
     else assert.fail(`a simulated node cannot run a ${work?.$case} job`);
