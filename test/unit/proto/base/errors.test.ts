@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { errorText } from "../../../../proto/base/errors.ts";
 
 test("a failed cleanup does not hide the error that came first", () => {
-  const fail = (message) => assert.fail(message);
+  const fail = (message: string) => assert.fail(message);
   const run = () => {
     using undo = new DisposableStack();
     undo.defer(() => fail("the directory is busy"));
