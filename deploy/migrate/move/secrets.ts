@@ -3,7 +3,7 @@
 import { preconditionError, unlessCode } from "../../../proto/base/errors.ts";
 import { STDOUT, unframed } from "../../client/api/output-frames.ts";
 import { type DockerFile, type DockerTask, EXPORT_SERVICE, isRunning } from "../docker-types.ts";
-import { docker, dockerBytes } from "../hosts.ts";
+import { all, docker, dockerBytes, withDocker } from "../hosts.ts";
 import { type Swarm, dockerManager } from "../survey.ts";
 import { HELPER, helperImage } from "./helper.ts";
 import { type Move, until } from "./side.ts";
@@ -79,16 +79,22 @@ export async function readSecrets(
     // After an interruption, the next command removes it.
     if (!client.signal.aborted) await removeExport(move);
   }
-  // Docker removes the container, which has the secrets mounted, only after its service.
-  await until(move, async () => {
-    const left = await docker(client, host, "GET /containers/{ref}/json", { ref }).catch(unlessCode("NotFound"));
-    return left === undefined ? undefined : "Docker has not removed the container that read the secrets";
-  });
   return contents;
 }
 
-export async function removeExport({ client, hosts }: Move): Promise<void> {
+export async function removeExport(move: Move): Promise<void> {
+  const { client, hosts } = move;
   await dockerBytes(client, dockerManager(hosts), "DELETE /services/{ref}", { ref: EXPORT_SERVICE }).catch(
     unlessCode("NotFound"),
+  );
+  // Docker removes the container, which has the secrets mounted, only after its service.
+  const call = { query: { all: "1" }, filters: { label: [`com.docker.swarm.service.name=${EXPORT_SERVICE}`] } };
+  await all(withDocker(hosts), (host) =>
+    until(move, async () => {
+      const left = await docker<unknown[]>(client, host, "GET /containers/json", call);
+      return left.length === 0
+        ? undefined
+        : `Docker on ${host.name} has not removed the container that read the secrets`;
+    }),
   );
 }
