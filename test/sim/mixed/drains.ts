@@ -7,6 +7,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { type NodeSpec, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isServing, wantsToRun } from "../../../proto/model/task/state.ts";
+import { mountsAny } from "../../../proto/model/volume/storage.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { SPARE_LABELS } from "../backups/initial-state.ts";
 import { WORKERS } from "../initial-objects.ts";
@@ -73,6 +74,9 @@ function voluntarySuccessorOf(view: ReadTx, { id, nodeId }: NormalizedTask): Nor
   if (node === undefined || node.spec.drainForce || node.status.state === NodeStatus_State.DOWN) return undefined;
   // `volume restore --stop` stops the task whether or not a drain has given it a successor.
   if (awaitedRestore(view, task) !== undefined) return undefined;
+  // So does a forced failover, when the task's node returns.
+  const isReplaced = view.volumes.byNode(nodeId).some(({ name, retirement }) => retirement && mountsAny(task, [name]));
+  if (isReplaced) return undefined;
   // An update or a rollback stops one of a slot's two running tasks, and the successor is for the other.
   const tasks = view.tasks.bySlot(task);
   return tasks
