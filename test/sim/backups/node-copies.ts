@@ -91,11 +91,8 @@ export class NodeCopies {
       const copy = this.#newCopy({ name: volume, options, dataId: stagedId, lastWrite: stagedId });
       if (work.$case === "restore") this.staged.set(stagedId, { copy });
     } else if (work?.$case === "activate") this.#activate(volume, work.value);
-    else if (work?.$case === "remove") {
-      this.remove(volume);
-      // A state from before the volume was reported starts its task on a new one.
-      this.#world.writes?.allow({ volume, lastWrite: "" });
-    } else if (work?.$case === "retire") this.#retire(volume, work.value);
+    else if (work?.$case === "remove") this.#expire(volume);
+    else if (work?.$case === "retire") this.#retire(volume, work.value);
     else if (work?.$case === "copy") this.#copy(this.#pull(job, work.value), work.value);
     else if (work?.$case === "replicate") this.beginTransfer(job, work.value.epoch)();
     else assert.fail(`a simulated node cannot run a ${work?.$case} job`);
@@ -175,6 +172,14 @@ export class NodeCopies {
     const existing = this.#copies.get(name);
     if (this.#isInUse(name) || (existing !== undefined && !overwrite && !isSupersededIn(existing, lineage)))
       throw preconditionError("the volume cannot be replaced");
+  }
+
+  /** Once the current copy is deleted, a state from before its first report may start the task on a new volume. */
+  #expire(name: string): void {
+    const copy = this.#copies.get(name);
+    this.remove(name);
+    if (copy !== undefined && !isSpare(copy) && !this.#copies.has(name))
+      this.#world.writes?.allow({ volume: name, lastWrite: "" });
   }
 
   #retire(name: string, work: RetireWork): void {
