@@ -44,6 +44,8 @@ const PACE_MS = 10;
 const PERIOD_MS_MAX = 3_500;
 /** Reached at 1,400 hosts. Beyond that, overdue heartbeats find most dead hosts first. */
 const BATCH_MAX = 4;
+/** This many hosts that arrive together, as after an election, are probed at once. Then it is one per PACE_MS. */
+const ARRIVALS_MAX = 50;
 /** Limit on concurrent probes. If more hosts than this are unresponsive at once, heartbeats decide. */
 const CONCURRENT_PROBES_MAX = 256;
 /** A probe that overruns its timeout by this much means that this process was stalled. */
@@ -73,7 +75,7 @@ export class HostWatch {
   /** Start time of the latest successful probe. */
   #answeredMs = -Infinity;
   #nextSweepMs = 0;
-  #nextArrivalMs = 0;
+  #nextArrivalMs = -Infinity;
 
   constructor(options: HostWatchOptions) {
     this.#options = options;
@@ -89,7 +91,7 @@ export class HostWatch {
     this.#hosts.set(nodeId, host);
     this.#added.raise();
     if (nowMs < this.#nextArrivalMs) return;
-    this.#nextArrivalMs = nowMs + PACE_MS;
+    this.#nextArrivalMs = Math.max(this.#nextArrivalMs, nowMs - (ARRIVALS_MAX - 1) * PACE_MS) + PACE_MS;
     this.#probe(host);
   }
 

@@ -89,10 +89,20 @@ test("probes a new host at once, so that its later silence is meaningful", async
   await w.finish();
 });
 
+test("probes 50 hosts that arrive together at once, so that any of them can be found dead", async () => {
+  const hosts = Array.from({ length: 50 }, (_, index) => `host-${index}`);
+  const w = world(hosts);
+  await w.clock.advance(10);
+  w.alive.delete("host-49");
+  await until(w.clock, () => w.dead.length > 0);
+  assert.deepEqual(w.dead, ["host-49"]);
+  await w.finish();
+});
+
 test("five thousand hosts need at most 400 probes a second", async () => {
   const w = world(Array.from({ length: 5_000 }, (_, index) => `host-${index}`));
-  // Only one of the hosts that were added together is probed.
-  assert.equal(w.asked.splice(0).length, 1);
+  // The others wait for their turn.
+  assert.equal(w.asked.splice(0).length, 50);
   await w.clock.advance(1_000);
   assert.ok(w.asked.length >= 380 && w.asked.length <= 400, `${w.asked.length}`);
   assert.equal(new Set(w.asked).size, w.asked.length);
