@@ -8,7 +8,7 @@ import { type ChildAbort, abortable, childSignal, withDeadline } from "../../pro
 import { BoundedMap } from "../../proto/base/bounded-map.ts";
 import { cached } from "../../proto/base/cached.ts";
 import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
-import { invalid, unavailable } from "../../proto/base/errors.ts";
+import { firstError, invalid, unavailable } from "../../proto/base/errors.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
 import { longId } from "../engine/deps.ts";
 import { type TargetPlatform, platformText } from "../image/platform.ts";
@@ -72,8 +72,7 @@ export class ImageBuilder implements Builder {
     try {
       return await building;
     } catch (error) {
-      // Report the original failure rather than a failure of the cleanup after it.
-      throw wrapDiskFullError(error instanceof SuppressedError ? error.suppressed : error, this.#options.dir);
+      throw wrapDiskFullError(firstError(error), this.#options.dir);
     } finally {
       stop.release();
       this.#running.delete(stop);

@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { isDiskFull } from "../../proto/base/disk-full.ts";
-import { errorText, hasErrno, preconditionError } from "../../proto/base/errors.ts";
+import { errorText, firstError, hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { defaultInitPath } from "../binaries.ts";
 import { runCommand } from "../container/run-command.ts";
 import { openContainerRuntime } from "../container/runtime.ts";
@@ -41,7 +41,7 @@ export async function checkContainer(probe: Probe, signal: AbortSignal): Promise
   } catch (error) {
     signal.throwIfAborted();
     const why = `cannot run a test container (${errorText(error)})`;
-    return [failed("container", `${why}; ${remedy(error)}`)];
+    return [failed("container", `${why}; ${remedy(firstError(error))}`)];
   }
 }
 

@@ -73,10 +73,15 @@ export function fromErrorData(data: ErrorData): SwarmError {
   return new SwarmError(data.code, data.message, data);
 }
 
-/** The message of any thrown value. If a `using` cleanup failed as well, that of the first error. */
+/** If a `using` cleanup failed as well, returns the error that came first. */
+export function firstError(error: unknown): unknown {
+  return error instanceof Error && "suppressed" in error ? firstError(error.suppressed) : error;
+}
+
+/** The message of any thrown value. */
 export function errorText(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  return "suppressed" in error ? errorText(error.suppressed) : error.message;
+  const first = firstError(error);
+  return first instanceof Error ? first.message : String(first);
 }
 
 /** An InvalidArgument error. */
