@@ -12,9 +12,9 @@ import { serveS3 } from "../volumes/support/rclone.ts";
 import { must } from "./support/disks.ts";
 import { PATIENCE_MS } from "./support/machine.ts";
 import { INSTALL, bootMachines } from "./support/pair.ts";
+import { asRoot, denials, enforce } from "./support/selinux.ts";
 import { DEMO } from "./support/web-service.ts";
 
-const AUDIT_LOG = "/var/log/audit/audit.log";
 const UNKNOWN_LABEL = { name: "security.selinux", value: Buffer.from("system_u:object_r:foreign_t:s0\0") };
 
 const [lab, { machines, net }] = await Promise.all([
@@ -30,14 +30,8 @@ after(() => s3.stop());
 const connect = `ip link add lab type veth peer name vm netns ${netns}; ip link set lab master br0 up
   ip -n ${netns} link set vm up; ip -n ${netns} route add ${machine.address} dev vm src ${manager}`;
 await must(net.within(["sh", "-ec", connect]));
-// The policy would confine the proxy through which the test reaches the daemon.
-await machine.must(`ip route add ${manager} dev eth0 && mount /dev/vdb /mnt &&
-  chcon -t bin_t /lib/systemd/systemd-socket-proxyd && systemctl restart daemon.socket &&
-  systemctl start multi-user.target && setenforce 1 && : > ${AUDIT_LOG}`);
-
-/** Runs in the domain of a root login. Confined programs may not write to the test's socket, hence the pipe. */
-const asRoot = (script: string): Promise<string> =>
-  machine.must(`runcon unconfined_u:unconfined_r:unconfined_t:s0 bash -o pipefail -c '(${script}) 2>&1 | cat'`);
+await machine.must(`ip route add ${manager} dev eth0 && mount /dev/vdb /mnt`);
+await enforce(machine);
 
 async function tsswarm(line: string): Promise<string> {
   const { code, stderr, stdout } = await lab.tsswarm("m1", line.split(" "), { timeoutMs: PATIENCE_MS });
@@ -54,13 +48,13 @@ async function createOnManager(volume: string, options = ""): Promise<void> {
 }
 
 async function checkOnMachine(volume: string): Promise<void> {
-  await asRoot(`tsswarm run --rm -v ${volume}:/d:Z ${DEMO} cp /d/foreign /d/new`);
+  await asRoot(machine, `tsswarm run --rm -v ${volume}:/d:Z ${DEMO} cp /d/foreign /d/new`);
   const types = `cd /var/lib/tsswarm/volumes/${volume}/_data && stat -c %C bare foreign new`;
   assert.equal(new Set((await machine.must(types)).match(/\w+_t\b/g)).size, 1);
 }
 
 test("the archive installs from root's home directory", async () => {
-  assert.match(await asRoot(`tar -C /root -xzf /mnt/tsswarm-*.tar.gz && ${INSTALL}`), /The daemon is running/);
+  assert.match(await asRoot(machine, `tar -C /root -xzf /mnt/tsswarm-*.tar.gz && ${INSTALL}`), /The daemon is running/);
   await machine.tsswarm("swarm", "join", "--token", await tsswarm("swarm join-token -q worker"), `${manager}:2377`);
 });
 
@@ -104,14 +98,12 @@ test("each node restores the other's backup without its labels", async () => {
 });
 
 test("the Debian package takes over the running task", async () => {
-  const running = await asRoot("tsswarm ps -q");
+  const running = await asRoot(machine, "tsswarm ps -q");
   assert.notEqual(running, "");
-  await asRoot(`systemctl stop tsswarmd && ${INSTALL} --remove && dpkg -i /mnt/tsswarm_*.deb`);
-  assert.equal(await asRoot("tsswarm ps -q"), running);
+  await asRoot(machine, `systemctl stop tsswarmd && ${INSTALL} --remove && dpkg -i /mnt/tsswarm_*.deb`);
+  assert.equal(await asRoot(machine, "tsswarm ps -q"), running);
 });
 
 test("the policy denied nothing", async () => {
-  const log = await machine.must(`cat ${AUDIT_LOG}`);
-  assert.match(log, /SERVICE_START.*unit=tsswarmd/);
-  assert.deepEqual(log.match(/(avc: +denied|SELINUX_ERR).*/g) ?? [], []);
+  assert.deepEqual(await denials(machine), []);
 });

@@ -7,12 +7,27 @@ has_systemd() {
 
 # Runs after the units and the files from deploy/host were installed or removed. It never fails.
 reload_host() {
+  update_selinux || echo "tsswarm: failed to add or remove the SELinux module tsswarm; see docs/reference/hosts.md" >&2
   has_systemd || return 0
   systemctl --system daemon-reload || true
   # A reload can interrupt the uplink, so it is done only if a file does not name its interfaces and may match ours.
   if grep -sLE '^(Name=[a-z]|(Permanent)?MACAddress=)' /etc/systemd/network/*.network /run/systemd/network/*.network | grep -q .; then
     ! systemctl --quiet is-active systemd-networkd || networkctl reload || true
   fi
+}
+
+# Keeps the policy module installed while tsswarm is. Only the reference policy has this boolean, and needs the module.
+update_selinux() {
+  [ -e /sys/fs/selinux/booleans/allow_execmem ] || return 0
+  # In the domain that a login would give it, semodule logs a harmless denial for each of the policy's files.
+  semodule="runcon $(id -Z) semodule"
+  loaded=$($semodule -l | grep -x tsswarm)
+  for module in /usr/lib/tsswarm/deploy/tsswarm.cil /usr/local/lib/tsswarm/deploy/tsswarm.cil; do
+    [ -f $module ] || continue
+    [ -n "$loaded" ] || $semodule -i $module
+    return
+  done
+  [ -z "$loaded" ] || $semodule -r tsswarm
 }
 
 # Exits if another installation of tsswarm would take precedence over one in /usr.

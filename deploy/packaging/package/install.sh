@@ -66,7 +66,8 @@ install_files() {
     cp -P "$files$file" "$file"
   done < "$programs/installed-files"
   # A new file inherits its directory's SELinux label, with which systemd may not manage a unit.
-  if selinuxenabled 2> /dev/null; then xargs restorecon -R "$programs" < "$programs/installed-files" || true; fi
+  # restorecon may write to a pipe, but not to the log file of an upgrade.
+  if selinuxenabled 2> /dev/null; then xargs restorecon -R "$programs" < "$programs/installed-files" 2>&1 | cat; fi
   # Removes the files that only the previous version had.
   grep -svxFf "$programs/installed-files" "$programs.old/installed-files" | xargs rm -f
   rm -rf "$programs.old"
