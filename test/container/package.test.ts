@@ -243,6 +243,18 @@ test("install.sh upgrades an earlier build, removes its leftovers, and downgrade
   assert.equal(stdout, `99.0.0-1\n${version}\n`);
 });
 
+test("install.sh restarts a daemon that started from the old files during the installation", async () => {
+  const { code, stdout, stderr } = await onMachine(`mkdir -p /usr/local/lib/tsswarm /run/systemd/system
+    echo '#!/bin/sh
+      case $* in
+        "is-active tsswarmd") [ -e /usr/local/bin/tsswarmd ] && echo activating || echo inactive ;;
+        restart*) echo "$*" ;;
+      esac' > /usr/bin/systemctl; chmod +x /usr/bin/systemctl
+    ./install.sh`);
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /^restart tsswarmd$/m);
+});
+
 test("the binaries that use the host's libraries need only those of glibc 2.28 and GCC 8", async () => {
   const list = `find "$0"/tsswarm-*/ -name haproxy -prune -o -type f -exec readelf -VW {} + 2> /dev/null | grep Name:`;
   const needed = await must(["sh", "-c", list, folder]);

@@ -103,7 +103,7 @@ for (const format of FORMATS)
         until compgen -G '${partial}'; do :; done
         echo 1 > /sys/fs/cgroup/system.slice/tsswarm-upgrade.service/cgroup.freeze; sync /usr`);
       await machine.powerCycle();
-      await machine.until("pgrep -f '^[a-z/]*systemctl.* restart tsswarmd' && test -e /run/waits", () => true);
+      await machine.until("pgrep -f '^[a-z/]*systemctl.* (re)?start tsswarmd' && test -e /run/waits", () => true);
       await machine.must("rm /root/fault.1; sync /root");
       await machine.powerCycle();
       await assertGoesBack(format, /the host restarted before/);

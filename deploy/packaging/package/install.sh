@@ -83,10 +83,6 @@ install_all() {
   check_kernel
   is_new=true
   [ ! -d "$programs" ] || is_new=false
-  was_on=false
-  case $(systemctl is-active tsswarmd 2> /dev/null) in
-    active | activating | reloading) was_on=true ;;
-  esac
   install_files
   echo "$(tsswarm_version) is installed in $programs."
   if ! has_systemd; then
@@ -103,8 +99,13 @@ tsswarm_version() {
 }
 
 # A daemon that the administrator stopped stays stopped. One that systemd is about to restart counts as running.
+# Its state is read only now, because at boot it may have started from the old files while the new ones were copied.
 start_daemon() {
-  if ! $is_new && ! $was_on; then
+  is_on=false
+  case $(systemctl is-active tsswarmd 2> /dev/null) in
+    active | activating | reloading) is_on=true ;;
+  esac
+  if ! $is_new && ! $is_on; then
     echo "The daemon was not running and was left stopped. To start it: systemctl start tsswarmd"
     return
   fi
