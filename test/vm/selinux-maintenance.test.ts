@@ -45,8 +45,9 @@ test("the Debian package is upgraded", async () => {
 });
 
 test("the node reboots", async () => {
-  await machine.tsswarm("node", "reboot", "--detach", "--allow-downtime", machine.name);
+  await machine.tsswarm("node", "reboot", "--detach", "--allow-downtime", "--monitor=5s", machine.name);
   await machine.untilRebooted();
+  await machine.until("tsswarm node reboot --status", (status) => /^n1 +done/m.test(status ?? ""));
   // The policy also denies the test's own services something at boot.
   assert.deepEqual(
     (await denials(machine)).filter((line) => line.includes("unconfined_execmem_t")),
