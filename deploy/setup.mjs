@@ -219,6 +219,7 @@ const CONDA = {
   cluster: [RCLONE, { dir: "actionlint", name: "actionlint", version: "1.7.12" }],
   http: [{ dir: "oauth2-proxy", name: "oauth2-proxy", version: "7.15.1" }],
   volumes: [RCLONE],
+  vm: [RCLONE],
 };
 
 const NEXT = ["next@16.5.3", "react@19.3.1", "react-dom@19.3.1"];
