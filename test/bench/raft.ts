@@ -22,6 +22,7 @@ import type { BenchRow } from "./support/row.ts";
 
 const RUN_MS = 3_000;
 const WARM_UP_MS = 500;
+const PEER_WARM_UP = { count: 6_000, atATime: 4 };
 const LOADS = [
   { atATime: 1, puts: 1_000 },
   { atATime: 16, puts: 4_000 },
@@ -30,6 +31,7 @@ const LOADS = [
 
 export const bench: Bench = async (signal) => {
   const puts = await EtcdGroup.with(async (etcd) => {
+    await etcd.putsPerSecond(PEER_WARM_UP);
     const rates: number[] = [];
     for (const { puts: count, atATime } of LOADS) rates.push(await etcd.putsPerSecond({ count, atATime }));
     return rates;
