@@ -75,7 +75,7 @@ export class ServerProcess {
   send(message: DaemonMessage, socket?: Socket): void {
     if (this.signal.aborted) socket?.destroy();
     // If sending fails, the process has exited, which is reported separately.
-    else this.#child.send(message, socket, () => socket?.destroy());
+    else this.#child.send(message, socket && stopReading(socket), () => socket?.destroy());
   }
 
   acceptRouter(socket: Socket, hello: string): void {
@@ -84,7 +84,7 @@ export class ServerProcess {
       return;
     }
     this.#queued++;
-    this.#child.send({ type: "router", hello } satisfies DaemonMessage, socket, () => {
+    this.#child.send({ type: "router", hello } satisfies DaemonMessage, stopReading(socket), () => {
       this.#queued--;
       socket.destroy();
     });
@@ -136,6 +136,15 @@ export class ServerProcess {
       );
     else this.kill("its process sent an invalid message; restart the daemon if tsswarm was upgraded");
   }
+}
+
+/**
+ * Node keeps reading from a socket until the other process acknowledges it, and discards what it reads. `pause` does not
+ * stop that.
+ */
+function stopReading(socket: Socket): Socket {
+  (Reflect.get(socket, "_handle") as { readStop(): number } | null)?.readStop();
+  return socket;
 }
 
 function clip(text: string): string {
