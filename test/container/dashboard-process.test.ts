@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
@@ -43,5 +44,5 @@ test("the bytes that arrive while a connection is being passed on reach the dash
   // Sockets are sent one at a time, so most of these wait in a queue.
   const requests = Array.from({ length: 8 }, () => get({ ...target, ...tlsOf(keys.router), headers: { host: HOST } }));
   for (const [page] of await Promise.all(requests.map((request) => once(request, "response"))))
-    assert.equal(page.resume().statusCode, 200);
+    assert.equal((page as IncomingMessage).resume().statusCode, 200);
 });

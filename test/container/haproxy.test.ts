@@ -19,3 +19,4 @@ await import("../http/haproxy/resending.test.ts");
 await import("../http/haproxy/sizes.test.ts");
 await import("../http/haproxy/lost-tasks.test.ts");
 await import("../http/haproxy/overload.test.ts");
+await import("../http/haproxy/dashboard.test.ts");

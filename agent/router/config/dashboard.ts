@@ -19,6 +19,14 @@ const TLS = [
   `ssl verify required ca-file ${DASHBOARD_FILES.ca} crt ${DASHBOARD_FILES.client}`,
   `sni str(${DASHBOARD_SERVER_NAME}) verifyhost ${DASHBOARD_SERVER_NAME}`,
 ].join(" ");
+/**
+ * The hash would send every retry to the same manager. So one failed connection takes a manager out, until it completes
+ * a TLS handshake again. The others are hardly checked, because each check costs their daemons time.
+ */
+const CHECKS = [
+  "observe layer4 error-limit 1 on-error mark-down",
+  `check check-sni ${DASHBOARD_SERVER_NAME} inter 1h fastinter 1s downinter 1s rise 1`,
+];
 
 export interface DashboardBackend {
   readonly lines: readonly string[];
@@ -30,6 +38,7 @@ export const dashboardBackend: Converter<DashboardTargets, DashboardBackend> = p
   ({ caPem, clientPem, managers }) => {
     const nodeId = `%[path,bytes(${DASHBOARD_MANAGER_PATH.length})]`;
     const cookie = `${COOKIE}=${nodeId}; Path=/; Max-Age=${COOKIE_S}; Secure; HttpOnly; SameSite=Lax`;
+    const options = [OWN_POOL, TLS, ...(managers.length > 1 ? CHECKS : [])].join(" ");
     return {
       files: { [DASHBOARD_FILES.client]: clientPem, [DASHBOARD_FILES.ca]: caPem },
       lines: [
@@ -38,11 +47,15 @@ export const dashboardBackend: Converter<DashboardTargets, DashboardBackend> = p
         `acl sign_in path_reg '^${DASHBOARD_MANAGER_PATH}[a-z0-9]{1,64}$'`,
         `http-request return status 302 hdr location / hdr cache-control no-store hdr set-cookie "${cookie}" if sign_in`,
         `cookie ${COOKIE}`,
+        // A manager that has failed a check may be back already, and no other knows the sign-in.
+        "option persist",
         // Without the cookie, a page and its scripts must still come from one manager, because versions can differ.
         "balance source",
+        "hash-type consistent",
+        "timeout check 2s",
         ...managers.map((manager) => {
           const id = checked("id", manager.nodeId);
-          return `server ${id} ${addressOf(manager)} init-addr libc,none cookie ${id} ${OWN_POOL} ${TLS}`;
+          return `server ${id} ${addressOf(manager)} init-addr libc,none cookie ${id} ${options}`;
         }),
       ],
     };
