@@ -7,22 +7,18 @@ import { get } from "node:https";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { ServerProcess } from "../../deploy/daemon/dashboard/server-process.ts";
-import { createRoot } from "../../manager/ca/authority.ts";
 import { dashboardKeys } from "../../manager/ca/dashboard-keys.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
-import { systemRandom } from "../../proto/base/random.ts";
 import { DASHBOARD_SERVER_NAME } from "../../proto/model/routes/dashboard.ts";
-import type { TlsIdentity } from "../../proto/rpc/tls.ts";
+import { serverContext } from "../../proto/rpc/tls.ts";
+import { newRoot } from "../support/fixtures/root-ca.ts";
 
 const HOST = "dash.example.com";
 const ORIGIN = `https://${HOST}`;
 
-const tlsOf = ({ caPem, certPem, keyPem }: TlsIdentity) => ({ ca: caPem, cert: certPem, key: keyPem });
-
 test("the bytes that arrive while a connection is being passed on reach the dashboard", async (t) => {
-  const root = await createRoot({ clock: systemClock, random: systemRandom });
-  const keys = await dashboardKeys({ caCertPem: Buffer.from(root.certPem), caKeyPem: Buffer.from(root.keyPem) });
+  const keys = await dashboardKeys(await newRoot());
   const dashboard = new ServerProcess({
     clock: systemClock,
     logger: silentLogger,
@@ -35,14 +31,16 @@ test("the bytes that arrive while a connection is being passed on reach the dash
     type: "start",
     settings: { listen: undefined, origins: [], routeOrigins: [ORIGIN], managerPath: "", entry: ORIGIN, cluster: "m1" },
     tls: undefined,
-    routerTls: tlsOf(keys.manager),
+    routerTls: serverContext(keys.manager),
   });
   const clusterPort = createServer((socket) => dashboard.acceptRouter(socket, "")).unref();
   await once(clusterPort.listen(0, "127.0.0.1"), "listening");
   const { port } = clusterPort.address() as AddressInfo;
   const target = { host: "127.0.0.1", port, servername: DASHBOARD_SERVER_NAME, agent: false };
   // Sockets are sent one at a time, so most of these wait in a queue.
-  const requests = Array.from({ length: 8 }, () => get({ ...target, ...tlsOf(keys.router), headers: { host: HOST } }));
+  const requests = Array.from({ length: 8 }, () =>
+    get({ ...target, ...serverContext(keys.router), headers: { host: HOST } }),
+  );
   for (const [page] of await Promise.all(requests.map((request) => once(request, "response"))))
     assert.equal((page as IncomingMessage).resume().statusCode, 200);
 });

@@ -72,22 +72,23 @@ export class ServerProcess {
   }
 
   /** The socket is closed in this process once it has been sent. */
-  send(message: DaemonMessage, socket?: Socket): void {
-    if (this.signal.aborted) socket?.destroy();
+  send(message: DaemonMessage, socket?: Socket, onDone?: () => void): void {
+    const finish = (): void => {
+      onDone?.();
+      socket?.destroy();
+    };
+    if (this.signal.aborted) finish();
     // If sending fails, the process has exited, which is reported separately.
-    else this.#child.send(message, socket && stopReading(socket), () => socket?.destroy());
+    else this.#child.send(message, socket && stopReading(socket), finish);
   }
 
   acceptRouter(socket: Socket, hello: string): void {
-    if (this.#queued >= QUEUED_MAX || this.signal.aborted) {
+    if (this.#queued >= QUEUED_MAX) {
       socket.destroy();
       return;
     }
     this.#queued++;
-    this.#child.send({ type: "router", hello } satisfies DaemonMessage, stopReading(socket), () => {
-      this.#queued--;
-      socket.destroy();
-    });
+    this.send({ type: "router", hello }, socket, () => this.#queued--);
   }
 
   async request(

@@ -5,11 +5,10 @@ import { once } from "node:events";
 import { createServer } from "node:https";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { createRoot } from "../../../manager/ca/authority.ts";
 import { dashboardKeys } from "../../../manager/ca/dashboard-keys.ts";
-import { systemClock } from "../../../proto/base/clock.ts";
-import { systemRandom } from "../../../proto/base/random.ts";
+import { serverContext } from "../../../proto/rpc/tls.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
+import { newRoot } from "../../support/fixtures/root-ca.ts";
 import { route } from "../../support/fixtures/routing-table.ts";
 import { asTask } from "../support/option-fixture.ts";
 import { RouterFixture, issued } from "../support/router-fixture.ts";
@@ -18,12 +17,8 @@ const CLIENTS = Array.from({ length: 50 }, (_, index) => `127.0.0.${index + 1}`)
 
 test("every client reaches one of the remaining managers, and a manager that returns is used again", async (t) => {
   const f = await RouterFixture.open(t);
-  const root = await createRoot({ clock: systemClock, random: systemRandom });
-  const { manager, router } = await dashboardKeys({
-    caCertPem: Buffer.from(root.certPem),
-    caKeyPem: Buffer.from(root.keyPem),
-  });
-  const tls = { ca: manager.caPem, cert: manager.certPem, key: manager.keyPem, requestCert: true };
+  const { manager, router } = await dashboardKeys(await newRoot());
+  const tls = { ...serverContext(manager), requestCert: true };
   const managers = await Promise.all(
     ["m1", "m2", "m3", "m4", "m5"].map(async (nodeId) => {
       const server = createServer(tls, (_, response) => response.end(nodeId));

@@ -6,25 +6,16 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { connect, createServer } from "node:tls";
-import { createRoot } from "../../../../manager/ca/authority.ts";
 import { dashboardKeys } from "../../../../manager/ca/dashboard-keys.ts";
-import { systemClock } from "../../../../proto/base/clock.ts";
-import { systemRandom } from "../../../../proto/base/random.ts";
 import { DASHBOARD_SERVER_NAME } from "../../../../proto/model/routes/dashboard.ts";
-import type { TlsIdentity } from "../../../../proto/rpc/tls.ts";
-
-async function newRoot() {
-  const { certPem, keyPem } = await createRoot({ clock: systemClock, random: systemRandom });
-  return { caCertPem: Buffer.from(certPem), caKeyPem: Buffer.from(keyPem) };
-}
-
-const tlsOf = ({ caPem, certPem, keyPem }: TlsIdentity) => ({ ca: caPem, cert: certPem, key: keyPem });
+import { type TlsIdentity, serverContext } from "../../../../proto/rpc/tls.ts";
+import { newRoot } from "../../../support/fixtures/root-ca.ts";
 
 async function isServed(manager: TlsIdentity, router: TlsIdentity): Promise<boolean> {
-  const server = createServer({ ...tlsOf(manager), requestCert: true }, (socket) => socket.end("page"));
+  const server = createServer({ ...serverContext(manager), requestCert: true }, (socket) => socket.end("page"));
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address() as AddressInfo;
-  const socket = connect({ ...tlsOf(router), host: "127.0.0.1", port, servername: DASHBOARD_SERVER_NAME });
+  const socket = connect({ ...serverContext(router), host: "127.0.0.1", port, servername: DASHBOARD_SERVER_NAME });
   const body = await text(socket).catch(() => "");
   server.close();
   return body === "page";
