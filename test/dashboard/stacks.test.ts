@@ -16,8 +16,6 @@ const STUCK = IDLE.replace("replicas: 0", 'placement: { constraints: ["node.labe
 const lab = await openTestLab({ name: "stackui", workers: 0 });
 const browser = await launchBrowser();
 const page = await openPage(browser, (await startDashboardOn(lab, "m1")).link);
-// After a failure, the prompt about unsaved edits would block the remaining tests.
-page.on("dialog", (prompt) => void prompt.accept());
 const dialog = page.getByRole("dialog");
 const editor = page.getByRole("textbox", { name: "Stack file" });
 const path = `${lab.scratch}/compose.yaml`;

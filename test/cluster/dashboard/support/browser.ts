@@ -74,7 +74,11 @@ export async function newPage(
   const found: string[] = [];
   problems.set(page, found);
   page.on("pageerror", (error) => found.push(error.message));
-  page.on("dialog", (dialog) => found.push(`a script opened a dialog: ${dialog.message()}`));
+  page.on("dialog", (dialog) => {
+    found.push(`a script opened a dialog: ${dialog.message()}`);
+    // After a failure, the prompt about unsaved edits would block the remaining tests.
+    void dialog.accept();
+  });
   page.on("console", (message) => /Content Security Policy|Trusted/.test(message.text()) && found.push(message.text()));
   page.on(
     "request",
