@@ -236,6 +236,31 @@ test("a deploy that prunes continues after its page is left", async () => {
   assert.equal(await lab.run("stack", "services", "--format", "{{.Name}}", "shop"), "shop_other\n");
 });
 
+test("the editor continues from the user's own deploy, even if views lag behind it", async () => {
+  const lagging = await page.context().newPage();
+  const loaded = new Set<number>();
+  let isLagging = false;
+  await lagging.routeWebSocket(/./, (route) =>
+    route.connectToServer().onMessage((message) => {
+      const { id, type } = JSON.parse(String(message)) as { id: number; type: string };
+      if (type !== "patch" || !isLagging || !loaded.has(id)) route.send(message);
+      if (type === "patch" && !isLagging) loaded.add(id);
+    }),
+  );
+  await lagging.goto("/deploy?stack=shop");
+  const editor = lagging.getByRole("textbox", { name: "Stack file" });
+  for (const comment of ["# first", "# second"]) {
+    await editor.press("Control+End");
+    await editor.pressSequentially(`${comment}\n`);
+    isLagging = true;
+    await button(lagging, "Review").click();
+    await button(lagging, "Deploy").click();
+    await button(lagging, "Edit the file").click();
+  }
+  assert.match(await lab.run("stack", "config", "--deployed", "shop"), /other:.*# first\n# second\n$/s);
+  await lagging.close();
+});
+
 test("a viewer's actions are disabled, with the reason", async () => {
   const viewer = await openViewer(browser, lab);
   await viewer.goto("/services/web");

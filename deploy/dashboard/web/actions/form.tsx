@@ -1,7 +1,7 @@
 // The first step of an action's dialog: its form.
 
 import type { ComponentChildren, VNode } from "preact";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Action } from "../../api/actions.ts";
 import type { Views } from "../../api/calls.ts";
 import { useView } from "../connection/calls.ts";
@@ -46,7 +46,8 @@ export interface InitialProps<K extends keyof Views> {
 
 /** Gives a form the first value of a view, so that later changes do not disturb the user's edits. */
 export function Initial<K extends keyof Views>({ children, frame, params, view }: InitialProps<K>): VNode {
-  const state = useView(view, params, { isLive: true });
+  const [openedMs] = useState(Date.now);
+  const state = useView(view, params, { isLive: true, openedMs });
   const initial = (useRef(state.value).current ??= state.value);
   return initial === undefined ? frame(<Loaded view={state}>{() => null}</Loaded>, undefined) : children(initial);
 }

@@ -32,6 +32,11 @@ export interface ViewOptions {
   readonly isLive?: boolean;
   /** Shows the previous value while other parameters load, as for a search. */
   readonly keepsValue?: boolean;
+  /**
+   * When an editor was opened. It gets a view of its own, because one that is already running can lag seconds behind
+   * the user's last change.
+   */
+  readonly openedMs?: number;
 }
 
 /**
@@ -48,12 +53,14 @@ export function useView<K extends keyof Views>(
   const atMs = options.isLive === true ? undefined : pastMs;
   const isConnected = useIsConnected();
   const isFollowing = !useStore(isPaused) && isConnected;
-  const key = JSON.stringify([name, params]);
+  // The server shares a view among the calls that have the same parameters.
+  const sent = options.openedMs === undefined ? params : { ...params, opened: String(options.openedMs) };
+  const key = JSON.stringify([name, sent]);
   const [shown, setShown] = useState<{ readonly key: string; readonly state: State }>();
   useLayoutEffect(() => {
     if (!isFollowing) return undefined;
     let state: unknown;
-    return connection.call({ type: "view", name, params: params as Params, atMs }, (message) => {
+    return connection.call({ type: "view", name, params: sent as Params, atMs }, (message) => {
       if (message.type === "patch") setShown({ key, state: (state = applyPatch(state, message.patch)) as State });
       else if (message.type === "end" && message.error !== undefined && connection.state.get().kind === "open")
         setShown({ key, state: { error: message.error } });

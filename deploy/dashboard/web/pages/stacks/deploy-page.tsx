@@ -53,7 +53,8 @@ export function DeployPage(): VNode {
 }
 
 function Stored({ stack, version }: { readonly stack: string; readonly version: string }): VNode {
-  const view = useView("stackFiles", { stack, version });
+  const [openedMs, setOpenedMs] = useState(Date.now);
+  const view = useView("stackFiles", { stack, version }, { openedMs });
   const initialOf = ({ current, source }: StackFiles): Draft => ({
     ...newDraft(stack),
     ...(source && { files: source.files, version: source.number }),
@@ -61,7 +62,14 @@ function Stored({ stack, version }: { readonly stack: string; readonly version: 
   });
   return (
     <Loaded view={view}>
-      {(stored) => <Deploy path={editorPath(stack, Number(version))} initial={initialOf(stored)} stored={stored} />}
+      {(stored) => (
+        <Deploy
+          path={editorPath(stack, Number(version))}
+          initial={initialOf(stored)}
+          stored={stored}
+          onReopen={() => setOpenedMs(Date.now())}
+        />
+      )}
     </Loaded>
   );
 }
@@ -71,9 +79,11 @@ interface DeployProps {
   /** Shown, and kept up to date, until the user changes something. */
   readonly initial: Draft;
   readonly stored?: StackFiles;
+  /** Starts again with the files that are stored now. */
+  readonly onReopen?: () => void;
 }
 
-function Deploy({ initial, path, stored }: DeployProps): VNode {
+function Deploy({ initial, onReopen, path, stored }: DeployProps): VNode {
   const edited = useDrafts().get(path);
   const draft = edited ?? initial;
   const [variables, setVariables] = useState("");
@@ -113,7 +123,7 @@ function Deploy({ initial, path, stored }: DeployProps): VNode {
       ) : (
         <Review control={control} confirm="Deploy" hasForm>
           {isSent && stage === "ended" && (!isDone || stored !== undefined) && (
-            <button type="button" onClick={control.edit}>
+            <button type="button" onClick={isDone ? onReopen : control.edit}>
               Edit the file
             </button>
           )}
