@@ -3,10 +3,10 @@
 // their level. See decision 0037 in docs/internals/decisions.
 
 /** Must match package.json. */
-export const VERSION = "0.4.0";
+export const VERSION = "0.5.0";
 
 /** The first release of each level, starting at level 1. */
-const FIRST_RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"] as const;
+const FIRST_RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"] as const;
 
 /** The level of this binary. */
 export const LEVEL: number = FIRST_RELEASES.length;

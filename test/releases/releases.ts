@@ -12,6 +12,7 @@ export const RELEASES: readonly EarlierRelease[] = [
   { commit: "74fe8e6", version: "0.1.0", level: 1 },
   { commit: "6356769", version: "0.2.0", level: 2 },
   { commit: "c0a5cdb4", version: "0.3.0", level: 3 },
+  { commit: "864aa135f", version: "0.4.0", level: 4 },
 ];
 
 /** The environment variable that limits the upgrade tests to one release, by its version or commit. */
