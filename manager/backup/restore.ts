@@ -31,6 +31,7 @@ import { suspendRestoredUsers } from "../users/recovery.ts";
 import { beginRecovery, haltRecovery } from "./recovery/begin.ts";
 import { dropRestoredMaintenance } from "../maintenance/abandon.ts";
 import { pauseExpiries } from "./pause-expiries.ts";
+import { migrateState } from "../migrations/run.ts";
 
 /** Throws InvalidArgument for an invalid or incomplete backup, or an invalid signing request. */
 export async function restoreGroup(
@@ -40,7 +41,7 @@ export async function restoreGroup(
 ): Promise<{ readonly draft: Store; readonly made: BootstrapResult }> {
   const { advertiseAddr, clock, random } = deps;
   const backup = await decodeBackup(decryptBackup(request.backup, request.passphrase ?? ""), onAttachment);
-  const draft = savedStore(clock, backup);
+  const draft = await savedStore(clock, backup);
   const [cluster] = draft.view().clusters.all();
   if (cluster?.id !== backup.clusterId)
     throw invalid("the backup cannot be used: it does not contain the cluster named in its header");
@@ -150,7 +151,14 @@ export async function endBackupWork(draft: Store): Promise<void> {
     });
 }
 
-export function savedStore(clock: Clock, { index, state }: Backup): Store {
+/** Returns the backup's state in this release's form. No older manager shares it, so every migration may run. */
+export async function savedStore(clock: Clock, backup: Backup): Promise<Store> {
+  const store = readState(clock, backup);
+  await migrateState(store);
+  return store;
+}
+
+function readState(clock: Clock, { index, state }: Backup): Store {
   try {
     return draftStore(clock, { bytes: state, index });
   } catch (error) {

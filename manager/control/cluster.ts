@@ -11,7 +11,6 @@ import { type ClusterSpec, NodeRole } from "../../proto/gen/specs.ts";
 import { CA_ROTATION } from "../../proto/model/ca-rotation.ts";
 import type { NormalizedCluster } from "../../proto/model/objects.ts";
 import { storedEncryption } from "../../proto/model/network/encryption.ts";
-import { storedIsolation } from "../../proto/model/network/isolation.ts";
 import { storedAcme } from "../../proto/model/routes/acme.ts";
 import { revoked } from "../../proto/model/stored-join-token.ts";
 import { unlessDefault } from "../../proto/model/task/log-driver.ts";
@@ -101,7 +100,7 @@ function mergeSpec(before: ClusterSpec, after: ClusterSpec): ClusterSpec {
     ...storedEncryption(after, before),
     ...storedSettings(after, before),
     name: after.name || before.name,
-    networkIsolation: storedIsolation(after.networkIsolation, before.networkIsolation),
+    networkIsolation: after.networkIsolation ?? before.networkIsolation,
     defaultLog: unlessDefault(after.defaultLog ?? before.defaultLog),
     router: storedRouter(after.router, before),
     acme: storedAcme({ before: before.acme, after: after.acme }),

@@ -49,6 +49,7 @@ import { type DailyCheckDeps, checkImagesDaily } from "../images/outdated/daily.
 import type { TransferDeps } from "../images/transfer.ts";
 import { ImageCopier } from "./image-copier.ts";
 import { ImageNamer } from "./image-namer.ts";
+import { finishMigrations } from "./migrate.ts";
 import { ReconcileLoop } from "./reconcile-loop.ts";
 import { linearizableControl, linearizableWrites } from "../rpc/linearizable.ts";
 import { maintenanceHandlers } from "../maintenance/handlers.ts";
@@ -297,6 +298,7 @@ export class LeaderServices {
     const joining = this.#joining;
     const roles = new RoleManager({ store, log, clock, random, joining, logger: logger.child("roles") });
     group.spawn((stop) => recordElection({ clock, store }, { nodeId: log.self.nodeId, term: this.term }, stop));
+    group.spawn((stop) => finishMigrations(this.#options, this.#leader.failedPasses, stop));
     group.spawn((stop) => this.#leader.run(stop));
     group.spawn((stop) => this.dispatcher.run(stop));
     group.spawn((stop) => this.#autoscaler.run(stop));

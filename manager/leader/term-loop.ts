@@ -1,9 +1,13 @@
 // Starts the leader's services for each term in which this manager is the leader, and stops them when the term ends.
 
-import { SwarmError } from "../../proto/base/errors.ts";
+import { childSignal } from "../../proto/base/abort.ts";
+import { SwarmError, unavailable } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import { because } from "../../proto/base/reason.ts";
+import { LEVEL } from "../../proto/model/levels.ts";
+import { isMigrated } from "../../proto/model/migrated.ts";
 import type { LeaderLocator } from "./locator.ts";
+import { migrateAsLeader } from "./migrate.ts";
 import { LeaderServices, type LeaderServicesOptions } from "./services.ts";
 import type { ManagerNetwork } from "../rpc/network.ts";
 import type { ReplicatedLog } from "../replication/replicated-log.ts";
@@ -30,13 +34,31 @@ export async function runLeaderTerms(options: TermLoopOptions, signal: AbortSign
     while (!signal.aborted) {
       const term = leaderTerm(log);
       if (term === undefined) await changed.wait(signal);
-      else await runTerm(options, term, signal);
+      else if (await migrateFirst(options, term, signal)) await runTerm(options, term, signal);
     }
   } catch (error) {
     if (!signal.aborted) throw error;
   } finally {
     unsubscribe();
   }
+}
+
+/** Keeps the leader's services from seeing objects in their old forms. Returns false if the term ended meanwhile. */
+async function migrateFirst(options: TermLoopOptions, term: number, signal: AbortSignal): Promise<boolean> {
+  const { log, store } = options;
+  if (isMigrated(store.view(), LEVEL)) return true;
+  using during = childSignal(signal);
+  const unsubscribe = log.subscribe(() => {
+    if (leaderTerm(log) !== term) during.abort(unavailable("this manager is no longer the leader"));
+  });
+  try {
+    await migrateAsLeader(options, during.signal);
+  } catch (error) {
+    if (!during.signal.aborted) throw error;
+  } finally {
+    unsubscribe();
+  }
+  return !during.signal.aborted;
 }
 
 async function runTerm(options: TermLoopOptions, term: number, signal: AbortSignal): Promise<void> {

@@ -8,9 +8,8 @@ import { Cluster, ManagerStatus_Reachability, Node } from "../../proto/gen/objec
 import { ClusterSpec, NodeRole, NodeSpec, type NodeSpec_Availability, VolumePolicy } from "../../proto/gen/specs.ts";
 import { firstCertificate } from "../../proto/model/ca-rotation.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
-import { NETWORK_ISOLATION, VOLUME_POLICY } from "../../proto/model/features.ts";
 import { storedEncryption } from "../../proto/model/network/encryption.ts";
-import { storedIsolation } from "../../proto/model/network/isolation.ts";
+import { LEVEL } from "../../proto/model/levels.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { normalizeCluster, normalizeNode } from "../../proto/model/objects.ts";
 import { storedSettings } from "../../proto/model/swarm-settings.ts";
@@ -75,9 +74,9 @@ export async function bootstrap(
   await store.update((tx) => {
     if (tx.clusters.all().length > 0)
       throw preconditionError("this node's state already holds a cluster; leave it first");
-    // These defaults are stored explicitly, because their absence marks a cluster created before 0.3.0.
-    const onVolumeUnavailable = spec.onVolumeUnavailable || (tx.allows(VOLUME_POLICY) ? VolumePolicy.WAIT : undefined);
-    const networkIsolation = storedIsolation(spec.networkIsolation, tx.allows(NETWORK_ISOLATION));
+    // Defaults are stored, so that a later release can change them for new clusters only.
+    const onVolumeUnavailable = spec.onVolumeUnavailable || VolumePolicy.WAIT;
+    const networkIsolation = spec.networkIsolation ?? true;
     const addressPools = spec.addressPools.length > 0 ? spec.addressPools : DEFAULTS.addressPools;
     const stored = {
       ...spec,
@@ -87,7 +86,8 @@ export async function bootstrap(
       addressPools,
       networkIsolation,
     };
-    tx.clusters.create(normalizeCluster({ ...Cluster.create(), id: clusterId, spec: stored, autolock, rootCa }));
+    const cluster = Cluster.create({ id: clusterId, migratedLevel: LEVEL });
+    tx.clusters.create(normalizeCluster({ ...cluster, spec: stored, autolock, rootCa }));
     tx.nodes.create(
       normalizeNode({
         ...Node.create(),

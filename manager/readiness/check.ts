@@ -15,7 +15,7 @@ import { hostRisks, networkRisks } from "./hosts.ts";
 import { backupRisks, monitoringRisks } from "./protection.ts";
 import { unknown } from "./risk.ts";
 import { isAccepted } from "./stored.ts";
-import { expiryRisks, nodeRisks } from "./upkeep.ts";
+import { expiryRisks, nodeRisks, oldBehaviorRisks } from "./upkeep.ts";
 
 export interface CheckDeps extends ListAlertsDeps, NodeQueryDeps {
   readonly members: () => readonly MemberInfo[];
@@ -62,6 +62,7 @@ export async function findRisks(deps: CheckDeps, signal: AbortSignal): Promise<r
     ...backupRisks(view, now),
     ...failoverRisks(view),
     ...monitoringRisks(view),
+    ...oldBehaviorRisks(view),
   ];
   const rank = ({ accepted, severity }: Risk): number => (accepted ? ORDER.length : ORDER.indexOf(severity));
   const byId = new Map(all.map((risk) => [risk.id, risk]));

@@ -1,4 +1,4 @@
-// Finds work that is due on nodes and credentials, in the stored state.
+// Finds work that is due on nodes, credentials and settings, in the stored state.
 
 import { X509Certificate } from "node:crypto";
 import type { UnixMs } from "../../proto/base/clock.ts";
@@ -7,6 +7,7 @@ import type { Risk } from "../../proto/gen/readiness.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { isDown, nodeName, nodeNameOf } from "../../proto/model/node.ts";
 import type { MemberInfo } from "../control/nodes/members.ts";
+import { MIGRATIONS } from "../migrations/list.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { broken, named, unknown, unprotected } from "./risk.ts";
 
@@ -80,6 +81,11 @@ export function* expiryRisks(view: ReadTx, now: UnixMs): Generator<Risk> {
           remedy: "check its clock, its free disk space and its daemon's log",
         });
   }
+}
+
+export function* oldBehaviorRisks(view: ReadTx): Generator<Risk> {
+  for (const { oldBehavior } of MIGRATIONS)
+    for (const { id, ...texts } of oldBehavior?.(view) ?? []) yield unprotected(id, texts);
 }
 
 function expiryOf(pem: Uint8Array): UnixMs | undefined {

@@ -18,6 +18,7 @@ import { RECOVERY } from "./recovery.ts";
 import { STACK_VERSIONS } from "./service/stack-versions.ts";
 import { STACK_EXPIRY } from "./service/expiry.ts";
 import { ONE_OFF } from "./service/one-off.ts";
+import { MIGRATED_LEVEL } from "./migrated.ts";
 
 /** Older nodes use the image's name. */
 export const IMAGE_DIGEST: Feature = {
@@ -441,6 +442,7 @@ export const FEATURES: readonly Feature[] = [
   USAGE_ALERTS,
   IMAGE_CHECK,
   CLUSTER_CHECK,
+  MIGRATED_LEVEL,
   JOIN_TOKENS,
   MANAGER_POLICY,
   ...CA_FEATURES,

@@ -73,6 +73,7 @@ export const DIRECTORIES: Readonly<Record<string, readonly string[]>> = {
   "manager/maintenance": [...MANAGER, "maintenance"],
   "manager/membership": [...MANAGER, "faults", "network", "security", "upgrade"],
   "manager/metrics": [...MANAGER, "http", "volumes"],
+  "manager/migrations": [...MANAGER, "upgrade"],
   "manager/orchestrator": EVERY_TASK,
   "manager/placement": [...MANAGER, ...DATA, "dashboard"],
   "manager/raft": [...MANAGER, ...MUTANTS, "faults", "upgrade"],

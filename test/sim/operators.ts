@@ -27,6 +27,7 @@ import type { SimAgent } from "./agent.ts";
 import type { Hosts } from "./hosts.ts";
 import { tolerating } from "./users.ts";
 import { WORKERS } from "./initial-objects.ts";
+import { LEVEL } from "../../proto/model/levels.ts";
 
 const HOST_PORT = PortConfig.create({
   targetPort: 5432,
@@ -66,7 +67,9 @@ export class Operators {
 
   /** Creates the cluster as `swarm init` does. */
   static async createCluster(store: Store, id: string): Promise<void> {
-    const cluster = normalizeCluster(Cluster.create({ id, spec: { onVolumeUnavailable: VolumePolicy.WAIT } }));
+    const cluster = normalizeCluster(
+      Cluster.create({ id, migratedLevel: LEVEL, spec: { onVolumeUnavailable: VolumePolicy.WAIT } }),
+    );
     await store.update((tx) => tx.clusters.create(cluster));
   }
 

@@ -22,42 +22,45 @@ import { withoutCause } from "../../../proto/model/users/hidden.ts";
 
 export const meta: Mask<Objects.Meta> = maskOf<Objects.Meta>()(["version", "createdAtMs", "updatedAtMs"], {});
 
-export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(["id", "needsLevel", "tunnelKeyGeneration"], {
-  meta,
-  spec: clusterSpec,
-  managers: maskOf<ManagerPolicyStatus>()(["eligibleNodeIds"], {
-    vacancy: maskOf<ManagerVacancy>()(["nodeId", "nodeName", "sinceAtMs", "problem", "locked"], {}),
-    replacement: maskOf<ManagerReplacement>()(
-      [
-        "state",
-        "oldNodeId",
-        "oldNodeName",
-        "newNodeId",
-        "newNodeName",
-        "startedAtMs",
-        "promotedByUser",
-        "reason",
-        "warnings",
-      ],
+export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(
+  ["id", "needsLevel", "migratedLevel", "tunnelKeyGeneration"],
+  {
+    meta,
+    spec: clusterSpec,
+    managers: maskOf<ManagerPolicyStatus>()(["eligibleNodeIds"], {
+      vacancy: maskOf<ManagerVacancy>()(["nodeId", "nodeName", "sinceAtMs", "problem", "locked"], {}),
+      replacement: maskOf<ManagerReplacement>()(
+        [
+          "state",
+          "oldNodeId",
+          "oldNodeName",
+          "newNodeId",
+          "newNodeName",
+          "startedAtMs",
+          "promotedByUser",
+          "reason",
+          "warnings",
+        ],
+        {},
+      ),
+    }),
+    autolock: maskOf<Autolock>()(["generation"], { key: () => "" }),
+    rootCa: maskOf<Objects.RootCa>()(["caCertPem", "caDigest", "forceRotate"], {
+      rotation: maskOf<RootRotation>()(["phase", "caCertPem", "caDigest", "endorsement"], {
+        caKeyPem: () => new Uint8Array(0),
+      }),
+      caKeyPem: () => new Uint8Array(0),
+      joinTokenWorker: () => HIDDEN,
+      joinTokenManager: () => HIDDEN,
+    }),
+    recovery: () => undefined,
+    maintenance: () => undefined,
+    restore: maskOf<Objects.RestoreHold>()(
+      ["restoredAtMs", "applying", "unreportedNodeIds", "nodeId", "replacedNodeIds", "unknownNodes"],
       {},
     ),
-  }),
-  autolock: maskOf<Autolock>()(["generation"], { key: () => "" }),
-  rootCa: maskOf<Objects.RootCa>()(["caCertPem", "caDigest", "forceRotate"], {
-    rotation: maskOf<RootRotation>()(["phase", "caCertPem", "caDigest", "endorsement"], {
-      caKeyPem: () => new Uint8Array(0),
-    }),
-    caKeyPem: () => new Uint8Array(0),
-    joinTokenWorker: () => HIDDEN,
-    joinTokenManager: () => HIDDEN,
-  }),
-  recovery: () => undefined,
-  maintenance: () => undefined,
-  restore: maskOf<Objects.RestoreHold>()(
-    ["restoredAtMs", "applying", "unreportedNodeIds", "nodeId", "replacedNodeIds", "unknownNodes"],
-    {},
-  ),
-});
+  },
+);
 
 export const tunnelSupport: Mask<TunnelSupport> = maskOf<TunnelSupport>()(
   ["implementation", "publicKey", "nextPublicKey", "localAddr", "ownAddrs"],

@@ -1,14 +1,9 @@
-// The cluster's network isolation setting: how it is stored, and which nodes do not enforce it.
+// Finds the nodes that do not enforce the cluster's network isolation.
 
 import { shortList } from "../../base/text.ts";
 import type { Node } from "../../gen/objects.ts";
 import { NETWORK_ISOLATION } from "../features.ts";
 import { firstReleaseOfLevel, levelOfVersion } from "../levels.ts";
-
-/** Off is stored as absent, so that turning it off never raises the format level. */
-export function storedIsolation(requested: boolean | undefined, otherwise: boolean | undefined): true | undefined {
-  return (requested ?? otherwise) === true ? true : undefined;
-}
 
 /** Names the nodes whose release ignores the setting. Returns undefined if there are none. */
 export function unisolatedNodesWarning(nodes: readonly Node[]): string | undefined {

@@ -12,11 +12,12 @@ import { Cluster } from "../../../proto/gen/objects.ts";
 import { normalizeCluster } from "../../../proto/model/objects.ts";
 import { type CommandOutcome, runCommand } from "../cli/run-command.ts";
 import { StackCluster } from "./stack-cluster.ts";
+import { LEVEL } from "../../../proto/model/levels.ts";
 
 export class RouteCluster extends StackCluster {
   constructor() {
     super();
-    this.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1" }))));
+    this.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1", migratedLevel: LEVEL }))));
   }
 
   /** Runs a command line whose arguments have no spaces. */

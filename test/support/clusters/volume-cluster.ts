@@ -16,6 +16,7 @@ import { withMeta } from "../../../proto/model/service/stack.ts";
 import { storageKindOf } from "../../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
 import { FakeCluster } from "./fake-cluster.ts";
+import { LEVEL } from "../../../proto/model/levels.ts";
 
 export const local = (source: string, more: Partial<Mount> = {}): Mount => ({
   ...Mount.create({ type: Mount_Type.VOLUME, source, target: `/${source.replace(/\W/g, "")}` }),
@@ -52,7 +53,9 @@ export class VolumeCluster extends FakeCluster {
   constructor(policy: VolumePolicy | "upgraded" = VolumePolicy.WAIT) {
     super();
     const spec = ClusterSpec.create(policy === "upgraded" ? {} : { onVolumeUnavailable: policy });
-    this.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "cluster", spec }))));
+    this.commit((tx) =>
+      tx.clusters.create(normalizeCluster(Cluster.create({ id: "cluster", spec, migratedLevel: LEVEL }))),
+    );
     for (const id of ["a", "b", "c"]) this.addNode(id);
     this.afterRun = () => this.#checkWriters();
   }

@@ -7,14 +7,11 @@ import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts"
 import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { Node } from "../../../../../proto/gen/objects.ts";
 import { ClusterSpec } from "../../../../../proto/gen/specs.ts";
-import { storedIsolation, unisolatedNodesWarning } from "../../../../../proto/model/network/isolation.ts";
+import { unisolatedNodesWarning } from "../../../../../proto/model/network/isolation.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 
-test("a request without the setting keeps it, and off is stored as absent", () => {
+test("a request without the setting keeps it", () => {
   assert.equal(changedCluster(ClusterSpec.create({ networkIsolation: true }), {}).networkIsolation, true);
-  assert.equal(storedIsolation(undefined, true), true);
-  assert.equal(storedIsolation(true, undefined), true);
-  assert.equal(storedIsolation(false, true), undefined);
 });
 
 test("an older leader or daemon gives an error instead of dropping the setting", async () => {

@@ -1,0 +1,42 @@
+// Fills in the settings that clusters created before 0.3.0 do not store.
+
+import { type ClusterSpec, VolumePolicy } from "../../proto/gen/specs.ts";
+import type { Changes, Migration } from "./migration.ts";
+
+/** Their tasks used to start without their data. Waiting stops no running task, so the old default is not recorded. */
+export const WAIT_FOR_VOLUMES: Migration = {
+  name: "volume policy",
+  level: 5,
+  when: "at once",
+  changes: settings(({ onVolumeUnavailable }) => ({ onVolumeUnavailable: onVolumeUnavailable ?? VolumePolicy.WAIT })),
+};
+
+/** Isolation would cut the connections between services that share no network. */
+export const ISOLATION_OFF: Migration = {
+  name: "network isolation",
+  level: 5,
+  when: "at once",
+  changes: settings(({ networkIsolation }) => ({ networkIsolation: networkIsolation ?? false })),
+  *oldBehavior(view) {
+    if (view.clusters.all()[0]?.spec.networkIsolation === false)
+      yield {
+        id: "network-isolation-off",
+        detail: "network isolation is off, so a container can reach unpublished ports of tasks on other networks",
+        remedy:
+          'give services that talk to each other a common network, then run "tsswarm swarm update --network-isolation"',
+      };
+  },
+};
+
+export const ADDRESS_POOLS: Migration = {
+  name: "address pools",
+  level: 5,
+  when: "at once",
+  changes: settings(({ addressPools }) => ({
+    addressPools: addressPools.length > 0 ? addressPools : [{ base: "10.0.0.0/8", size: 16 }],
+  })),
+};
+
+function settings(change: (spec: ClusterSpec) => Partial<ClusterSpec>): Changes {
+  return { cluster: (cluster) => ({ ...cluster, spec: { ...cluster.spec, ...change(cluster.spec) } }) };
+}

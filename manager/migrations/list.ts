@@ -1,0 +1,12 @@
+// The migrations of the cluster's state, in the order in which they run. None is ever removed, because a backup of any
+// release can be restored.
+
+import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
+import type { Migration } from "./migration.ts";
+
+export const MIGRATIONS: readonly Migration[] = [
+  // Level 5
+  WAIT_FOR_VOLUMES,
+  ISOLATION_OFF,
+  ADDRESS_POOLS,
+];
