@@ -41,6 +41,7 @@ export function readMount(given: Fields): Mount {
     volumeStack: undefined,
     volumeShared: undefined,
     volumeSingleCopy: undefined,
+    volumePerNode: undefined,
     image: type === IMAGE || subpath !== "" ? MountedImage.create({ subpath }) : undefined,
   };
 }

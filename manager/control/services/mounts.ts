@@ -7,7 +7,7 @@ import { DOCKER_PATHS } from "../../../proto/model/features.ts";
 import { earlierImageMount, withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
-import { isShareable } from "../../../proto/model/volume/sharing.ts";
+import { canDeclareSharing, isShareable, withSharingOf } from "../../../proto/model/volume/sharing.ts";
 import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -23,7 +23,7 @@ export function withEffectiveMounts(
     : container.mounts.map((mount) => ({ ...mount, bindMapped: false }));
   return withMounts(
     requested,
-    mounts.map((mount) => withSharing(withVolumeStack(mount, before), before)),
+    mounts.map((mount) => withSharingOf(withVolumeStack(mount, before), before?.task.container.mounts ?? [])),
   );
 }
 
@@ -77,14 +77,6 @@ function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined
   return stack === undefined ? mount : { ...mount, volumeStack: stack === "" ? undefined : stack };
 }
 
-/** Absent keeps the volume's current setting, and false is stored as absent. */
-function withSharing(mount: Mount, before: NormalizedServiceSpec | undefined): Mount {
-  if (mount.type !== Mount_Type.VOLUME) return mount;
-  const effective = (key: "volumeShared" | "volumeSingleCopy"): true | undefined =>
-    (mount[key] ?? earlierVolumeMounts(mount, before).some((each) => each[key] === true)) ? true : undefined;
-  return { ...mount, volumeShared: effective("volumeShared"), volumeSingleCopy: effective("volumeSingleCopy") };
-}
-
 /**
  * A stack file lists all of a service's shareable volumes, so no other volume keeps that setting. Older clients cannot
  * list them, and are recognized by the absent autoscaling policy.
@@ -92,6 +84,6 @@ function withSharing(mount: Mount, before: NormalizedServiceSpec | undefined): M
 export function withExplicitSharing(spec: NormalizedServiceSpec): NormalizedServiceSpec {
   if (spec.autoscale === undefined) return spec;
   const explicit = (mount: Mount): Mount =>
-    mount.type === Mount_Type.VOLUME ? { ...mount, volumeShared: isShareable(mount) } : mount;
+    canDeclareSharing(mount) ? { ...mount, volumeShared: isShareable(mount) } : mount;
   return withMounts(spec, spec.task.container.mounts.map(explicit));
 }

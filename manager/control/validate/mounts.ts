@@ -1,6 +1,7 @@
 // Validates mounts: options must match the type, paths must be absolute, and targets must be unique.
 
 import { FILES_ENTRY } from "../../../proto/model/image/project-files.ts";
+import { canDeclareSharing } from "../../../proto/model/volume/sharing.ts";
 import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
 import { errorText } from "../../../proto/base/errors.ts";
 import { cleanPath } from "../../../proto/base/path.ts";
@@ -46,6 +47,7 @@ function checkMount({ path, value: mount }: Field<Mount>): void {
   if (cleanPath(mount.target) === "/")
     throw fieldError(`${path}.target`, "a mount cannot replace the container's root");
   checkOwnOptions({ path, value: mount });
+  checkSharing({ path, value: mount });
   if (mount.type === Mount_Type.BIND) checkBind({ path, value: mount });
   else if (mount.type === Mount_Type.VOLUME) checkVolume({ path, value: mount });
   else if (mount.type === Mount_Type.IMAGE) checkImage({ path, value: mount });
@@ -75,14 +77,20 @@ function checkOwnOptions({ path, value: mount }: Field<Mount>): void {
         isSet(mount.volumeOptions) ||
         (mount.volumeSeed ?? mount.volumeCreateSubpath) !== undefined ||
         mount.volumeStack !== undefined ||
-        mount.volumeSingleCopy !== undefined ||
-        mount.volumeShared !== undefined ||
         `${mount.volumeDriver}${mount.volumeSubpath}` !== "",
     ],
   ];
   for (const [type, name, isGiven] of given)
     if (isGiven && mount.type !== type)
       throw fieldError(path, `mount ${mount.target}: ${name} options are for mounts of type ${name}`);
+}
+
+function checkSharing({ path, value: mount }: Field<Mount>): void {
+  const { target, volumePerNode, volumeShared, volumeSingleCopy } = mount;
+  if ((volumePerNode ?? volumeShared ?? volumeSingleCopy) !== undefined && !canDeclareSharing(mount))
+    throw fieldError(path, `mount ${target}: multi-writer, single-copy and per-node are for volumes and bind mounts`);
+  if (volumePerNode === true && volumeSingleCopy === true)
+    throw fieldError(path, `mount ${target}: choose either single-copy or per-node`);
 }
 
 function checkBind({ path, value: mount }: Field<Mount>): void {

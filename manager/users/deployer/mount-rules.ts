@@ -42,6 +42,7 @@ const MOUNT_RULES: Rules<Mount> = {
   readOnly: "any",
   volumeShared: "any",
   volumeSingleCopy: "any",
+  volumePerNode: "any",
   bindPropagation: (propagation, { review }) => {
     if (!/^(?:r?private|r?slave|)$/.test(propagation)) review.adminOnly(`bind propagation ${propagation}`);
   },

@@ -35,6 +35,7 @@ const mount = maskOf<Mount>()(
     ...(["bindPropagation", "bindCreateSrc", "bindNonRecursive", "bindReadOnlyNonRecursive", "bindMapped"] as const),
     ...(["volumeNoCopy", "volumeLabels", "volumeDriver", "volumeSubpath", "volumeStack", "volumeShared"] as const),
     "volumeSingleCopy",
+    "volumePerNode",
   ],
   { volumeOptions: hiddenValues, image: mountedImage, volumeSeed: mountedImage },
 );

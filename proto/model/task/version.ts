@@ -68,6 +68,8 @@ function comparable(spec: NormalizedTaskSpec): object {
   const mounts = spec.container.mounts.map((mount) => ({
     ...mount,
     volumeShared: undefined,
+    volumeSingleCopy: undefined,
+    volumePerNode: undefined,
     volumeSeed: undefined,
     volumeCreateSubpath: undefined,
   }));

@@ -1,5 +1,6 @@
 // The stored features of volume moves, replicas and backups. proto/model/features.ts lists them with the others.
 
+import { Mount_Type } from "../../gen/specs.ts";
 import type { Feature } from "../feature-finder.ts";
 
 /** Every node reports it, so it must not be what prevents a downgrade. A volume or a destination raises the level. */
@@ -194,6 +195,25 @@ const SINGLE_COPY: Feature = {
   otherwise: "refuse",
 };
 
+const PER_NODE: Feature = {
+  level: 5,
+  what: "the mount option per-node",
+  fields: ["TaskSpec.container.mounts.volumePerNode?", "ServiceSpec.task.container.mounts.volumePerNode?"],
+  otherwise: "refuse",
+};
+
+/** Older managers would reject every later update of the service. */
+const BIND_SHARING: Feature = {
+  level: 5,
+  what: "multi-writer or single-copy on a bind mount",
+  fields: [],
+  isUsedBy: ({ task }) =>
+    task?.container?.mounts.some(
+      (mount) => mount.type === Mount_Type.BIND && (mount.volumeShared === true || mount.volumeSingleCopy === true),
+    ) === true,
+  otherwise: "refuse",
+};
+
 export const DIRECTORY_VOLUMES: Feature = {
   level: 4,
   what: "a volume for a project's directory",
@@ -245,6 +265,8 @@ export const VOLUME_FEATURES: readonly Feature[] = [
   KEPT_SNAPSHOTS,
   DIRECTORY_VOLUMES,
   SINGLE_COPY,
+  PER_NODE,
+  BIND_SHARING,
   VOLUME_SUPPORT,
   PLUGINS,
   RESTORE_TESTS,

@@ -3,7 +3,7 @@
 
 import { type Mount, Mount_Type } from "../../gen/specs.ts";
 import type { NormalizedServiceSpec } from "../objects.ts";
-import { dataMountsOf, exclusiveMounts, isPerSlot } from "./storage.ts";
+import { dataMountsOf, declaredMount, exclusiveMounts, isPerSlot } from "./storage.ts";
 
 /** The writable named volumes that are neither per slot nor per task, and are not declared shareable. */
 export function unshareableVolumes({ task }: Pick<NormalizedServiceSpec, "task">): readonly Mount[] {
@@ -12,13 +12,32 @@ export function unshareableVolumes({ task }: Pick<NormalizedServiceSpec, "task">
   );
 }
 
+/** Whether the mount can have the options multi-writer, single-copy and per-node. */
+export function canDeclareSharing({ type }: Mount): boolean {
+  return type === Mount_Type.VOLUME || type === Mount_Type.BIND;
+}
+
+/** Takes the sharing options that `mount` leaves out from the `earlier` mounts. False is stored as absent. */
+export function withSharingOf(mount: Mount, earlier: readonly Mount[]): Mount {
+  if (!canDeclareSharing(mount)) return mount;
+  const same = earlier.filter(({ source, type }) => type === mount.type && source === mount.source);
+  const effective = (key: "volumeShared" | "volumeSingleCopy" | "volumePerNode"): true | undefined =>
+    (mount[key] ?? same.some((each) => each[key] === true)) ? true : undefined;
+  return {
+    ...mount,
+    volumeShared: effective("volumeShared"),
+    volumeSingleCopy: mount.volumePerNode === true ? undefined : effective("volumeSingleCopy"),
+    volumePerNode: mount.volumeSingleCopy === true ? undefined : effective("volumePerNode"),
+  };
+}
+
 export function isShareable({ volumeShared }: Mount): boolean {
   return volumeShared === true;
 }
 
 /** The exclusive mounts for which a task must wait until no other can write to them. */
 export function singleWriterMounts(spec: NormalizedServiceSpec, mounts?: readonly Mount[]): readonly Mount[] {
-  return exclusiveMounts(spec, mounts).filter((mount) => !isShareable(mount));
+  return exclusiveMounts(spec, mounts).filter((mount) => !isShareable(declaredMount(spec, mount)));
 }
 
 /** Says why the service must not run extra tasks for `setting`, such as "--canary-traffic". Undefined if it may. */

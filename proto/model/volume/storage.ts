@@ -66,9 +66,20 @@ export function isSingleReplica(spec: NormalizedServiceSpec): boolean {
   return (peakReplicas(spec) ?? Infinity) <= 1;
 }
 
+/**
+ * The service's own mount of the same data, or else `mount`. Declaring how data is shared replaces no task, so a task's
+ * mount may lack what its service declares.
+ */
+export function declaredMount({ task }: Pick<NormalizedServiceSpec, "task">, mount: Mount): Mount {
+  const isSame = ({ source, target, type }: Mount): boolean =>
+    type === mount.type && source === mount.source && target === mount.target;
+  return task.container.mounts.find(isSame) ?? mount;
+}
+
 /** Whether all of the service's tasks use the volume's one home. A service's own policy `empty` overrides that. */
 export function isSingleCopy(spec: NormalizedServiceSpec, mount: Mount): boolean {
-  if (mount.volumeSingleCopy !== true || spec.onVolumeUnavailable === VolumePolicy.EMPTY) return false;
+  if (declaredMount(spec, mount).volumeSingleCopy !== true) return false;
+  if (spec.onVolumeUnavailable === VolumePolicy.EMPTY) return false;
   return !isGlobal(spec) && storageKindOf(mount) === "local";
 }
 

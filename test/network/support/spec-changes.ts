@@ -362,5 +362,6 @@ function composeChanges({ filesDigest: digest }: LabFacts): readonly Change[] {
     ...each(`${data}.volumeSeed.`, { digest: `sha256:${"1".repeat(64)}`, "local.node": "m1", "local.createdAtMs": 1 }),
     ...each(`${data}.volumeSeed.files.`, { ...files, stack: "other" }),
     { path: `${data}.volumeSingleCopy`, value: false, with: { [`${data}.volumeSeed`]: image } },
+    { path: `${data}.volumePerNode`, value: true },
   ].map((change) => ({ ...change, isUnpublished: true }));
 }

@@ -19,6 +19,7 @@ type Setter = (draft: Draft, field: { readonly key: string; readonly value: stri
 const source: Setter = (draft, { value }) => void (draft.source = value ?? "");
 const target: Setter = (draft, { value }) => void (draft.target = value ?? "");
 const readOnly: Setter = (draft, { key, value }) => void (draft.readOnly = flag(key, value));
+const multiWriter: Setter = (draft, { key, value }) => void (draft.volumeShared = flag(key, value));
 
 /** "enabled" and "readonly" are the same, because every supported kernel can make submounts read-only. */
 const recursive: Setter = (draft, { value = "" }) => {
@@ -49,7 +50,10 @@ const FIELDS: Readonly<Record<string, Setter>> = {
   "volume-driver": (draft, { value }) => void (draft.volumeDriver = value ?? ""),
   "volume-opt": (draft, field) => void (draft.volumeOptions = { ...draft.volumeOptions, ...pair(field) }),
   "volume-subpath": (draft, { value }) => void (draft.volumeSubpath = value ?? ""),
-  "volume-shared": (draft, { key, value }) => void (draft.volumeShared = flag(key, value)),
+  "volume-shared": multiWriter,
+  "multi-writer": multiWriter,
+  "single-copy": (draft, { key, value }) => void (draft.volumeSingleCopy = flag(key, value)),
+  "per-node": (draft, { key, value }) => void (draft.volumePerNode = flag(key, value)),
   "tmpfs-size": (draft, { value }) => void (draft.tmpfsSizeBytes = parseBytes(value ?? "")),
   "tmpfs-mode": (draft, { value }) => void (draft.tmpfsMode = octal(value ?? "")),
   "tmpfs-opt": (draft, { value }) => void (draft.tmpfsOptions = [...draft.tmpfsOptions, value ?? ""]),

@@ -70,9 +70,9 @@ function containerSections(container: ContainerSpec): readonly Section[] {
   );
 }
 
-function mountText({ readOnly, source, target, type, volumeShared }: Mount): string {
+function mountText({ readOnly, source, target, type, volumePerNode, volumeShared }: Mount): string {
   const unnamed = type === Mount_Type.VOLUME ? "volume" : "tmpfs";
-  return `${source === "" ? unnamed : source} -> ${target}${readOnly ? " (ro)" : ""}${volumeShared === true ? " (shared)" : ""}`;
+  return `${source === "" ? unnamed : source} -> ${target}${readOnly ? " (ro)" : ""}${volumeShared === true ? " (shared)" : ""}${volumePerNode === true ? " (per node)" : ""}`;
 }
 
 function swapText(bytes: number | undefined): string {

@@ -138,6 +138,8 @@ const REQUESTS: Record<string, Call[]> = {
   "a router or ACME setting": [...cluster({ router: { accessLog: true } }), ...cluster({ acme: {} })],
   autoscaling: service({ autoscale: { max: 3 } }),
   "the mount option volume-shared": mount({ volumeShared: true }),
+  "the mount option per-node": mount({ volumePerNode: true }),
+  "multi-writer or single-copy on a bind mount": mount({ type: 0, volumeShared: true }),
   "a volume with a single copy": mount({ volumeSingleCopy: true }),
   "sharing another service's network": service({ task: { networkOf: { service: "vpn" } } }),
   "starting services as in Compose": service({ task: { composeLifecycle: true } }),
