@@ -6,15 +6,9 @@ import { AssignmentChange, AssignmentChange_Action } from "../../proto/gen/dispa
 import { RegistryCredential } from "../../proto/gen/objects.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
-import { REDIS, REGISTRY_CREDENTIALS, SERVICE_CREDENTIALS } from "../../proto/model/features.ts";
 import { imagesOf } from "../../proto/model/image/mounted-images.ts";
 import { registryOfImage } from "../../proto/model/image/reference.ts";
-import { levelOfVersion } from "../../proto/model/levels.ts";
-import {
-  credentialsInOrder,
-  fallbackCredentials,
-  isClusterCredential,
-} from "../../proto/model/image/registry-credentials.ts";
+import { fallbackCredentials, isClusterCredential } from "../../proto/model/image/registry-credentials.ts";
 import type { NormalizedRegistryCredential, NormalizedTask } from "../../proto/model/objects.ts";
 import { workerSetting } from "../../proto/model/redis/worker-url.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
@@ -23,7 +17,6 @@ import type { ReadTx } from "../store/tx.ts";
 interface Pull {
   readonly image: string;
   readonly serviceId: string;
-  readonly task?: NormalizedTask;
 }
 
 export class CredentialSet {
@@ -66,13 +59,9 @@ export class CredentialSet {
     return wanted.size === this.#sent.size && [...wanted].every(([id, value]) => this.#sent.get(id) === value);
   }
 
-  #level(view: ReadTx): number {
-    return levelOfVersion(view.nodes.get(this.#nodeId)?.description.engineVersion ?? "");
-  }
-
   #wantedRedis(view: ReadTx): RedisSetting | undefined {
     const setting = view.redisSettings.count() > 0 ? view.redisSettings.all()[0] : undefined;
-    if (setting === undefined || this.#level(view) < REDIS.level) return undefined;
+    if (setting === undefined) return undefined;
     return view.nodes.get(this.#nodeId)?.role === NodeRole.MANAGER ? setting : workerSetting(setting);
   }
 
@@ -80,53 +69,21 @@ export class CredentialSet {
     const wanted = new Map<string, NormalizedRegistryCredential>();
     // Fast path: this runs on every task change, and most clusters store no credentials.
     if (view.registryCredentials.count() === 0) return wanted;
-    if (this.#level(view) < REGISTRY_CREDENTIALS.level) return wanted;
-    const knowsServices = this.#level(view) >= SERVICE_CREDENTIALS.level;
     const pulls = view.tasks
       .byNode(this.#nodeId)
       .filter(mayPull)
-      .flatMap((task) =>
-        imagesOf(task.spec.container).map(({ image }) => ({ image, serviceId: task.serviceId, task })),
-      );
+      .flatMap((task) => imagesOf(task.spec.container).map(({ image }) => ({ image, serviceId: task.serviceId })));
     const byImage = Map.groupBy<string, Pull>([...pulls, ...testPulls(view, this.#nodeId)], ({ image }) => image);
     for (const [registry, images] of Map.groupBy(byImage, ([image]) => registryOfImage(image))) {
       const pulling = images.flatMap(([, each]) => each);
-      const tasks = pulling.flatMap(({ task }) => task ?? []);
       const logins = registry === undefined ? [] : view.registryCredentials.byRegistry(registry);
       const services = new Set(pulling.map(({ serviceId }) => serviceId));
       const own = logins.filter(({ serviceId }) => serviceId !== "" && services.has(serviceId));
       const shared = [...logins.filter(isClusterCredential), ...fallbackCredentials(logins)];
-      const sent = knowsServices
-        ? [...own, ...shared]
-        : [...rotateCredentials([...own, ...shared], tasks), ...shared, ...own].slice(0, 1);
-      for (const login of sent) wanted.set(login.id, login);
+      for (const login of [...own, ...shared]) wanted.set(login.id, login);
     }
     return wanted;
   }
-}
-
-/**
- * An older node uses one credential per registry. It gets the one for the task that is about to pull and has failed
- * least, preferring a task with its own credential. Each failure rotates to the next credential: the service's latest,
- * the cluster's, then the others.
- */
-function rotateCredentials(
-  logins: readonly NormalizedRegistryCredential[],
-  tasks: readonly NormalizedTask[],
-): NormalizedRegistryCredential[] {
-  const owners = new Set(logins.map(({ serviceId }) => serviceId));
-  const lacksLogin = ({ serviceId }: NormalizedTask): number => Number(!owners.has(serviceId));
-  const [task] = tasks
-    .filter(({ status }) => status.state < TaskState.READY)
-    .sort(
-      (a, b) =>
-        a.quickFailures - b.quickFailures || lacksLogin(a) - lacksLogin(b) || b.meta.createdAtMs - a.meta.createdAtMs,
-    );
-  if (task === undefined) return [];
-  const [first, ...rest] = credentialsInOrder(logins, task.serviceId);
-  if (first === undefined) return [];
-  const cycle = [first, ...rest.filter(isClusterCredential), ...rest.filter((login) => !isClusterCredential(login))];
-  return [cycle[task.quickFailures % cycle.length] ?? first];
 }
 
 /** A restore test needs the service's image even if the node has none of its tasks. */

@@ -118,16 +118,21 @@ export class Dispatcher {
     });
     this.handlers = {
       session: (request, context) => this.#session(request, context),
-      heartbeat: async ({ memoryUsedPercent, paths, sessionId }, { caller }) => {
-        const session = this.#sessions.current(caller, sessionId);
-        this.#paths.take(session, paths);
-        // A heartbeat must not wait for a commit, and the next one repeats a write that failed.
-        void this.#writer
-          .write(memory.take(session, this.#sessions.node(session.nodeId), memoryUsedPercent))
-          .catch(() => undefined);
-        const periodMs = await this.#restoreReports.beat(session, this.#life.beat(session.nodeId));
-        return { periodMs, allowsJsonLogs: store.supports(LOG_CONFIG), isFallbackRouter: fallback.has(session.nodeId) };
-      },
+      heartbeat: ({ memoryUsedPercent, paths, sessionId }, { caller }) =>
+        Promise.try(() => {
+          const session = this.#sessions.current(caller, sessionId);
+          this.#paths.take(session, paths);
+          // A heartbeat must not wait for a commit, and the next one repeats a write that failed.
+          void this.#writer
+            .write(memory.take(session, this.#sessions.node(session.nodeId), memoryUsedPercent))
+            .catch(() => undefined);
+          const periodMs = this.#life.beat(session.nodeId);
+          return {
+            periodMs,
+            allowsJsonLogs: store.supports(LOG_CONFIG),
+            isFallbackRouter: fallback.has(session.nodeId),
+          };
+        }),
       updateTaskStatus: (request, context) => this.#updateTaskStatus(request, context),
       assignments: ({ sessionId }, context) => this.#assignments(sessionId, context),
       stream: (frames, { caller, signal }) => options.streams.accept(nodeOf(caller).nodeId, frames, signal),
@@ -217,7 +222,7 @@ export class Dispatcher {
     if (owner !== undefined) logger.warn("ignoring a WireGuard key that another node has", { node: nodeId, owner });
     session.tunnel = description.tunnel;
     session.runsVolumeJobs = description.volumeSupport !== undefined;
-    const wantsTasks = this.#restoreReports.begin(session, request);
+    const wantsTasks = this.#restoreReports.begin(session);
     const stream = session.open("session", signal);
     const unlisten = streams.listen(nodeId, () => session.changed.raise());
     // Whether its tasks are still moving depends on tasks on other nodes.

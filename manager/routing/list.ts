@@ -20,7 +20,6 @@ import { certificateStatus } from "../certificates/status.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { clusterEntries, routeEntries, routerConfigOf } from "./entries.ts";
-import { UPGRADE_ROUTER, isClosedOnOlder, isOlderRouter } from "./older-routers.ts";
 import { resourceProblem } from "./resources.ts";
 
 const CLOSED_TASKS_MAX = 5;
@@ -85,17 +84,9 @@ function routeStatus({ clock, routers, store }: ListRoutesDeps, entry: RouteEntr
 
 /** What the leader knows comes first, because a router sees only that something is missing. */
 function failuresOf(view: ReadTx, entry: RouteEntry, routers: RouterStates): readonly RouteStatus_Failure[] {
-  const reported = routers.failures(entry.id);
-  if (!isClosedOnOlder(view, entry)) return reported;
-  const problem = entry.config && resourceProblem(view, entry.config);
-  return routers.statuses().flatMap(({ nodeId }) => {
-    const node = view.nodes.get(nodeId);
-    const message =
-      node !== undefined && isOlderRouter(node)
-        ? `its version rejects all requests for routes with options: ${UPGRADE_ROUTER}`
-        : problem;
-    return message === undefined ? reported.filter((failure) => failure.nodeId === nodeId) : { nodeId, message };
-  });
+  const message = entry.config && resourceProblem(view, entry.config);
+  if (message === undefined) return routers.failures(entry.id);
+  return routers.statuses().map(({ nodeId }) => ({ nodeId, message }));
 }
 
 /** `index` is the route's position in the service's spec. */

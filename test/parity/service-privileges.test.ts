@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { Cluster } from "../../proto/gen/objects.ts";
 import { normalizeCluster } from "../../proto/model/objects.ts";
-import { NamespaceMode, NodeRole } from "../../proto/gen/specs.ts";
+import { NamespaceMode } from "../../proto/gen/specs.ts";
 import { levelForTask } from "../../proto/model/features.ts";
 import { specDifferences } from "../../proto/model/service/spec-diff.ts";
 import { type Requests, ServiceCluster, created } from "./support/service-front-ends.ts";
@@ -30,7 +30,6 @@ const NAMES = ["privileged", "devices", "pid", "ipc", "seccomp", "apparmor"];
 const FLAGS = ["--privileged", "--device=/dev/fuse", "--pid=host", "--ipc=host", "--shm-size=1g"];
 
 const BIND = { type: "bind", source: "/a", target: "/a", read_only: true };
-/** Earlier releases deployed the first of these as the second. */
 const WITH_OPTIONS = { tmpfs: ["/tmp:exec"], volumes: [{ ...BIND, bind: { recursive: "writable" } }] };
 const WITHOUT_OPTIONS = { tmpfs: ["/tmp"], volumes: [BIND] };
 
@@ -67,47 +66,17 @@ test("a later deploy without --allow fails, and one without the keys removes the
   assert.deepEqual(await redeploy(cluster, {}), (await created("stack", {})).task.container);
 });
 
-test("shm_size replaces the tasks of a service that runs without it only once that is allowed", async () => {
-  const cluster = await ServiceCluster.start();
-  await cluster.create("stack", {});
-  assert.equal((await redeploy(cluster, { stack: { shm_size: "1m" } })).shmBytes, 0);
-  assert.match(cluster.warnings, /shm_size is ignored: service shop_web runs without it; .* --allow shm_size/);
-  const stackFlags = ["--allow=shm_size"];
-  assert.equal((await redeploy(cluster, { stack: { shm_size: "1m" }, stackFlags })).shmBytes, 2 ** 20);
-  assert.equal((await redeploy(cluster, { stack: { shm_size: "2m" } })).shmBytes, 2 ** 21);
-});
-
-test("existing mounts gain options only once that is allowed, and new mounts at once", async () => {
-  const cluster = await ServiceCluster.start();
-  const { container } = (await cluster.create("stack", { stack: WITHOUT_OPTIONS })).task;
-  assert.deepEqual(await redeploy(cluster, { stack: WITH_OPTIONS }), container);
-  assert.match(cluster.warnings, /an option of mount \/tmp is ignored: service shop_web .* --allow mount_options/);
-  const options = async (requests: Requests) =>
-    (await redeploy(cluster, requests)).mounts.map((each) => each.bindReadOnlyNonRecursive || each.tmpfsOptions.join());
-  const stack = { ...WITH_OPTIONS, tmpfs: ["/tmp:exec", "/new:uid=7"] };
-  assert.deepEqual(await options({ stack }), ["", "", "uid=7"]);
-  assert.deepEqual(await options({ stack, stackFlags: ["--allow=mount_options"] }), [true, "exec", "uid=7"]);
-  assert.deepEqual(await options({ stack }), [true, "exec", "uid=7"]);
-});
-
-test("while a manager is too old, a stack deploys and redeploys without shm_size and mount options", async () => {
-  const cluster = await ServiceCluster.start();
-  const { fake } = cluster;
-  fake.changeNode("n1", (node) => ({
-    ...node,
-    role: NodeRole.MANAGER,
-    description: { ...node.description, engineVersion: "0.2.0" },
-  }));
-  fake.store.attach(fake.proposer, { rejection: ({ level }) => (level < 3 ? undefined : "a manager is too old") });
-  const stack = { ...WITH_OPTIONS, shm_size: "1m" };
-  const spec = await cluster.create("stack", { stack });
-  assert.deepEqual(spec, await created("stack", { stack: WITHOUT_OPTIONS }));
-  assert.match(
-    cluster.warnings,
-    /shm_size is ignored: .* upgrade all managers, then deploy once with --allow shm_size/,
-  );
-  assert.deepEqual(await redeploy(cluster, { stack }), spec.task.container);
-  await assert.rejects(redeploy(cluster, { stack, stackFlags: ["--allow=shm_size"] }), /a manager is too old/);
+test("a redeploy applies shm_size and mount options, with or without --allow", async () => {
+  for (const stackFlags of [[], ["--allow=shm_size,mount_options"]]) {
+    const cluster = await ServiceCluster.start();
+    await cluster.create("stack", { stack: WITHOUT_OPTIONS });
+    const { mounts, shmBytes } = await redeploy(cluster, { stack: { ...WITH_OPTIONS, shm_size: "1m" }, stackFlags });
+    assert.equal(shmBytes, 2 ** 20);
+    assert.deepEqual(
+      mounts.map((each) => each.bindReadOnlyNonRecursive || each.tmpfsOptions.join()),
+      [true, "exec"],
+    );
+  }
 });
 
 test("a create through Docker's API warns about the settings that it only shows", async () => {

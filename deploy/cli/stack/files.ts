@@ -12,6 +12,9 @@ import { collect } from "../options.ts";
 import { readInput } from "../../client/small-files.ts";
 import { type Consent, type ConsentOptions, READ_PREFIX } from "../../client/operations/stack/consent.ts";
 
+/** These need no consent, but deploy scripts may name them. */
+const ALWAYS_ALLOWED: ReadonlySet<string> = new Set(["shm_size", "mount_options"]);
+
 export interface FileOptions extends ConsentOptions {
   readonly composeFile?: readonly string[];
   readonly envFile?: readonly string[];
@@ -40,7 +43,10 @@ export function addFileOptions(command: Command, names: readonly Consent[]): Com
       `Allow what the Compose file requests ("${all.join('", "')}")`,
       (text: string, previous: readonly Consent[] | undefined) => [
         ...(previous ?? []),
-        ...text.split(",").map(consentOf),
+        ...text
+          .split(",")
+          .filter((word) => !ALWAYS_ALLOWED.has(word))
+          .map(consentOf),
       ],
     )
     .option("--strict <list>", `Turn on strict security checks, or "all" (also ${STRICT_VARIABLE})`, collect);

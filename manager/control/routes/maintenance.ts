@@ -6,7 +6,6 @@ import { isInMaintenance, routesOf, siteNames } from "../../../proto/model/route
 import { findSite, parseRouteName } from "../../../proto/model/routes/text.ts";
 import type { Store } from "../../store/store.ts";
 import { claimsOn, ownerOf } from "./claims.ts";
-import { checkRouterVersions } from "./options.ts";
 
 /** Applies to all hosts of the route. It also forgets the sites of routes that the service no longer has. */
 export function setRouteMaintenance(
@@ -18,7 +17,6 @@ export function setRouteMaintenance(
     if (claim === undefined) throw notFound(`no such route: ${ref}`);
     const { route, service } = claim;
     if (service === undefined) throw invalid(`${ownerOf(claim)} has no service, so it has no maintenance mode`);
-    if (enabled) checkRouterVersions(tx, route);
     const sites = routesOf(service.spec)
       .filter((each) => (each === route ? enabled : isInMaintenance(service, each)))
       .flatMap(siteNames);

@@ -1,15 +1,11 @@
-// Checks route options against the cluster: their secrets and configs, the routers' versions, and other redirects.
+// Checks route options against the cluster: their secrets and configs and other redirects.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import type { SwarmError } from "../../../proto/base/errors.ts";
 import type { RouteConfig } from "../../../proto/gen/route-specs.ts";
-import { isDown } from "../../../proto/model/node.ts";
 import { isRedirect, matchesPath, routeName } from "../../../proto/model/routes/routes.ts";
 import { FILE_KIND_NAMES } from "../../../proto/model/secrets/files.ts";
-import { routerConfigOf } from "../../routing/entries.ts";
-import { UPGRADE_ROUTER, isOlderRouter, needsNewerRouter } from "../../routing/older-routers.ts";
 import { readOptionFile } from "../../routing/resources.ts";
-import { isRouter } from "../../routing/stored-routes.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";
 import { claimsOn } from "./claims.ts";
@@ -32,19 +28,7 @@ export function checkOptions(view: ReadTx, routed: Routed, before: readonly Rout
       const { problem } = readOptionFile(view, route, noun);
       if (problem !== undefined) throw reject(problem);
     }
-    if (needsNewerRouter({ config: route })) checkRouterVersions(view, route);
   }
-}
-
-/** Throws FailedPrecondition if a router that is up would stop serving the route. */
-export function checkRouterVersions(view: ReadTx, route: RouteConfig): void {
-  const { constraints } = routerConfigOf(view);
-  const older = view.nodes.all().find((node) => !isDown(node) && isOlderRouter(node) && isRouter(node, constraints));
-  if (older === undefined) return;
-  const { engineVersion, hostname } = older.description;
-  throw preconditionError(
-    `router ${hostname} runs ${engineVersion}, which cannot serve route ${routeName(route)} this way: ${UPGRADE_ROUTER}`,
-  );
 }
 
 /** Follows only hosts that a route names. One that a wildcard matches may be served outside the cluster. */

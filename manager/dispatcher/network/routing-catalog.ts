@@ -16,7 +16,6 @@ import {
   routerEntry,
 } from "../../routing/entries.ts";
 import { movingEntries } from "../../routing/moving-routes.ts";
-import { closedEntry, isClosedOnOlder, isOlderRouter } from "../../routing/older-routers.ts";
 import { resourcesOf } from "../../routing/resources.ts";
 import { isDraining, isRouter, liveRoutes } from "../../routing/stored-routes.ts";
 import type { StoreEvent } from "../../store/events.ts";
@@ -42,8 +41,6 @@ export class RoutingCatalog implements EntrySource {
   readonly #taskIds = new Set<string>();
   /** The router entry of each router, by node id. Empty while there is nothing to route. */
   readonly #routers = new Map<string, Entry>();
-  /** The routers that do not know route options. */
-  readonly #olderIds = new Set<string>();
   readonly #dashboard: DashboardTargetSource;
   #config: RouterConfig;
 
@@ -94,9 +91,6 @@ export class RoutingCatalog implements EntrySource {
       nodeIds = [...nodeIds, ...nodes.all().map(({ id }) => id)];
     // Nodes that stop being routers in this commit must lose the removed entries too.
     const changed = keys.length === 0 ? [] : [{ keys, nodeIds: new Set(this.#routers.keys()) }];
-    // What an older router gets for one route depends on the others.
-    if (keys.length > 0 && this.#olderIds.size > 0)
-      changed.push({ keys: [...this.#entries.keys()], nodeIds: new Set(this.#olderIds) });
     return [...changed, ...nodeIds.flatMap((id) => this.#setNode(id, nodes.get(id)))];
   }
 
@@ -109,10 +103,7 @@ export class RoutingCatalog implements EntrySource {
     const { kind } = parseEntryKey(key);
     if (kind === "router") return this.#routers.get(nodeId);
     if (kind !== "route" && kind !== "certificate") return this.#others.entryFor(nodeId, key);
-    const entry = this.#routers.has(nodeId) ? this.#entries.get(key) : undefined;
-    if (entry?.$case !== "route" || !this.#olderIds.has(nodeId) || !isClosedOnOlder(this.#view(), entry.value))
-      return entry;
-    return { $case: "route", value: closedEntry(this.#view(), entry.value) };
+    return this.#routers.has(nodeId) ? this.#entries.get(key) : undefined;
   }
 
   #isActive(): boolean {
@@ -125,13 +116,10 @@ export class RoutingCatalog implements EntrySource {
       node !== undefined && this.#isActive() && isRouter(node, this.#config.constraints)
         ? { $case: "router", value: routerEntry(this.#view(), this.#config, isDraining(node)) }
         : undefined;
-    const wasOlder = this.#olderIds.delete(nodeId);
-    if (entry !== undefined && node !== undefined && isOlderRouter(node)) this.#olderIds.add(nodeId);
-    const isSameLevel = wasOlder === this.#olderIds.has(nodeId);
-    if (isSameLevel && equalValues(before, entry)) return [];
+    if (equalValues(before, entry)) return [];
     if (entry === undefined) this.#routers.delete(nodeId);
     else this.#routers.set(nodeId, entry);
-    const stays = isSameLevel && before !== undefined && entry !== undefined;
+    const stays = before !== undefined && entry !== undefined;
     return [{ keys: stays ? [ROUTER_KEY] : [ROUTER_KEY, ...this.#entries.keys()], nodeIds: new Set([nodeId]) }];
   }
 

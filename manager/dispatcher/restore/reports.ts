@@ -1,13 +1,9 @@
 // After a restore, collects each node's task list and withholds its assignments until the list is stored, because an
 // agent removes every task that is missing from its first assignments.
-//
-// Agents before 0.3.0 cannot be asked for a list. They send each task's status when the session begins, and nothing if
-// they have no tasks. They get a short heartbeat period, and their report is complete once a full interval passes
-// without a status.
 
 import { exhausted } from "../../../proto/base/errors.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
-import type { SessionRequest, TaskReport, UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
+import type { TaskReport, UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
 import { Task } from "../../../proto/gen/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import type { Store } from "../../store/store.ts";
@@ -17,18 +13,13 @@ import { keepsItsTable } from "./kept-entries.ts";
 import { checkReportedTask } from "./reported-task.ts";
 import type { Session } from "../session.ts";
 
-const FAST_BEAT_MS = 500;
 /** Limits per report. */
 const TASKS_MAX = 100_000;
 const BYTES_MAX = 268_435_456;
 
 interface Report {
-  /** Whether the agent signals the end of its report. */
-  readonly isExplicit: boolean;
   readonly tasks: Map<string, Task>;
   bytes: number;
-  /** Whether no status has arrived since the last heartbeat. */
-  isQuiet: boolean;
   /** Set when the report is complete. */
   stored?: Promise<void>;
 }
@@ -50,10 +41,10 @@ export class RestoreReports {
   }
 
   /** Called when a node registers. Returns whether it must report its tasks. */
-  begin(session: Session, { reportsTasks }: SessionRequest): boolean {
+  begin(session: Session): boolean {
     this.#reports.delete(session);
     if (!this.#isUnreported(session.nodeId)) return false;
-    this.#reports.set(session, { isExplicit: reportsTasks === true, tasks: new Map(), bytes: 0, isQuiet: false });
+    this.#reports.set(session, { tasks: new Map(), bytes: 0 });
     return true;
   }
 
@@ -62,23 +53,10 @@ export class RestoreReports {
     const report = this.#reports.get(session);
     if (report === undefined) return false;
     if (report.stored !== undefined) return report.stored.then(() => false);
-    report.isQuiet = false;
     for (const { status, taskId } of updates) add(report, { ...Task.create({ id: taskId }), status });
     for (const task of page?.tasks ?? []) add(report, task);
     if (page?.more === false) await this.#complete(session, report, page);
     return true;
-  }
-
-  /** Returns the next heartbeat period, which is `periodMs` unless an older agent is reporting. */
-  async beat(session: Session, periodMs: number): Promise<number> {
-    const report = this.#reports.get(session);
-    if (report === undefined || report.isExplicit) return periodMs;
-    if (report.isQuiet) {
-      await this.#complete(session, report);
-      return periodMs;
-    }
-    report.isQuiet = true;
-    return Math.min(periodMs, FAST_BEAT_MS);
   }
 
   /** Records an empty report for a node that has left the cluster. */
@@ -96,12 +74,12 @@ export class RestoreReports {
   }
 
   /** A failure ends the agent's session, and the next session reports again. */
-  #complete(session: Session, report: Report, lastPage?: TaskReport): Promise<void> {
+  #complete(session: Session, report: Report, lastPage: TaskReport): Promise<void> {
     const store = async (): Promise<void> => {
       const { nodeId } = session;
-      if (lastPage?.ingressEncrypted === true) await this.#writer.write([keepEncrypting]);
+      if (lastPage.ingressEncrypted === true) await this.#writer.write([keepEncrypting]);
       await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
-      await this.#writer.write([nodeReported(nodeId, lastPage?.nodes ?? [])]);
+      await this.#writer.write([nodeReported(nodeId, lastPage.nodes)]);
       if (this.#reports.get(session) === report) this.#reports.delete(session);
     };
     return (report.stored ??= store());

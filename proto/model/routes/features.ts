@@ -13,7 +13,6 @@ export const ROUTES: Feature = {
   otherwise: "refuse",
 };
 
-/** Older routers would ignore them: see manager/routing/older-routers.ts. */
 export const ROUTE_OPTIONS: Feature = {
   level: 4,
   what: "this route option",

@@ -1,8 +1,7 @@
-// Clients of 0.3.0 know routes but not their options, so they drop those when they write a spec back. A client shows
-// that it knows options by sending at least one message of them, which may be empty. An empty one is never stored.
+// A manager of 0.4.0 changes routes that have options only if the request has at least one message of options, which may
+// be empty. Clients therefore send empty ones, which are never stored.
 
 import { equalValues } from "../../base/equal.ts";
-import { preconditionError } from "../../base/errors.ts";
 import { type RouteConfig, type RouteList, RouteOptions } from "../../gen/route-specs.ts";
 import type { ServiceSpec } from "../../gen/specs.ts";
 
@@ -16,11 +15,11 @@ export function withRoutes<T extends Pick<ServiceSpec, "routes">>(spec: T, route
   return { ...spec, routes: hasOptions(spec.routes) ? explicitRoutes(routes) : { routes } };
 }
 
-export function hasOptions(list: RouteList | undefined): boolean {
+function hasOptions(list: RouteList | undefined): boolean {
   return list?.routes.some(({ options }) => options !== undefined) === true;
 }
 
-/** Returns the routes to store. Throws FailedPrecondition if an older client changes routes that have options. */
+/** Returns the routes to store. An absent list keeps the stored ones. */
 export function keptRoutes(
   requested: RouteList | undefined,
   { stored }: { readonly stored: RouteList | undefined },
@@ -28,13 +27,7 @@ export function keptRoutes(
   if (requested === undefined) return stored;
   const { routes } = requested;
   if (routes.length === 0) return undefined;
-  if (hasOptions(requested))
-    return { routes: routes.map((route) => (equalValues(route.options, RouteOptions.create()) ? bare(route) : route)) };
-  if (!hasOptions(stored)) return requested;
-  if (equalValues(routes, stored?.routes.map(bare))) return stored;
-  throw preconditionError(
-    "the service's routes have options that this client would remove: change them with tsswarm 0.4.0 or later",
-  );
+  return { routes: routes.map((route) => (equalValues(route.options, RouteOptions.create()) ? bare(route) : route)) };
 }
 
 function bare(route: RouteConfig): RouteConfig {

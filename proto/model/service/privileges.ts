@@ -13,9 +13,4 @@ export const PRIVILEGES = {
 
 export type Privilege = keyof typeof PRIVILEGES;
 
-/** Settings that earlier releases ignored. Allowing one replaces the tasks of a service that was deployed without it. */
-const FORMERLY_IGNORED = ["shm_size", "mount_options"] as const;
-
-export type Allowance = Privilege | (typeof FORMERLY_IGNORED)[number];
-
-export const ALLOWANCES: readonly Allowance[] = [...(Object.keys(PRIVILEGES) as Privilege[]), ...FORMERLY_IGNORED];
+export const ALLOWANCES: readonly Privilege[] = Object.keys(PRIVILEGES) as Privilege[];

@@ -2,7 +2,6 @@
 
 import type { NodeSpec } from "../../../../proto/gen/specs.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
-import { optionalWarnings } from "../../../../proto/rpc/optional-warnings.ts";
 import type { OperationClient } from "../../operation.ts";
 import { retryOnConflict } from "../../retry-conflict.ts";
 import { nodeRef } from "./ref.ts";
@@ -30,7 +29,7 @@ export async function changeNode(
     if (changed === undefined) return { node, isChanged: false, warnings: [] };
     const { id, meta, spec } = node;
     const request = { id, version: meta.version, spec: { ...spec, ...changed } };
-    const warnings = warns ? await optionalWarnings(control.planNodeUpdate(request, { signal })) : [];
+    const warnings = warns ? (await control.planNodeUpdate(request, { signal })).warnings : [];
     await control.updateNode(
       { ...request, ...(drainWith.length > 0 && { drainWith: { refs: [...drainWith] } }) },
       { signal },

@@ -1,13 +1,12 @@
 // Takes nodes out of service, or plans to.
 
-import { hasReason, preconditionError } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { printDuration } from "../../../../proto/base/units.ts";
 import type { PlanServiceResponse } from "../../../../proto/gen/control.ts";
 import type { ListRoutesResponse } from "../../../../proto/gen/routes.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { DRAINED_NODES_MAX } from "../../../../proto/model/service/move-plan.ts";
 import { drainMovesVolumes } from "../../../../proto/model/volume/move.ts";
-import { optionalWarnings } from "../../../../proto/rpc/optional-warnings.ts";
 import { poll } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type MovesProgress, untilDrainMoved } from "../volume/move.ts";
@@ -47,7 +46,7 @@ export async function drainNodes(
   const names = new Map<string, string>();
   let movesVolumes = moveVolumes;
   for (const [index, ref] of refs.entries()) {
-    // The first node's update drains its whole batch. The other updates are for older leaders.
+    // The first node's update drains its whole batch. The others only yield their nodes.
     const batch = index % DRAINED_NODES_MAX === 0 ? refs.slice(index, index + DRAINED_NODES_MAX) : [];
     const warnings = batch.length === 0 ? [] : await drainWarnings(client, { ...request, refs: batch });
     const drainWith = await Promise.all(batch.slice(1).map((other) => nodeRef(client, other)));
@@ -69,8 +68,7 @@ export async function drainNodes(
 
 /** Call it before the drain, which may stop the tasks immediately. */
 export async function drainWarnings(client: OperationClient, request: DrainRequest): Promise<readonly string[]> {
-  const plan = planDrain(client, { ...request, warningsOnly: true });
-  return request.moveVolumes === true ? (await plan).warnings : optionalWarnings(plan);
+  return (await planDrain(client, { ...request, warningsOnly: true })).warnings;
 }
 
 export async function planDrain(
@@ -81,11 +79,7 @@ export async function planDrain(
   const control = await client.control();
   const named = await Promise.all(refs.map((ref) => nodeRef(client, ref)));
   const request = { refs: named, force, warningsOnly, ...(moveVolumes && { moveVolumes }) };
-  const plan = await control.planDrain(request, { signal: client.signal });
-  // An older leader would drain the node and leave its volumes behind.
-  if (moveVolumes && plan.moves === undefined)
-    throw preconditionError("the leader is too old for --move-volumes: upgrade the managers");
-  return plan;
+  return control.planDrain(request, { signal: client.signal });
 }
 
 export function drainLines(event: TasksMoved | RouterDelay): readonly string[] {
@@ -120,12 +114,7 @@ async function untilRoutersDrained(
 
 async function firstPage(client: OperationClient): Promise<ListRoutesResponse | undefined> {
   const control = await client.control();
-  try {
-    // No service has this ID, so the page has only the routers.
-    for await (const page of control.listRoutes({ serviceIds: [""] }, { signal: client.signal })) return page;
-  } catch (error) {
-    // An older daemon or leader has no routers.
-    if (!hasReason(error, "unimplemented")) throw error;
-  }
+  // No service has this ID, so the page has only the routers.
+  for await (const page of control.listRoutes({ serviceIds: [""] }, { signal: client.signal })) return page;
   return undefined;
 }

@@ -10,7 +10,7 @@ import { registriesOf, withPinnedMounts } from "../../../../proto/model/image/mo
 import { parseImageReference, registryOfImage } from "../../../../proto/model/image/reference.ts";
 import { pinnedImageOf, withPinnedImage } from "../../../../proto/model/image/service-image.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
-import { offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
+import { expiryWarning } from "../../../../proto/model/image/credential-expiry.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type CredentialEnv, findCredentials } from "../registry/credentials.ts";
 import { type ImageKept, type Pinned, imageVolumesOf, lookUpImage } from "./images.ts";
@@ -153,7 +153,9 @@ async function credentialsToSend(
     const login = await findCredentials(client, { registry, credentialEnv }, onProgress);
     if (login !== undefined) found.push(login);
   }
-  const { logins, warnings } = await offerCredentials(await client.control(), found, { signal: client.signal });
-  reportWarnings(onProgress, warnings);
-  return { logins };
+  reportWarnings(
+    onProgress,
+    found.flatMap((login) => expiryWarning(login) ?? []),
+  );
+  return { logins: found };
 }

@@ -2,7 +2,7 @@
 // checks that apply without it.
 
 import type { OnProgress } from "../../operation.ts";
-import type { Allowance } from "../../../../proto/model/service/privileges.ts";
+import type { Privilege } from "../../../../proto/model/service/privileges.ts";
 import { type StrictCheck, parseStrict, strictError } from "../../../../proto/model/strict.ts";
 
 /** The names are those of `docker buildx bake --allow`. */
@@ -10,7 +10,7 @@ export const BUILD_PRIVILEGES = ["network.host", "security.insecure", "ssh"] as 
 export const READ_PREFIX = "fs.read=";
 
 export type BuildPrivilege = (typeof BUILD_PRIVILEGES)[number];
-export type Consent = Allowance | BuildPrivilege | `${typeof READ_PREFIX}${string}`;
+export type Consent = Privilege | BuildPrivilege | `${typeof READ_PREFIX}${string}`;
 
 export interface ConsentOptions {
   readonly allow?: readonly Consent[] | undefined;

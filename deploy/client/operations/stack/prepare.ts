@@ -17,7 +17,6 @@ import { allowedStack } from "./allow.ts";
 import { consentedBuilds } from "./build-consent.ts";
 import { deployedServices } from "./deployed.ts";
 import { type StackSource, loadStack, readProject } from "./load.ts";
-import { withStorableOptions } from "./older-managers.ts";
 import { storedSourceOf } from "./stored-source.ts";
 
 export interface StackOptions extends StackSource, ImageOptions {
@@ -56,8 +55,7 @@ export async function prepareStack(
   const project = readProject(request, onProgress);
   const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress, project);
   const { keptImages } = loaded;
-  const allowed = await allowedStack(client, { ...loaded, allowed: request.allow ?? [] }, onProgress);
-  const stack = await withStorableOptions(client, allowed, onProgress);
+  const stack = await allowedStack(client, loaded);
   if (loaded.builds.length > 0) await checkRequests(client, "deployStack", [{ part: stack }]);
   const builds = consentedBuilds(loaded.builds, request, onProgress);
   const built = builds.length === 0 ? undefined : await request.build?.(builds);

@@ -1,16 +1,12 @@
 // Turns a project into the stack that the managers get. Nothing is built or uploaded until it has no obstacles.
 
-import { preconditionError } from "../../../../proto/base/errors.ts";
 import { PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
-import { firstReleaseOfLevel } from "../../../../proto/model/levels.ts";
-import { DISCOVERY } from "../../../../proto/model/network/features.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { fullName } from "../../../docker/compose/stack/scope.ts";
 import { placeholderImage } from "../../../docker/compose/stack/container.ts";
 import { keepsImage } from "../../../docker/compose/up/builds.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
-import { managersBelow } from "../stack/older-managers.ts";
 import { type PrepareRequest, type PreparedStack, pinImages } from "../stack/prepare.ts";
 import { type LoadedProject, loadForUp } from "./load.ts";
 import { withStoredBinds } from "./mounts.ts";
@@ -28,7 +24,6 @@ export async function prepareUp(
   request: PrepareRequest,
   onProgress: Progress,
 ): Promise<PreparedStack> {
-  await checkManagers(client);
   const project = await loadForUp(client, request, onProgress);
   const { binds, builds, scope } = project;
   try {
@@ -50,14 +45,6 @@ export async function prepareUp(
   const prepared = await complete(client, { ...request, project: { ...project, built } }, onProgress);
   const replacements = binds?.replaced.map((volume) => replacementOf(prepared.spec, volume)) ?? [];
   return { ...prepared, replacements, source: project.source, builtImages: [...(built?.keys() ?? [])] };
-}
-
-async function checkManagers(client: OperationClient): Promise<void> {
-  const older = await managersBelow(client, DISCOVERY.level);
-  if (older.length === 0) return;
-  throw preconditionError(
-    `up needs tsswarm ${firstReleaseOfLevel(DISCOVERY.level)} or later on every manager: upgrade ${older.join(", ")} first`,
-  );
 }
 
 /** Adds the stored files, the images' digests and their volumes. */

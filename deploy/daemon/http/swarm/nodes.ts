@@ -1,7 +1,6 @@
 // The routes for the nodes of the swarm. Docker's responses have no field for warnings, so they are logged.
 
 import { normalizeNode } from "../../../../proto/model/objects.ts";
-import { optionalWarnings } from "../../../../proto/rpc/optional-warnings.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { apiNodeJson } from "../../../docker/json/swarm/api-json.ts";
 import { readNodeSpec } from "../../../docker/json/swarm/read-cluster.ts";
@@ -24,7 +23,7 @@ export const NODE_ROUTES: Routes = {
     const body = await request.json();
     const { id, spec } = normalizeNode(await control.getNode({ ref: request.ref }, request));
     const update = { id, version: versionOf(request), spec: readNodeSpec(body, spec) };
-    const warnings = await optionalWarnings(control.planNodeUpdate(update, request));
+    const { warnings } = await control.planNodeUpdate(update, request);
     await control.updateNode(update, request);
     for (const warning of warnings) logger.warn(warning);
     return empty(200);

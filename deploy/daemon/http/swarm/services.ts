@@ -10,7 +10,8 @@ import { type NormalizedServiceSpec, normalizeService } from "../../../../proto/
 import { randomName } from "../../../../proto/model/random-name.ts";
 import { withScaledCount } from "../../../../proto/model/service/autoscale.ts";
 import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
-import { type OfferedCredentials, offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
+import { expiryWarning } from "../../../../proto/model/image/credential-expiry.ts";
+import type { RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import { effectiveSettingsJson } from "../../../docker/json/objects.ts";
 import type { Json } from "../../../docker/json/value.ts";
@@ -70,7 +71,7 @@ async function create(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const body = await request.json();
   const { spec: requested, warnings: ofImage } = await withImagePinned(readServiceSpec(body), { request, backend });
   const ignored = [...serviceWarnings(body), ...outputOnlyWarnings(body), ...ofImage];
-  const offered = await offerRequestCredentials(requested, request, backend);
+  const offered = offerRequestCredentials(requested, request);
   const spec = withDockerForm({ ...requested, name: requested.name || randomName(systemRandom) }, body);
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });
   const { service, warnings } = await backend.control.createService(
@@ -96,7 +97,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const ordered = withRequestedOrders(counted, requested);
   const { spec, warnings: ofImage } = await withImagePinned(ordered, { request, backend, before });
   const isKept = imageWithDigest(spec.task.container) === imageWithDigest(stored.task.container);
-  const offered = await offerRequestCredentials(spec, request, backend);
+  const offered = offerRequestCredentials(spec, request);
   const isChanged = !isKept || !isDeepStrictEqual(spec.task.container.mounts, stored.task.container.mounts);
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged });
   const { warnings } = await control.updateService(
@@ -151,9 +152,9 @@ async function withNetworkIds(
 function offerRequestCredentials(
   spec: NormalizedServiceSpec,
   request: ApiRequest,
-  { control }: Backend,
-): Promise<OfferedCredentials> {
+): { readonly logins: readonly RegistryLogin[]; readonly warnings: readonly string[] } {
   const registry = registryOfImage(spec.task.container.image);
   const login = registry === undefined ? undefined : requestCredentials(registry, request);
-  return offerCredentials(control, login === undefined ? [] : [login], request);
+  const logins = login === undefined ? [] : [login];
+  return { logins, warnings: logins.flatMap((each) => expiryWarning(each) ?? []) };
 }

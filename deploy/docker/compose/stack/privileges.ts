@@ -3,7 +3,7 @@
 
 import { isObject } from "../../../../proto/base/json.ts";
 import { type ContainerSpec, NamespaceMode } from "../../../../proto/gen/specs.ts";
-import { type Allowance, PRIVILEGES, type Privilege } from "../../../../proto/model/service/privileges.ts";
+import { PRIVILEGES, type Privilege } from "../../../../proto/model/service/privileges.ts";
 import { normalizeDevice } from "../../../../proto/model/task/device.ts";
 import { seccompSetting } from "../../../../proto/model/task/seccomp.ts";
 import { UNCONFINED, parseSecurityOptions } from "../../../../proto/model/task/security-options.ts";
@@ -24,7 +24,7 @@ const KEYS: Readonly<Partial<Record<Privilege, string>>> = {
 const IPC_MODES: Readonly<Record<string, NamespaceMode>> = { host: NamespaceMode.HOST, none: NamespaceMode.NONE };
 
 /** The privileges that the service requests and the deploy does not allow. */
-export function withheldPrivileges(service: Service, allowed: readonly Allowance[]): readonly Privilege[] {
+export function withheldPrivileges(service: Service, allowed: readonly Privilege[]): readonly Privilege[] {
   const { apparmor, seccomp } = parseSecurityOptions(service.security_opt);
   const requested: Readonly<Record<Privilege, boolean>> = {
     privileged: service.privileged === true,

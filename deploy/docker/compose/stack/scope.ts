@@ -1,7 +1,7 @@
 // The context and helpers shared by all parts of the stack conversion, including Docker's naming rules for the objects
 // of a stack.
 
-import type { Allowance } from "../../../../proto/model/service/privileges.ts";
+import type { Privilege } from "../../../../proto/model/service/privileges.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import type { Project } from "../load.ts";
 import type { Notes, Obstacles } from "../notes.ts";
@@ -14,7 +14,7 @@ export interface StackScope extends Project {
   /** Warnings about ignored settings. */
   readonly notes: Notes;
   readonly obstacles: Obstacles;
-  readonly allowed: readonly Allowance[];
+  readonly allowed: readonly Privilege[];
 }
 
 type Labels = Readonly<Record<string, string>>;

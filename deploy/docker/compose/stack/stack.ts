@@ -6,7 +6,7 @@ import { SERVICE, TASK } from "../../../../proto/fields/service.ts";
 import { type ServiceSpec, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
-import type { Allowance, Privilege } from "../../../../proto/model/service/privileges.ts";
+import type { Privilege } from "../../../../proto/model/service/privileges.ts";
 import { checkStackSize } from "../../../../proto/model/service/stack-size.ts";
 import type { Project } from "../load.ts";
 import { Notes, Obstacles } from "../notes.ts";
@@ -54,7 +54,7 @@ export interface ConvertedStack {
 export function stackOf(
   project: Project,
   name: string,
-  { build = false, allow = [] }: { readonly build?: boolean; readonly allow?: readonly Allowance[] } = {},
+  { build = false, allow = [] }: { readonly build?: boolean; readonly allow?: readonly Privilege[] } = {},
 ): ConvertedStack {
   const { reading } = project;
   const { obstacles = new Obstacles() } = reading;

@@ -24,7 +24,7 @@ const ROWS: readonly Row[] = [
   ["service promote web", "detaches"],
   ["route maintenance on example.com", "fails", "route/wait"],
   ["route maintenance off example.com", "fails"],
-  ["stack deploy --resolve-image never -c - shop", "fails", "stack/send", "stack/older-managers"],
+  ["stack deploy --resolve-image never -c - shop", "fails", "stack/send"],
   ["stack wait shop", "fails", "stack/wait", "stack/deployed"],
   ["stack rm shop", "fails", "stack/stop"],
   ["stack cancel shop", "fails"],
@@ -163,14 +163,9 @@ test("a check that breaks every leader runs only three times", async () => {
   assert.deepEqual([(await runCommand(["volume", "destination", "check", "disk"], setup)).code, runs], [1, 3]);
 });
 
-test("a drain skips the routers' delay for an older leader, but not for a manager that restarted locked", async (t) => {
-  for (const [reason, code] of [
-    ["unimplemented", 0],
-    ["node-locked", 1],
-  ] as const) {
-    const errors = [daemonError("FailedPrecondition", reason, { reason: because(reason) })];
-    assert.equal((await run(t, "node drain --wait edge", { ...BRIEF, errors })).code, code);
-  }
+test("a drain does not skip the routers' delay for a manager that restarted locked", async (t) => {
+  const errors = [daemonError("FailedPrecondition", "locked", { reason: because("node-locked") })];
+  assert.equal((await run(t, "node drain --wait edge", { ...BRIEF, errors })).code, 1);
 });
 
 test("a watch that fell behind is opened again, and a rejected one is not", async (t) => {

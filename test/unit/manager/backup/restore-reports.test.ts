@@ -29,7 +29,7 @@ interface Connected {
 }
 
 /** The backup has task "saved" running on n1, and n1 has just registered. */
-async function connected(t: TestContext, { reportsTasks }: { readonly reportsTasks: boolean }): Promise<Connected> {
+async function connected(t: TestContext): Promise<Connected> {
   const [clock, random, stop] = [new ManualClock(), seededRandom(3), new AbortController()];
   const store = memoryStore(clock);
   await addCluster(store);
@@ -47,7 +47,7 @@ async function connected(t: TestContext, { reportsTasks }: { readonly reportsTas
   const caller = { kind: "node", nodeId: "n1", role: "worker", clusterId: "c1", addr: "10.0.0.5:4000" } as const;
   const context: CallContext = { caller, signal: stop.signal };
   const { handlers } = dispatcher;
-  const request = { description: store.view().nodes.get("n1")?.description, sessionId: "", reportsTasks };
+  const request = { description: store.view().nodes.get("n1")?.description, sessionId: "" };
   const { sessionId, wantsTasks } = await first(handlers.session(request, context));
   assert.equal(wantsTasks, true);
   const assigned: unknown[] = [];
@@ -72,32 +72,18 @@ async function first<T>(stream: AsyncIterable<T>): Promise<T> {
   return next.value;
 }
 
-const GONE = ["saved", TaskState.RUNNING, TaskState.ORPHANED];
 const kept = (id: string): unknown => [id, TaskState.NEW, TaskState.RUNNING];
 
-test("an older agent's report is complete after a heartbeat interval without statuses", async (t) => {
-  const { assigned, beat, send } = await connected(t, { reportsTasks: false });
-  for (const taskId of ["a", "b"]) {
-    assert.equal(await beat(), 500);
-    await send({ updates: [{ taskId, status: RUNS }] });
-  }
-  await beat();
-  assert.deepEqual(assigned, []);
-  assert.ok((await beat()) > 4_000);
-  assert.deepEqual(assigned, [GONE, kept("a"), kept("b")]);
+test("a task of the backup that the node does not report is not started, and its status is accepted", async (t) => {
+  const { assigned, send } = await connected(t);
+  await send({ report: { tasks: [], nodes: [], more: false } });
+  assert.deepEqual(assigned, [["saved", TaskState.RUNNING, TaskState.ORPHANED]]);
   // The agent repeats the state that it was sent, which must not end its session.
   await send({ updates: [{ taskId: "saved", status: { ...RUNS, state: TaskState.ORPHANED } }] });
 });
 
-test("an older agent without tasks sends no status, and does not start a task of the backup", async (t) => {
-  const { assigned, beat } = await connected(t, { reportsTasks: false });
-  await beat();
-  await beat();
-  assert.deepEqual(assigned, [GONE]);
-});
-
-test("a newer agent's report is complete with its last page, and the agent gets no secrets", async (t) => {
-  const { assigned, beat, send, store } = await connected(t, { reportsTasks: true });
+test("an agent's report is complete with its last page, and the agent gets no secrets", async (t) => {
+  const { assigned, beat, send, store } = await connected(t);
   const task = (id: string): Task => Task.create({ id, serviceId: "s1", slot: 1, status: RUNS });
   await send({ report: { tasks: [task("a")], nodes: [], more: true } });
   await beat();

@@ -7,7 +7,7 @@ import { CredentialSet } from "../../../../manager/dispatcher/credential-set.ts"
 import { commitEvents } from "../../../../manager/events/commit-events.ts";
 import { diffSubject } from "../../../../manager/history/query/diff-fields.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
-import { NodeRole, RegistryLogin, UpdateConfig, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
+import { RegistryLogin, UpdateConfig, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { User, UserRole } from "../../../../proto/gen/users.ts";
 import { credentialsForPull } from "../../../../proto/model/image/registry-credentials.ts";
@@ -16,7 +16,7 @@ import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { normalizeUser } from "../../../../proto/model/users/user.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { offerCredentials } from "../../../../proto/rpc/service-credentials.ts";
+import { expiryWarning } from "../../../../proto/model/image/credential-expiry.ts";
 import { webSpec } from "../../../support/manager/cluster-state.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
@@ -89,14 +89,6 @@ class Logins extends StackCluster {
 
   async logIn(user: string): Promise<void> {
     await this.control.setRegistryLogin({ login: loginOf(user) }, LOCAL);
-  }
-
-  downgrade(nodeId: string, role: NodeRole): void {
-    this.fake.changeNode(nodeId, (node) => ({
-      ...node,
-      role,
-      description: { ...node.description, engineVersion: "0.2.0" },
-    }));
   }
 }
 
@@ -234,37 +226,10 @@ test("a node gets its own services' credentials and the fallbacks, only for regi
   );
 });
 
-test("an older node gets one set of credentials, alternating between the service's and the cluster's while tasks fail", async () => {
-  const cluster = new Logins();
-  cluster.downgrade("n1", NodeRole.WORKER);
-  await cluster.logIn("admin");
-  await cluster.create(specOf("web", { tag: "bad" }), "job");
-  for (const [failures, user] of ["job", "admin", "job", "admin"].entries()) {
-    cluster.until(() =>
-      cluster.fake.view.tasks
-        .byNode("n1")
-        .some(({ quickFailures, status }) => quickFailures === failures && status.state === TaskState.ASSIGNED),
-    );
-    assert.deepEqual(cluster.sentTo("n1"), [user]);
-  }
-});
-
-test("with an older manager, credentials are stored only for a registry that has none", async () => {
-  const cluster = new Logins();
-  cluster.downgrade("n1", NodeRole.WORKER);
-  assert.equal((await offerCredentials(cluster.control, [loginOf("job")], LOCAL)).logins.length, 1);
-  cluster.downgrade("n1", NodeRole.MANAGER);
-  assert.deepEqual(await offerCredentials(cluster.control, [loginOf("first")], LOCAL), { logins: [], warnings: [] });
-  const { logins, warnings } = await offerCredentials(cluster.control, [loginOf("second")], LOCAL);
-  assert.deepEqual([logins, await cluster.listed()], [[], ["first"]]);
-  assert.match(warnings.join(), /were not stored.*tsswarm login --cluster registry\.example/);
-});
-
-test("credentials that expire are offered with a warning", async () => {
+test("credentials that expire get a warning", () => {
   const login = { ...loginOf("AWS"), registry: "1.dkr.ecr.eu-west-1.amazonaws.com" };
-  const { logins, warnings } = await offerCredentials(new Logins().control, [login, loginOf("AWS")], LOCAL);
-  assert.deepEqual([logins.length, warnings.length], [2, 1]);
-  assert.match(warnings.join(), /amazonaws.com expire after 12 hours/);
+  assert.equal(expiryWarning(loginOf("AWS")), undefined);
+  assert.match(expiryWarning(login) ?? "", /amazonaws.com expire after 12 hours/);
 });
 
 test("services, events, history and watches do not reveal these credentials", async () => {

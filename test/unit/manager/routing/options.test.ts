@@ -8,7 +8,6 @@ import { addFile, addVersion } from "../../../../manager/control/secrets/stored.
 import { RestoreHold } from "../../../../proto/gen/objects.ts";
 import type { RouteEntry } from "../../../../proto/gen/routes.ts";
 import { FileSpec } from "../../../../proto/gen/specs.ts";
-import { VERSION } from "../../../../proto/model/levels.ts";
 import { parseRoute } from "../../../../proto/model/routes/text.ts";
 import { addService, webSpec } from "../../../support/manager/cluster-state.ts";
 import { passwordFile } from "../../../support/fixtures/password-file.ts";
@@ -44,25 +43,6 @@ test("forward authentication follows its service, whose absence is reported", as
     for (const sso of tx.services.byName("sso")) tx.services.update({ ...sso, pendingDelete: true });
   });
   assert.equal(entries(router)[0]?.resources?.forwardAuthRouteId, "");
-});
-
-test("an older router admits nobody to a route with options or to its twin, until it is upgraded", async () => {
-  const plain = ["a.test:80", "a.test/x:80"].map(parseRoute);
-  const cluster = await RoutingCluster.open(plain);
-  const runs = (engineVersion: string): Promise<void> =>
-    cluster.changeNode("n1", (node) => ({ ...node, description: { ...node.description, engineVersion } }));
-  await runs("0.3.0");
-  const router = await cluster.follow("n1");
-  const closed = (): readonly boolean[] =>
-    entries(router).map(({ config }) => /^100::.*\/128$/.test(config?.allow.join() ?? ""));
-  await cluster.setRoutes([...plain, parseRoute("a.test/x:80,exact,forward-auth=web:80")]);
-  assert.deepEqual(closed(), [false, true, true]);
-  assert.match(cluster.list().routes[1]?.failures[0]?.message ?? "", /upgrade the node/);
-  await runs(VERSION);
-  assert.deepEqual(closed(), [false, false, false]);
-  await cluster.changeService((service) => ({ ...service, maintenance: { sites: ["a.test"] } }));
-  await runs("0.3.0");
-  assert.deepEqual(closed(), [true, true, true]);
 });
 
 test("a router keeps a password that a restored backup lacks, until the hold ends", async () => {

@@ -3,7 +3,6 @@
 import { type NormalizedNode, normalizeNode, normalizeTask } from "../../../../../proto/model/objects.ts";
 import { meetsConstraints, parseConstraint } from "../../../../../proto/model/service/constraint.ts";
 import { isTerminal, wantsToRun } from "../../../../../proto/model/task/state.ts";
-import { optionalWarnings } from "../../../../../proto/rpc/optional-warnings.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { changedLabels, updateNode } from "../../../../client/operations/node/update.ts";
 import { clusterSettings } from "../../../../client/queries/cluster-settings.ts";
@@ -43,7 +42,7 @@ async function planLabels({ client }: ActionContext, { node: ref, remove, set }:
     ...before.spec,
     labels: changedLabels(before.spec.labels, { labelAdd: Object.fromEntries(set), labelRm: remove }),
   };
-  const stranded = await optionalWarnings(control.planNodeUpdate({ id, version: meta.version, spec }, { signal }));
+  const { warnings: stranded } = await control.planNodeUpdate({ id, version: meta.version, spec }, { signal });
   const stopsMeeting = (constraints: readonly string[] = []): boolean => {
     const meets = (node: NormalizedNode): boolean => meetsConstraints(node, constraints.map(parseConstraint));
     return meets(before) && !meets({ ...before, spec });

@@ -2,7 +2,7 @@
 
 import { invalid, notFound } from "../../../../../proto/base/errors.ts";
 import type { StoredSource } from "../../../../../proto/gen/stack-versions.ts";
-import { ALLOWANCES, type Allowance } from "../../../../../proto/model/service/privileges.ts";
+import { ALLOWANCES, type Privilege } from "../../../../../proto/model/service/privileges.ts";
 import { splitVariable } from "../../../../../proto/model/service/spec-diff.ts";
 import type { OperationClient } from "../../../../client/operation.ts";
 import type { StackDeployRequest } from "../../../../client/operations/stack/deploy.ts";
@@ -51,7 +51,7 @@ export async function withBase(client: OperationClient, action: DeployAction): P
 }
 
 /** The other values of `--allow` concern the host that deploys, and never apply to a page. */
-export function privilegesOf({ allow }: StoredSource): readonly Allowance[] {
+export function privilegesOf({ allow }: StoredSource): readonly Privilege[] {
   return ALLOWANCES.filter((each) => allow.includes(each));
 }
 

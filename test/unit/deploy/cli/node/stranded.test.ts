@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
-import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { seededRandom } from "../../../../../proto/base/random.ts";
 import { NodeRole, NodeSpec_Availability, VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { MoveCluster } from "../../../../support/clusters/move-cluster.ts";
@@ -96,11 +95,4 @@ test("a drain with an unknown node drains none", async () => {
   const cluster = new MoveCluster();
   assert.match(await run(cluster, "drain a nowhere", { code: 1 }), /nowhere/);
   assert.equal(cluster.view.nodes.get("a")?.spec.availability, NodeSpec_Availability.ACTIVE);
-});
-
-test("an older leader updates the node without warnings", async () => {
-  const cluster = new MoveCluster();
-  const overrides = { planNodeUpdate: () => Promise.reject(new SwarmError("FailedPrecondition", "unknown call")) };
-  await run(cluster, "promote a", { overrides });
-  assert.equal(cluster.view.nodes.get("a")?.spec.role, NodeRole.MANAGER);
 });

@@ -7,10 +7,6 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { BackupDestination } from "../../../../../proto/gen/backups.ts";
-import { ListNodesResponse } from "../../../../../proto/gen/control.ts";
-import { Node } from "../../../../../proto/gen/objects.ts";
-import { NodeRole } from "../../../../../proto/gen/specs.ts";
-import { VERSION } from "../../../../../proto/model/levels.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
@@ -125,33 +121,25 @@ test("a lost response and a broken watch result in one deploy, with each line pr
   assert.equal(cluster.deployment.number, 1);
 });
 
-test("driver options that have no effect are stored with a warning, once every manager is upgraded", async () => {
+test("driver options that have no effect are stored with a warning", async () => {
   const cluster = new StackCluster();
   const file = `services: {web: {image: web, networks: {default: {driver_opts: {a: b}}}}}
 networks: {default: {driver_opts: {c: d}}}`;
-  const deployWith = async (engineVersion: string): Promise<string> => {
-    const nodes = [Node.create({ role: NodeRole.MANAGER, description: { engineVersion } })];
-    const { control } = cluster;
-    const ran = await runCommand(["stack", "deploy", "-d", "--resolve-image", "never", "-c", "-", "shop"], {
-      stdin: Readable.from([Buffer.from(file)]),
-      control: {
-        ...cluster.client,
-        listNodes: () => Readable.from([ListNodesResponse.create({ nodes })]),
-        watchDeployment: (request) => {
-          cluster.finish();
-          return control.watchDeployment(request, LOCAL);
-        },
+  const { control } = cluster;
+  const ran = await runCommand(["stack", "deploy", "-d", "--resolve-image", "never", "-c", "-", "shop"], {
+    stdin: Readable.from([Buffer.from(file)]),
+    control: {
+      ...cluster.client,
+      watchDeployment: (request) => {
+        cluster.finish();
+        return control.watchDeployment(request, LOCAL);
       },
-    });
-    assert.equal(ran.code, 0, ran.err);
-    cluster.finish();
-    return ran.err;
-  };
-  const stored = (): unknown => cluster.service("shop_web").spec.task.networks[0]?.driverOptions;
-  assert.match(await deployWith("0.2.0"), /not stored until every manager is upgraded/);
-  assert.deepEqual([stored(), cluster.fake.view.networks.byName("shop_default")[0]?.spec.options], [{}, {}]);
-  assert.match(await deployWith(VERSION), /option c has no effect[^]*driver options have no effect \(a\)/);
-  assert.deepEqual(stored(), { a: "b" });
+    },
+  });
+  assert.equal(ran.code, 0, ran.err);
+  cluster.finish();
+  assert.match(ran.err, /option c has no effect[^]*driver options have no effect \(a\)/);
+  assert.deepEqual(cluster.service("shop_web").spec.task.networks[0]?.driverOptions, { a: "b" });
 });
 
 test("a deploy that is rolled back warns of the backup schedule that ends", async () => {

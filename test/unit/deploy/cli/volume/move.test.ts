@@ -66,12 +66,6 @@ test("a drain waits for its own moves and fails if one fails", async () => {
   assert.match(err, /1 of 1 volume move failed\n {2}failed to move volume data from w1 to w2: no space\n/);
 });
 
-test("a node is not drained if the leader does not know --move-volumes", async () => {
-  const control = { planDrain: () => Promise.resolve(PlanServiceResponse.create()) };
-  const { err } = await runCommand(["node", "drain", "--move-volumes", "w1"], { control });
-  assert.match(err, /the leader is too old for --move-volumes/);
-});
-
 test("a move to the volume's own node prints a note, and fails only if its task does not run", async () => {
   const words = ["volume", "move", "data", "w2"];
   const move = { ...MOVE, targetNodeId: "n1", phase: VolumeMove_Phase.STARTING };

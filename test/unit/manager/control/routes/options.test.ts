@@ -128,31 +128,14 @@ test("maintenance is no revision, and outlasts deploys and rollbacks", async () 
   assert.equal(cluster.service("shop_web").maintenance, undefined);
 });
 
-test("an older client keeps options and cannot change their routes, but a current one can remove them", async () => {
+test("an update can remove the last options, and stores no empty ones", async () => {
   const cluster = new RouteCluster();
   const texts = ["a.test:80,compress", "b.test,redirect=https://a.test"];
   await cluster.accepts(`service create --name web --route ${texts.join(" --route ")} web`);
-  const writeBack = (count: number): Promise<unknown> => {
-    const { id, meta, spec } = cluster.service("web");
-    const routes = routesOf(spec)
-      .slice(0, count)
-      .map((route) => ({ ...route, options: undefined }));
-    return cluster.control.updateService({ id, version: meta.version, spec: { ...spec, routes: { routes } } }, LOCAL);
-  };
-  await writeBack(2);
-  await assert.rejects(writeBack(1), /options that this client would remove/);
   assert.deepEqual(cluster.routes("web"), texts);
   await cluster.accepts("service update --route-rm b.test --route-add a.test:80 web");
   assert.deepEqual(
     routesOf(cluster.service("web").spec).map(({ options }) => options),
     [undefined],
   );
-});
-
-test("options and maintenance are rejected while an older router is up", async () => {
-  const cluster = new RouteCluster();
-  cluster.fake.changeNode("n3", (node) => ({ ...node, description: { ...node.description, engineVersion: "0.3.0" } }));
-  await cluster.accepts("service create --name web --route a.test:80 web");
-  for (const line of ["service update --route-add a.test:80,hsts web", "route maintenance on a.test"])
-    await cluster.rejects(line, /runs 0\.3\.0.*upgrade the node/);
 });
