@@ -6,10 +6,12 @@ import { runProgram } from "../cluster/support/program.ts";
 
 export const LAB = "fixture";
 
+export const BUSYBOX_PATH: string = spawnSync("which", ["busybox"], { encoding: "utf8" }).stdout.trim();
+
 /** Containers mount the host's busybox, so that the image and the fixture contain no binary. */
 export const BUSYBOX: readonly string[] = ["/bin/sh", "/bin/busybox"].flatMap((target) => [
   "--mount",
-  `type=bind,source=${spawnSync("which", ["busybox"], { encoding: "utf8" }).stdout.trim()},target=${target},readonly`,
+  `type=bind,source=${BUSYBOX_PATH},target=${target},readonly`,
 ]);
 
 export interface FixtureLab {

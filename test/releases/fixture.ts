@@ -14,6 +14,9 @@ const LOG_END_BYTES = 65_536;
 /** The passphrase of the encrypted backups. */
 export const PASSPHRASE = "the passphrase of the fixture";
 
+/** The services that level-4.ts creates. Each has a running task on the recorded node. */
+export const LEVEL_4_SERVICES: readonly string[] = ["blog_app", "device", "hostpath", "pair", "unnamed"];
+
 /** Returns a temporary copy of the state directory, removed when the test ends. */
 export async function stateOf(t: TestContext, release: string): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "tsswarm-release-"));

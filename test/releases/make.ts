@@ -15,11 +15,12 @@ import { PASSPHRASE } from "./fixture.ts";
 import { useLevel1 } from "./level-1.ts";
 import { useLevel2 } from "./level-2.ts";
 import { useLevel3 } from "./level-3.ts";
+import { useLevel4 } from "./level-4.ts";
 import { RELEASES } from "./releases.ts";
 
 const STATE = `/var/lib/tsswarm-lab/${LAB}/m1`;
 /** Files that are specific to the host, caches, in the kernel's format, or too large (the stats are a sparse 64 MiB file). */
-const LEFT_OUT = /\/(tsswarmd\.lock|spare-\d+\.tmp|\.?tmp|figures-1|restic|rootfs|upper|work)$/;
+const LEFT_OUT = /\/(tsswarmd\.lock|spare-\d+\.tmp|\.?tmp|figures-1|restic|tsswarm-reserve|rootfs|upper|work)$/;
 
 const [commit = ""] = process.argv.slice(2);
 const release = RELEASES.find((each) => each.commit === commit);
@@ -33,6 +34,10 @@ async function stopManager(): Promise<void> {
   const pid = Number(await readFile(`${STATE}/tsswarmd.pid`, "utf8"));
   process.kill(pid, "SIGTERM");
   await eventually(() => (existsSync(`/proc/${pid}`) ? undefined : true));
+}
+
+function record(dir: string, name: "repository" | "state"): Promise<void> {
+  return cp(dir, join(target, name), { recursive: true, filter: (path) => !LEFT_OUT.test(path) });
 }
 
 /** Log files are preallocated as 16 MiB of zeros. Drops the zeros after the last record. */
@@ -52,12 +57,14 @@ try {
   const passphrase = join(scratch, "passphrase");
   await writeFile(passphrase, PASSPHRASE);
   if (release.level >= 2) await useLevel2(lab);
-  if (release.level >= 3) await useLevel3(lab, target);
+  if (release.level >= 3) await useLevel3(lab);
+  if (release.level >= 4) await useLevel4(lab);
+  if (release.level >= 3) await record(join(scratch, "repository"), "repository");
   if (release.level >= 2)
     await lab.onM1("system", "backup", "--output", join(target, "sealed.backup"), "--passphrase-file", passphrase);
   await lab.onM1("system", "backup", "--output", join(target, "cluster.backup"));
   await stopManager();
-  await cp(`${STATE}/state`, join(target, "state"), { recursive: true, filter: (path) => !LEFT_OUT.test(path) });
+  await record(`${STATE}/state`, "state");
   await trimLog(join(target, "state/manager/wal"));
 } catch (error) {
   await rm(target, { recursive: true, force: true });

@@ -18,7 +18,7 @@ import { silentLogger as logger } from "../../../proto/base/log.ts";
 import type { Capsule } from "../../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
-import { stateOf } from "../../releases/fixture.ts";
+import { LEVEL_4_SERVICES, stateOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
 import { ManualClock } from "../../support/time/manual-clock.ts";
 
@@ -52,7 +52,7 @@ async function logOf(path: string): Promise<string> {
 
 for (const { commit: release, level } of RELEASES) {
   /** From level 2 on, the service `db` runs there too. */
-  const services = level === 1 ? ["once", "web"] : ["db", "once", "web"];
+  const services = ["once", "web", ...(level >= 2 ? ["db"] : []), ...(level >= 4 ? LEVEL_4_SERVICES : [])].sort();
 
   test(`reads the identity and address of a node of ${release}`, async (t) => {
     const state = await stateOf(t, release);
@@ -116,8 +116,16 @@ for (const { commit: release, level } of RELEASES) {
     assert.ok(message !== undefined);
     const table = new NetworkTableCopy();
     table.take(message);
-    const networks = level === 1 ? ["app", "ingress"] : ["app", "ingress", "open"];
+    const networks = [
+      "app",
+      "ingress",
+      ...(level >= 2 ? ["open"] : []),
+      ...(level >= 4 ? ["blog_default"] : []),
+    ].sort();
     assert.deepEqual([...table.networks.values()].map(({ name }) => name).sort(), networks);
-    assert.deepEqual([table.nodes.size, table.services.size, table.endpoints.size], [2, 1, level === 1 ? 2 : 3]);
+    assert.deepEqual(
+      [table.nodes.size, table.services.size, table.endpoints.size],
+      [2, level >= 4 ? 2 : 1, [2, 3, 3, 4][level - 1]],
+    );
   });
 }

@@ -14,7 +14,7 @@ import { DeploymentState } from "../../../proto/model/service/stack.ts";
 import { levelOfStored, stripLevelStamp } from "../../../proto/model/stored-changes.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { PASSPHRASE, backupOf, managerDiskOf, stateOf } from "../../releases/fixture.ts";
+import { LEVEL_4_SERVICES, PASSPHRASE, backupOf, managerDiskOf, stateOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
 import { LOCAL, type Machine, ManagerGroup, never } from "../../support/manager/manager-group.ts";
 import type { SimDisk } from "../../support/sim-disk.ts";
@@ -24,7 +24,10 @@ async function checkContents(group: ManagerGroup, level: number): Promise<void> 
   const noFilters = { filters: [] };
   const { services } = await group.settle(collectPages(control.listServices(noFilters, LOCAL)));
   const names = level === 1 ? ["once", "web", "yearly"] : ["db", "once", "shop_idle", "web", "yearly"];
-  assert.deepEqual(services.map(({ service }) => service?.spec?.name).sort(), names);
+  assert.deepEqual(
+    services.map(({ service }) => service?.spec?.name).sort(),
+    [...names, ...(level >= 4 ? LEVEL_4_SERVICES : [])].sort(),
+  );
   const web = await group.settle(control.getService({ ref: "web" }, LOCAL));
   assert.deepEqual(web.spec?.labels, { kind: "kept", changed: "yes" });
   const { container, limits, networks } = web.spec.task ?? {};
@@ -80,7 +83,7 @@ async function checkLevel2(group: ManagerGroup, { hasSecrets }: { readonly hasSe
 }
 
 /** Checks the objects that 0.3.0 began to store. */
-async function checkLevel3(group: ManagerGroup): Promise<void> {
+async function checkLevel3(group: ManagerGroup, level: number): Promise<void> {
   const { control, history } = group.leader();
   const view = await group.settle(history.stateAt(Infinity, never));
   assert.partialDeepStrictEqual(view.volumes.byName("tables"), [{ hostname: "m1", homeOf: ["db"] }]);
@@ -88,11 +91,33 @@ async function checkLevel3(group: ManagerGroup): Promise<void> {
     users: [{ spec: { name: "ci" } }],
   });
   const { destinations } = await group.settle(collectPages(control.listBackupDestinations({}, LOCAL)));
-  assert.partialDeepStrictEqual(destinations, [{ destination: { name: "store" }, scheduled: 2 }]);
+  assert.partialDeepStrictEqual(destinations, [{ destination: { name: "store" }, scheduled: level >= 4 ? 3 : 2 }]);
   const { states } = await group.settle(
     collectPages(control.listBackupStates({ volume: "tables", destination: "" }, LOCAL)),
   );
   assert.partialDeepStrictEqual(states, [{ crons: ["@yearly"], keep: { last: 2, daily: 7 }, runs: 2 }]);
+}
+
+/** Checks the project that `up` deployed, and the settings that 0.4.0 began to store. */
+async function checkLevel4(group: ManagerGroup): Promise<void> {
+  const { control, history } = group.leader();
+  const view = await group.settle(history.stateAt(Infinity, never));
+  const specOf = async (ref: string) => (await group.settle(control.getService({ ref }, LOCAL))).spec;
+  const app = await specOf("blog_app");
+  const mountAt = (path: string) => app?.task?.container?.mounts.find(({ target }) => target === path);
+  assert.deepEqual([app?.task?.composeLifecycle, app?.endpoint?.ports[0]?.hostIp], [true, "127.0.0.1"]);
+  assert.equal(mountAt("/data")?.source, "blog_dir.data");
+  assert.ok(mountAt("/data")?.volumeSeed && mountAt("/app.ini")?.image?.files && mountAt("/motd")?.image?.files);
+  assert.partialDeepStrictEqual(view.volumes.byName("blog_dir.data"), [{ hostname: "m1", homeOf: ["blog_app"] }]);
+  assert.equal(view.volumes.byName("pair").length, 2);
+  assert.partialDeepStrictEqual(await specOf("shop_idle"), {
+    routes: { routes: [{ hosts: ["options.internal"], options: { compress: true } }] },
+    task: { container: { secrets: [{ env: "PASSWORD" }] } },
+  });
+  assert.partialDeepStrictEqual(await group.settle(collectPages(control.listUsers({}, LOCAL))), {
+    users: [{ spec: { name: "previews", stacks: ["pr-*"], limits: { builds: 2 } } }],
+  });
+  assert.equal(view.clusters.all()[0]?.spec.rebootWindow, "Sun 03:00-05:00");
 }
 
 /** The service `web` as it was created, before its label was added. */
@@ -144,7 +169,8 @@ for (const { commit: release, level } of RELEASES) {
       await checkLevel2(group, { hasSecrets: true });
       await checkHistory(group);
     }
-    if (level >= 3) await checkLevel3(group);
+    if (level >= 3) await checkLevel3(group, level);
+    if (level >= 4) await checkLevel4(group);
     await group.close();
   });
 
@@ -160,7 +186,8 @@ for (const { commit: release, level } of RELEASES) {
       const group = await restore(backupOf(release, "sealed"), PASSPHRASE);
       await checkContents(group, level);
       await checkLevel2(group, { hasSecrets: true });
-      if (level >= 3) await checkLevel3(group);
+      if (level >= 3) await checkLevel3(group, level);
+      if (level >= 4) await checkLevel4(group);
       await group.close();
     });
 

@@ -36,8 +36,10 @@ for (const { commit: release, level } of RELEASES) {
     const { containers, labels, mountpoint } = volumes.get("rows");
     assert.deepEqual([containers, labels], [1, { kind: "kept" }]);
     assert.equal(readFileSync(join(mountpoint, "count"), "utf8"), "1\n");
-    // Two are the image's anonymous volumes, which are removed with their containers.
-    assert.equal(volumes.list().length, [3, 4, 5][level - 1]);
+    // Some are the image's anonymous volumes, which are removed with their containers.
+    assert.equal(volumes.list().length, [3, 4, 5, 10][level - 1]);
+    if (level >= 4)
+      assert.equal(readFileSync(join(volumes.get("blog_dir.data").mountpoint, "post"), "utf8"), "a post\n");
     if (level >= 3) assert.equal(readFileSync(join(volumes.get("restored").mountpoint, "table"), "utf8"), "a row\n");
     if (level >= 2) assert.equal(readFileSync(join(volumes.get("tables").mountpoint, "table"), "utf8"), "a row\n");
   });
