@@ -13,15 +13,15 @@ export function checkPruneFilters(filters: readonly Filter[], nowMs: number): vo
   compileFilters(filters, { ...labelFilters(() => ({})), until: byUntil(() => 0, nowMs) });
 }
 
-/** `label!` is the negation of `label`: it keeps only the objects that have all of its values. */
+/** Each value of `label!` protects the objects that have it. Docker deletes those that lack any other value. */
 export function labelFilters<T>(labelsOf: (object: T) => Labels): FilterTable<T> {
   const label = byLabels(labelsOf);
   return {
     label,
     "label!": {
       together: (values, key) => {
-        const hasAll = label.together(values, key);
-        return (object) => !hasAll(object);
+        const tests = values.map((value) => label.together([value], key));
+        return (object) => tests.length > 0 && !tests.some((has) => has(object));
       },
     },
   };

@@ -33,7 +33,7 @@ const BY_PREFIX: Cases = [["name=x-a name=b", "a ab"]];
 const PRUNES: readonly (readonly [filters: string, kept: string | undefined])[] = [
   ["label=a label=b=2", "a b none"],
   ["label=a label!=b", "ab b none"],
-  ["label!=a label!=b", "ab"],
+  ["label!=a label!=b", "a ab b"],
   ["label=a name=x", undefined],
   ["until=1h until=0s", undefined],
 ];

@@ -58,7 +58,7 @@ const SELECTED: readonly (readonly [Given, string])[] = [
   [{ label: ["toString"] }, ""],
   [{ label: [] }, ALL],
   [{ "label!": ["a=1"] }, "db c("],
-  [{ "label!": ["a", "b"] }, "web db c("],
+  [{ "label!": ["a", "b"] }, "c("],
   [{ "label!": [] }, ""],
   [{ label: ["a"], "label!": ["b"] }, "web"],
   [{ name: ["eb", "^d"] }, "web web2 db"],
