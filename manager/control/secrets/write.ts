@@ -11,6 +11,7 @@ import type {
 import type { StoredFile } from "../../../proto/gen/objects.ts";
 import { FileSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
+import { changedMeanwhile } from "../../../proto/model/secrets/files.ts";
 import { secretVariables } from "../../../proto/model/secrets/variables.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { checkRenewal } from "../../certificates/own.ts";
@@ -61,12 +62,13 @@ export async function updateFile(
  */
 export async function setFile(
   { leaderId, store }: ServiceDeps,
-  { kind, ref, data }: SetFileRequest,
+  { kind, ref, data, replaces }: SetFileRequest,
   context: CallContext,
 ): Promise<SetFileResponse> {
   const noun = fileKindName(kind);
   const { id, ...outcome } = await store.update((tx) => {
     const before = findFile(tx, noun, ref);
+    if (replaces !== undefined && replaces !== before.current) throw changedMeanwhile(noun, before.spec.name);
     const content = { id: before.id, spec: before.spec, data };
     validateFile(noun, content);
     const users = servicesReferencing(tx, before.id);

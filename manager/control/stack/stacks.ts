@@ -34,7 +34,7 @@ import { checkNumber, checkText } from "../validate/fields.ts";
 import { DEPLOY_TIMEOUT_MS, deploymentOf, failedDeployment, newStep, withFailure } from "./deployments.ts";
 import { Draft } from "./draft.ts";
 import { fingerprintsOf } from "./drift.ts";
-import { addStackVersion } from "./versions.ts";
+import { addStackVersion, checkReplaces } from "./versions.ts";
 import { labelled, membersOf } from "./members.ts";
 import { planStack } from "./plan.ts";
 import { nextDeployment, submitDeployment } from "./submit.ts";
@@ -91,6 +91,7 @@ export async function* deployStack(
   let changes: readonly string[] = [];
   if (dryRun) {
     if (options.requireIdle === true) checkIdle(real, stack.name);
+    checkReplaces(real, options);
     await plan();
     changes = dataChanges(real, stack.name, specs);
     deps.admitStack?.(real, draft);
@@ -108,6 +109,7 @@ export async function* deployStack(
       deps.store,
       (tx) => {
         checkIdle(tx, stack.name);
+        checkReplaces(tx, options);
         deps.admitStack?.(tx, draft);
         checkConfirmed(dataChanges(tx, stack.name, specs), options.dataChanges);
         for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });

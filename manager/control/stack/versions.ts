@@ -1,13 +1,13 @@
 // Creates and reads the stored versions of a stack's files. manager/stacks/versions.ts deletes them.
 
 import { sum } from "../../../proto/base/arrays.ts";
-import { notFound } from "../../../proto/base/errors.ts";
+import { notFound, preconditionError } from "../../../proto/base/errors.ts";
 import {
   StackVersion,
   type StackVersionsRequest,
   type StackVersionsResponse,
 } from "../../../proto/gen/stack-versions.ts";
-import type { Deployment } from "../../../proto/gen/stacks.ts";
+import type { DeployOptions, Deployment } from "../../../proto/gen/stacks.ts";
 import {
   type NormalizedStackVersion,
   OMISSION_TEXTS,
@@ -85,6 +85,16 @@ export function versionsOf(view: ReadTx, stack: string): readonly NormalizedStac
   return versions.sort((a, b) => b.sequence - a.sequence);
 }
 
+/** Of two users who edit the same version, the second must not undo the first's changes. */
+export function checkReplaces(view: ReadTx, { replaces, stack }: Pick<DeployOptions, "replaces" | "stack">): void {
+  if (replaces === undefined || replaces === (currentOf(versionsOf(view, stack))?.number ?? 0)) return;
+  throw preconditionError(`the file of stack ${stack} was replaced while you were editing: go back to the editor`);
+}
+
+function currentOf(versions: readonly NormalizedStackVersion[]): NormalizedStackVersion | undefined {
+  return versions.find(({ outcome }) => outcome === Outcome.COMPLETE);
+}
+
 function outcomeOf(deployment: Deployment): Outcome {
   if (!hasEnded(deployment)) return Outcome.DEPLOYING;
   if (deployment.state === DeploymentState.COMPLETE) return Outcome.COMPLETE;
@@ -94,7 +104,7 @@ function outcomeOf(deployment: Deployment): Outcome {
 
 export function getStackVersions(view: ReadTx, { number, stack }: StackVersionsRequest): StackVersionsResponse {
   const versions = versionsOf(view, stack);
-  const current = versions.find(({ outcome }) => outcome === Outcome.COMPLETE);
+  const current = currentOf(versions);
   const requested = number === 0 ? current : versions.find((each) => each.number === number);
   if (requested === undefined && number !== 0)
     throw notFound(`stack ${stack} has no version ${number}: see "stack config --deployed ${stack} --history"`);

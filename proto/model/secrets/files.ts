@@ -1,5 +1,6 @@
 // Shared definitions for secrets and configs ("files"): their kinds, size limits and paths in the container.
 
+import { type SwarmError, preconditionError } from "../../base/errors.ts";
 import { cleanPath } from "../../base/path.ts";
 import { FileKind } from "../../gen/files.ts";
 import type { ContainerSpec, FileReference } from "../../gen/specs.ts";
@@ -16,6 +17,11 @@ export const FILE_MODE = 0o444;
 
 export function versionId({ id, version }: Pick<FileReference, "id" | "version">): string {
   return `${id}.${version}`;
+}
+
+/** For a save that would undo another user's. */
+export function changedMeanwhile(noun: FileKindName, name: string): SwarmError {
+  return preconditionError(`${noun} ${name} was changed after you opened it: copy your changes, and open it again`);
 }
 
 export function fileReferences({ secrets, configs }: ContainerSpec): readonly FileReference[] {

@@ -24,6 +24,8 @@ export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOpt
   readonly timeoutMs?: number | undefined;
   /** False leaves a failed deploy as it is. */
   readonly rollback?: boolean | undefined;
+  /** The version of the stack's files that was edited, or 0 for none. The deploy fails if another is current. */
+  readonly replaces?: number | undefined;
   /** Asked before data is replaced or left behind, and throws to refuse. Without it, such a deploy fails. */
   readonly confirm?: ((question: string) => Promise<void>) | undefined;
 }
@@ -36,7 +38,7 @@ export async function planStack(
 ): Promise<{ readonly steps: readonly PlannedStep[] }> {
   const expiry = await checkedExpiry(client, request);
   const { logins, replacements = [], spec } = await prepare(client, { ...request, plan: true }, onProgress);
-  const options = { ...expiry, logins, prune: request.prune === true, dryRun: true };
+  const options = { ...expiry, logins, prune: request.prune === true, replaces: request.replaces, dryRun: true };
   const response = await sendStack(client, spec, options, onProgress);
   reportExpiry(onProgress, request.name, response);
   reportWarnings(onProgress, replacements.map(replacementText));
@@ -74,6 +76,7 @@ export async function deployStack(
     timeoutMs,
     logins,
     source,
+    replaces: request.replaces,
     noRollback: !rollback,
   };
   const response = await sendStack(client, spec, options, onProgress).catch(async (error: unknown) => {

@@ -103,6 +103,16 @@ test("set replaces tasks one by one; after a rollback a service keeps its versio
   assert.deepEqual([site.texts(id), site.versions()], ["two,two,two", [1, 2]]);
 });
 
+test("of two saves that edited the same version, the second is rejected", async () => {
+  const site = await Site.open();
+  const id = await site.serve();
+  const save = (text: string) => setFile(site.deps, { ...DB, data: Buffer.from(text), replaces: 1 }, LOCAL);
+  await save("two");
+  await assert.rejects(save("three"), { code: "FailedPrecondition", message: /secret db was changed after/ });
+  site.settle();
+  assert.equal(site.texts(id), "two,two,two");
+});
+
 test("a service that fails with the new version rolls back automatically", async () => {
   const site = await Site.open();
   const id = await site.serve({ update: UpdateConfig.create({ failureAction: UpdateConfig_FailureAction.ROLLBACK }) });

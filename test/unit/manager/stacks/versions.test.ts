@@ -60,6 +60,15 @@ test("ten versions are kept, repeats displace none, and failures never displace 
   assert.deepEqual(numbers(cluster).slice(0, 2), [12, 23]);
 });
 
+test("of two deploys that edited the same version, the second is rejected, also as a plan", async () => {
+  const cluster = new StackCluster();
+  await cluster.deploy(web(), { ...file("first"), replaces: 0 });
+  await cluster.deploy(web("web:2"), { ...file("one edit"), replaces: 1 });
+  for (const stale of [{ replaces: 1 }, { replaces: 0 }, { replaces: 1, dryRun: true }])
+    await assert.rejects(cluster.send(web("web:3"), { ...file("another edit"), ...stale }), /was replaced while/);
+  assert.deepEqual([numbers(cluster), cluster.service("shop_web").spec.task.container.image], [[2, 1], "web:2"]);
+});
+
 test("outcomes outlive their deployments, and plans and rejected deploys store nothing", async () => {
   const cluster = new StackCluster();
   await cluster.deploy(web(), file("good"));

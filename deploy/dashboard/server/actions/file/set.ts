@@ -1,10 +1,9 @@
 // Replaces the content of a secret or config. Invariant: a secret's plan does not depend on its value.
 
-import { preconditionError } from "../../../../../proto/base/errors.ts";
 import type { FileDetails } from "../../../../../proto/gen/files.ts";
 import { type NormalizedService, normalizeFile } from "../../../../../proto/model/objects.ts";
 import { filesOfRoute, routeName, routesOf } from "../../../../../proto/model/routes/routes.ts";
-import { FILE_KINDS } from "../../../../../proto/model/secrets/files.ts";
+import { FILE_KINDS, changedMeanwhile } from "../../../../../proto/model/secrets/files.ts";
 import { isJob } from "../../../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { isPaused } from "../../../../../proto/model/service/update-plan.ts";
@@ -29,9 +28,7 @@ export const SET_FILE: ActionHandler<SetFileAction> = {
     const { current, id, spec } = normalizeFile((await detailsOf(client, action)).file);
     // A name that was removed could still match another file's ID.
     if (current === action.version && spec.name === action.name) return { action, state: id };
-    throw preconditionError(
-      `${action.noun} ${action.name} was changed after you opened it: copy your changes, and open it again`,
-    );
+    throw changedMeanwhile(action.noun, action.name);
   },
   command: ({ name, noun }) => ({ words: [noun, "set"], target: name, stdin: `${noun}.txt` }),
   plan: async ({ client, print }, action) => {
@@ -49,8 +46,8 @@ export const SET_FILE: ActionHandler<SetFileAction> = {
       summary: effects.length === 0 ? "No service uses it." : "",
     };
   },
-  run: async ({ client, fail, print }, { data, name, noun }) => {
-    const request = { kind: FILE_KINDS[noun], ref: name, data: Buffer.from(data, "base64") };
+  run: async ({ client, fail, print }, { data, name, noun, version }) => {
+    const request = { kind: FILE_KINDS[noun], ref: name, data: Buffer.from(data, "base64"), replaces: version };
     const serviceIds = await setFile(client, request, (event) =>
       print(event.kind === "warning" ? event.message : storedText(event)),
     );

@@ -1,9 +1,7 @@
 // Deploys a stack from the text of its files.
 
-import { preconditionError } from "../../../../../proto/base/errors.ts";
 import { deployStack, planStack } from "../../../../client/operations/stack/deploy.ts";
 import { planLines, planSummary } from "../../../../client/operations/stack/report.ts";
-import { stackVersions } from "../../../../client/operations/stack/versions.ts";
 import type { ActionHandler } from "../handler.ts";
 import { readStack } from "../target.ts";
 import { reporter } from "./progress.ts";
@@ -17,13 +15,6 @@ export const DEPLOY: ActionHandler<Deploy> = {
   plan: async (context, action) => {
     const request = { ...requestOf(action), credentialEnv: context.env };
     const { steps } = await planStack(context.client, request, reporter(context));
-    if (action.replaces !== undefined) {
-      const { versions } = await stackVersions(context.client, { name: action.stack });
-      if (action.replaces !== (versions.find(({ isCurrent }) => isCurrent)?.number ?? 0))
-        throw preconditionError(
-          `the file of stack ${action.stack} was replaced while you were editing: go back to the editor`,
-        );
-    }
     return { changes: planLines(steps), summary: planSummary(steps) };
   },
   run: async (context, action) => {

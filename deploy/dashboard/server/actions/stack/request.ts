@@ -55,13 +55,14 @@ export function privilegesOf({ allow }: StoredSource): readonly Privilege[] {
   return ALLOWANCES.filter((each) => allow.includes(each));
 }
 
-export function requestOf({ allow, base, files, prune, stack, variables }: Deploy): StackDeployRequest {
+export function requestOf({ allow, base, files, prune, replaces, stack, variables }: Deploy): StackDeployRequest {
   return {
     ...(base && { ...redeployOf(base), allow: allow === true ? privilegesOf(base) : [] }),
     name: stack,
     texts: files,
     variables: variablesIn(variables),
     prune,
+    replaces,
   };
 }
 
