@@ -38,6 +38,15 @@ const SERVICE_ROWS = {
     compose: "x-tsswarm.on_volume_unavailable",
     pretty: "custom",
   },
+  anonymousVolumes: {
+    type: "anonymousVolumes",
+    flag: "--anonymous-volumes <string>",
+    help: 'What happens to an image\'s VOLUME and other anonymous volumes when a task is replaced ("keep" for each replica, "discard", or "default": keep unless there are several replicas)',
+    docker: "AnonymousVolumes",
+    outputOnly: true,
+    compose: "x-tsswarm.anonymous_volumes",
+    pretty: "Anonymous volumes",
+  },
   minAvailable: {
     type: "integer",
     range: [0, 100_000],

@@ -55,6 +55,7 @@ interface Values {
   updateAction: Action;
   updateOrder: Order;
   volumePolicy: VolumePolicy;
+  anonymousVolumes: string;
 }
 
 export type TypeName = keyof Values;
@@ -152,6 +153,7 @@ const TYPES: {
   updateAction: enumeration({ pause: Action.PAUSE, continue: Action.CONTINUE, rollback: Action.ROLLBACK }),
   updateOrder: enumeration({ "start-first": Order.START_FIRST, "stop-first": Order.STOP_FIRST }),
   volumePolicy: enumeration(VOLUME_POLICIES),
+  anonymousVolumes: enumeration<string>({ default: "", keep: "keep", discard: "discard" }),
 };
 
 export function typeOf({ type }: ValueOptions): ValueType {

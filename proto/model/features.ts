@@ -423,6 +423,22 @@ const NEWER_VALUE_FEATURES: readonly Feature[] = Object.entries(NEWER_VALUES).ma
 
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
+  { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
+  // An older manager drops them, and the node reports them again in its next session.
+  {
+    level: 5,
+    what: "a task's anonymous volumes",
+    fields: ["Task.status.container.anonymousVolumes?"],
+    otherwise: "store",
+  },
+  {
+    level: 5,
+    what: "a volume for a project's writable file",
+    fields: [],
+    word: { list: "TaskSpec.container.mounts.volumeLabels.tsswarm-file", pattern: /^/ },
+    otherwise: "refuse",
+    onNodes: true,
+  },
   IMAGE_DIGEST,
   REGISTRY_CREDENTIALS,
   SERVICE_CREDENTIALS,

@@ -63,7 +63,8 @@ export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMet
     listBackups: (request, { signal }) => listBackups(deps, request, signal),
     restoreVolume: (request, { signal }) => restoreVolume(deps, request, signal),
     restoreVolumes: (request, { signal }) => restoreVolumes(deps, request, signal),
-    listDirectoryVolumes: ({ ref }) => Promise.try(() => ({ volumes: directoryVolumes(deps, store.view(), ref) })),
+    listDirectoryVolumes: ({ ref }) =>
+      Promise.try(() => ({ volumes: directoryVolumes(deps, store.view(), ref), files: [] })),
     replaceVolume: (request) => store.update((tx) => replaceVolume(deps, tx, request)),
     cancelVolumeRestore: ({ ref }, { signal }) => cancelRestore(deps, ref, signal),
     startRestoreTest: (request, { signal }) => startRestoreTest(deps, request, signal),

@@ -38,6 +38,7 @@ export function oneOffSpec(service: NormalizedService, run: Run): EveryField<Ser
     endpoint: { ports: [], mode: EndpointSpec_Mode.DNSRR },
     onDisconnect: { action: DisconnectPolicy_Action.REPLACE, replaceAfterMs: NODE_DOWN_MS },
     onVolumeUnavailable: VolumePolicy.WAIT,
+    anonymousVolumes: undefined,
     update: undefined,
     rollback: undefined,
     rebalance: undefined,

@@ -103,6 +103,7 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   rebalance: fields<RebalancePolicy>({ automatic: "any", movesPerMinute: "any" }),
   minAvailable: "any",
   onVolumeUnavailable: "any",
+  anonymousVolumes: "any",
   // changes.ts checks it, even in a reduction.
   dockerForm: "any",
   routes: checkRoutes,

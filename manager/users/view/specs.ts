@@ -87,7 +87,7 @@ const updateConfig = maskOf<Specs.UpdateConfig>()(
 );
 
 export const serviceSpec: Mask<Specs.ServiceSpec> = maskOf<Specs.ServiceSpec>()(
-  ["name", "labels", "minAvailable", "onVolumeUnavailable"],
+  ["name", "labels", "minAvailable", "onVolumeUnavailable", "anonymousVolumes"],
   {
     task: taskSpec,
     mode,

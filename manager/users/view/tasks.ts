@@ -11,6 +11,7 @@ import { meta } from "./objects.ts";
 import { closedPorts, routeTargets } from "./routes.ts";
 import { genericResources, ports, serviceSpec, taskSpec } from "./specs.ts";
 import { progressText, taskError, reasonMask } from "./text.ts";
+import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 
 export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
   ["id", "specVersion", "pendingDelete", "revision", "movesLeft", "movedAtMs"],
@@ -54,7 +55,7 @@ const status = maskOf<Objects.TaskStatus>()(["state", "atMs"], {
   closedPorts,
   container: maskOf<Objects.ContainerStatus>()(
     ["containerId", "pid", "exitCode", "signal", "oomKilled", "addresses", "health"],
-    {},
+    { anonymousVolumes: maskOf<ImageVolumes>()(["paths"], {}) },
   ),
   ports,
 });

@@ -7,7 +7,7 @@ import type { ClusterSpec, ServiceSpec } from "../../gen/specs.ts";
 import { keptRoutes } from "../routes/kept-options.ts";
 import { mergeVolumePolicy } from "../volume/policy.ts";
 
-type Kept = Pick<ServiceSpec, "onVolumeUnavailable" | "routes" | "autoscale" | "backups">;
+type Kept = Pick<ServiceSpec, "onVolumeUnavailable" | "routes" | "autoscale" | "backups" | "anonymousVolumes">;
 
 /** Returns the service spec to store. */
 export function withKeptSettings<T extends Kept>(requested: T, before: Kept | undefined): T {
@@ -16,6 +16,7 @@ export function withKeptSettings<T extends Kept>(requested: T, before: Kept | un
   return {
     ...mergeVolumePolicy(requested, before),
     routes: keptRoutes(requested.routes, { stored: before?.routes }),
+    anonymousVolumes: (requested.anonymousVolumes ?? before?.anonymousVolumes) || undefined,
     autoscale: autoscale?.max === 0 ? undefined : autoscale,
     backups: backups?.schedules.length === 0 ? undefined : backups,
   };

@@ -104,6 +104,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   "service.labels": sample("--label Labels deploy.labels", pair("tier", "web")),
   "service.mode": sample("--mode Mode deploy.mode", { cli: "global", api: { Global: {} }, stack: "global" }),
   "service.onDisconnect": sample("--on-disconnect - x-tsswarm.on_disconnect", "replace-after=10m", "never"),
+  "service.anonymousVolumes": sample("--anonymous-volumes - x-tsswarm.anonymous_volumes", "discard", "move"),
   "service.onVolumeUnavailable": sample("--on-volume-unavailable - x-tsswarm.on_volume_unavailable", "empty", "move"),
   "service.minAvailable": sample("--min-available - x-tsswarm.min_available", 0, 100_001),
   "service.autoscale": sample(

@@ -60,7 +60,7 @@ export function serviceSections(service: NormalizedService, nowMs: number, clust
     backups: [["Backups", backupSchedulesOf(spec).map(printBackupSchedule)]],
   });
   const order =
-    "name labels mode autoscale placement restart minAvailable rebalance onDisconnect onVolumeUnavailable update rollback container limits networks";
+    "name labels mode autoscale placement restart minAvailable rebalance onDisconnect onVolumeUnavailable anonymousVolumes update rollback container limits networks";
   return [["ID", service.id], ...ordered({ ...lines, ...taskLines(spec) }, order)];
 }
 
