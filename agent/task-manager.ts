@@ -117,8 +117,8 @@ export class TaskManager {
   }
 
   /**
-   * Stops the task because the host is shutting down. A task that was not accepted yet only waits, because an older
-   * leader would keep assigning replacements to this node.
+   * Stops the task because the host is shutting down. A task that was not accepted yet only waits, so that its
+   * failure brings no replacement to this node.
    */
   stopForShutdown(): void {
     if (this.#shouldRun && !this.#removed) this.#interrupt();

@@ -6,7 +6,7 @@ import { parseImageReference } from "../../proto/model/image/reference.ts";
 import type { ImageRights } from "../../proto/model/users/images.ts";
 import { FILES_REPOSITORY } from "../../proto/model/image/project-files.ts";
 import { ClusterCredentials } from "../cluster-credentials.ts";
-import { type ClusterNeedsOptions, clusterNeeds } from "../image/cleanup/cluster-needs.ts";
+import { clusterNeeds } from "../image/cleanup/cluster-needs.ts";
 import { LayerProofs } from "../image/restricted/layer-proofs.ts";
 import { ImageStore, type ImageStoreOptions } from "../image/store/image-store.ts";
 import { ImageLookup, type ImageLookupOptions } from "../image/lookup/lookup.ts";
@@ -37,10 +37,11 @@ export interface ImageComponents {
   readonly loginsFor: (registry: string, signal: AbortSignal, serviceId?: string) => Promise<readonly RegistryLogin[]>;
 }
 
-type ImageUses = Pick<ImageStoreOptions, "inUse" | "named" | "namedByContainers" | "keptLayers"> &
-  Pick<ClusterNeedsOptions, "tasks">;
+type ImageUses = Pick<ImageStoreOptions, "inUse" | "named" | "namedByContainers" | "keptLayers"> & {
+  readonly tasks?: unknown;
+};
 
-export function createImages(options: SubsystemOptions, { tasks, ...uses }: ImageUses): ImageComponents {
+export function createImages(options: SubsystemOptions, uses: ImageUses): ImageComponents {
   const { clock, hostCredentials, isMember, logger, random, stateDir } = options;
   const images: ImageStore = new ImageStore({
     ...uses,
@@ -54,7 +55,6 @@ export function createImages(options: SubsystemOptions, { tasks, ...uses }: Imag
       isMember,
       querySoleManager: options.querySoleManager,
       queryLeader: (held, until) => peers.tracker.needed(held, until),
-      tasks,
     }),
     registryOf: (repository) =>
       repository === FILES_REPOSITORY
@@ -84,8 +84,7 @@ export function createImages(options: SubsystemOptions, { tasks, ...uses }: Imag
       ...common,
       trusts: async (registry, signal) =>
         !isMember() ||
-        (await callLeader((leader, call) => leader.trustsRegistry({ registry, ifUnused }, call), signal))?.trusted !==
-          false,
+        (await callLeader((leader, call) => leader.trustsRegistry({ registry, ifUnused }, call), signal)).trusted,
     });
   const registries: RegistryClient = guarded({ ifUnused: false });
   const untrusted = new RegistryClient({ ...common, forbids: isNodeLocal });

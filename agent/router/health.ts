@@ -1,9 +1,6 @@
 // Fails the health URL of a router that is worse off than the others. A lost quorum or a crashed service affects all
 // routers alike, so neither counts. It reads everything from HAProxy, because a locked manager has no routing table.
 
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
-import { CONFIG_FILE } from "./config/config-file.ts";
 import { HEALTH_KEYS, mapFile } from "./config/maps.ts";
 import { parseServers } from "./runtime/state.ts";
 import type { Connectivity, RouterOptions } from "./types.ts";
@@ -83,10 +80,6 @@ export class RouterHealth {
 
   async #fail(signal: AbortSignal): Promise<void> {
     await this.#set(HEALTH_KEYS.failing, 1, signal);
-    // An upgrade locks a manager before it can replace an older configuration, which has only this key. The first table
-    // removes it.
-    const config = await readFile(join(this.#options.process.directory, CONFIG_FILE), "utf8");
-    if (!config.includes(`str(${HEALTH_KEYS.failing})`)) await this.#set("draining", 1, signal);
   }
 
   async #set(key: string, value: number, signal: AbortSignal): Promise<void> {

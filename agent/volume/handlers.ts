@@ -1,7 +1,7 @@
 // The Local service's handlers for this node's volumes.
 
 import { invalid } from "../../proto/base/errors.ts";
-import { ListVolumesResponse, type LocalService, type PruneVolumesResponse, Volume } from "../../proto/gen/local.ts";
+import { ListVolumesResponse, type LocalService, Volume } from "../../proto/gen/local.ts";
 import { compileFilters } from "../../proto/model/filters.ts";
 import { labelFilters } from "../../proto/model/prune-filters.ts";
 import { selectVolumes } from "../../proto/model/volume/filters.ts";
@@ -85,13 +85,13 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
       await removeVolumeSnapshot(await volumes.sized(), request, signal);
       return {};
     },
-    pruneVolumes: async function* ({ all, filters, withWarnings }, { signal }) {
+    pruneVolumes: async function* ({ all, filters }, { signal }) {
       const fits = compileFilters(filters, PRUNE_FILTERS);
       const isWanted = (volume: FoundVolume): boolean => (all || isAnonymous(volume)) && fits(volume);
       const cluster = clusterOf();
-      const pruned: AsyncIterable<PruneVolumesResponse> =
-        cluster === undefined ? volumes.prune(isWanted, signal) : pruneUnneeded({ cluster, volumes }, isWanted, signal);
-      for await (const each of pruned) if (each.warning === undefined || withWarnings) yield each;
+      yield* cluster === undefined
+        ? volumes.prune(isWanted, signal)
+        : pruneUnneeded({ cluster, volumes }, isWanted, signal);
       await reportRemovals(signal);
     },
   };

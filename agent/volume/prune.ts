@@ -16,7 +16,7 @@ export type ClusterLink = Pick<VolumeReporter, "flush" | "isConnected" | "needed
 
 /**
  * Yields the removed volumes. If the leader cannot say which are needed, only anonymous volumes are removed. The prune
- * then ends with Unavailable, or with a warning if the leader runs an older release.
+ * then ends with Unavailable.
  */
 export async function* pruneUnneeded(
   { cluster, volumes }: { readonly cluster: ClusterLink; readonly volumes: LocalVolumes },
@@ -39,13 +39,9 @@ export async function* pruneUnneeded(
   }
   if (kept === 0) return;
   const what = `${kept} named ${plural(kept, "volume was", "volumes were")} not pruned`;
-  const remedy = 'remove volumes by name with "tsswarm volume rm"';
-  if (unknown === "no leader")
-    throw unavailable(
-      `${what}: no manager is available to confirm which volumes the services need; try again later, or ${remedy}`,
-    );
-  const warning = `${what}: the leader is older than 0.3.0 and cannot report which volumes the services need; upgrade the managers, or ${remedy}`;
-  yield { name: "", sizeBytes: 0, warning };
+  throw unavailable(
+    `${what}: no manager is available to confirm which volumes the services need; try again later, or remove volumes by name with "tsswarm volume rm"`,
+  );
 }
 
 function namesOf(volumes: readonly Volume[]): readonly string[] {

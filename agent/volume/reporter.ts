@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { errorText, hasReason, isSwarmError } from "../../proto/base/errors.ts";
+import { errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
@@ -86,10 +86,7 @@ export class VolumeReporter {
   }
 
   /** Returns which of the given volumes (at most one page) a service refers to, or the reason why that is unknown. */
-  async needed(
-    names: readonly string[],
-    parent: AbortSignal,
-  ): Promise<readonly string[] | "no leader" | "older leader"> {
+  async needed(names: readonly string[], parent: AbortSignal): Promise<readonly string[] | "no leader"> {
     const { clock } = this.#options;
     try {
       return await withDeadline({ clock, ms: REQUEST_MS_MAX, what: "asking the leader", parent }, async (signal) => {
@@ -97,7 +94,6 @@ export class VolumeReporter {
           try {
             if (this.#leader !== undefined) return (await this.#leader.neededVolumes({ names }, { signal })).names;
           } catch (error) {
-            if (hasReason(error, "unimplemented")) return "older leader";
             if (!isSwarmError(error)) throw error;
           }
           await clock.sleep(RETRY_MS, signal);
@@ -126,12 +122,10 @@ export class VolumeReporter {
       const page = due.slice(from, from + VOLUME_PAGE_MAX);
       const through = from + page.length < due.length ? (page.at(-1)?.name ?? "") : "";
       const complete = isComplete ? { after: due[from - 1]?.name ?? "", through } : undefined;
-      const answer = await leader
-        .reportVolumes({ sessionId, volumes: page, complete }, { signal, timeoutMs: REPORT_MS_MAX })
-        .catch((error: unknown) => {
-          if (hasReason(error, "unimplemented")) return { stored: false, outdated: undefined };
-          throw error;
-        });
+      const answer = await leader.reportVolumes(
+        { sessionId, volumes: page, complete },
+        { signal, timeoutMs: REPORT_MS_MAX },
+      );
       volumes.gate.take(answer.stored ? page : reports, answer.outdated?.names ?? []);
       if (!answer.stored) {
         // Such a cluster has no home to release, and a retained removal could wrongly release a later one.

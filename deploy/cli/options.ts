@@ -5,7 +5,6 @@ import { invalid } from "../../proto/base/errors.ts";
 import { parseInteger } from "../../proto/base/integer.ts";
 import { parsePair } from "../../proto/fields/text-forms.ts";
 import type { Filter } from "../../proto/gen/control.ts";
-import { requestFilters } from "../../proto/model/filters.ts";
 import { parseEnvFile } from "../../proto/parse/env-file.ts";
 import { readLines } from "./text.ts";
 import { UsageError } from "./usage.ts";
@@ -60,7 +59,7 @@ export function filtersOf(given: readonly string[] | undefined): readonly Filter
     const key = text.slice(0, at).trim().toLowerCase();
     values.set(key, [...(values.get(key) ?? []), text.slice(at + 1).trim()]);
   }
-  return requestFilters(values);
+  return [...values].map(([key, each]) => ({ key, values: each }));
 }
 
 /** Converts KEY=VALUE entries to an object. A bare KEY has an empty value, and later entries win. */

@@ -1,13 +1,7 @@
 // The rules of a root CA rotation that the leader, the CLI and the Docker API share: what each phase asks of a node, and
 // whether the node has done it.
 
-import { preconditionError } from "../base/errors.ts";
-import {
-  type NodeCertificate,
-  type NodeTrust,
-  type RootRotationRequest,
-  RootRotation_Phase as Phase,
-} from "../gen/ca-rotation.ts";
+import { type NodeCertificate, type NodeTrust, RootRotation_Phase as Phase } from "../gen/ca-rotation.ts";
 import type { Node, RootCa } from "../gen/objects.ts";
 import type { Feature } from "./feature-finder.ts";
 
@@ -78,15 +72,4 @@ export function hasCaughtUp({ certificate }: Pick<Node, "certificate">, rootCa: 
 export function needsRotation(node: Pick<Node, "certificate">, rootCa: RootCa | undefined): boolean {
   if (rootCa?.rotation === undefined) return false;
   return rootCa.rotation.phase !== Phase.RETIRE || !hasCaughtUp(node, rootCa);
-}
-
-/** Throws FailedPrecondition if an update did not act on its request, because a leader before 0.3.0 ignores it. */
-export function checkRotationAccepted(
-  { caCertPem }: RootRotationRequest,
-  { after, before }: { readonly before: RootCa; readonly after: RootCa },
-): void {
-  if (after.rotation !== undefined || before.rotation !== undefined || after.caDigest !== before.caDigest) return;
-  const body = (pem: string): string => /BEGIN CERTIFICATE-----([^-]*)/.exec(pem)?.[1]?.replaceAll(/\s/g, "") ?? "";
-  if (caCertPem !== "" && body(caCertPem) === body(Buffer.from(after.caCertPem).toString())) return;
-  throw preconditionError(`${CA_ROTATION.what} needs every node upgraded: upgrade the managers first`);
 }

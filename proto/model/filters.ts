@@ -41,18 +41,6 @@ export function compileFilters<T>(filters: readonly Filter[], table: FilterTable
   return (object) => tests.every((matches) => matches(object));
 }
 
-/**
- * Builds a request's filters from the values of each key. Each label gets its own filter, because daemons before 0.3.0
- * match any label within one filter.
- */
-export function requestFilters(given: Iterable<readonly [key: string, values: readonly string[]]>): Filter[] {
-  return [...given].flatMap(([key, values]) =>
-    /^(node\.)?label$/.test(key) && values.length > 1
-      ? values.map((value) => ({ key, values: [value] }))
-      : [{ key, values }],
-  );
-}
-
 export function filterValues(filters: readonly Filter[], key: string): string[] {
   return filters.flatMap((filter) => (filter.key === key ? filter.values : []));
 }

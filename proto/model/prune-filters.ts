@@ -6,8 +6,7 @@ import type { Filter } from "../gen/control.ts";
 import { type FilterTable, type JointTest, type Labels, byLabels, compileFilters, invalidFilter } from "./filters.ts";
 
 /**
- * Throws InvalidArgument for filters that a prune would reject. For callers that prune in several steps or call an
- * older daemon.
+ * Throws InvalidArgument for filters that a prune would reject. For callers that prune in several steps.
  */
 export function checkPruneFilters(filters: readonly Filter[], nowMs: number): void {
   compileFilters(filters, { ...labelFilters(() => ({})), until: byUntil(() => 0, nowMs) });

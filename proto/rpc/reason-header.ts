@@ -1,9 +1,6 @@
-// Sends an error's reason in a gRPC trailer or an HTTP header, as `CODE?FIELD=VALUE&...`. Every error has the header, so
-// its absence identifies an older peer.
+// Sends an error's reason in a gRPC trailer or an HTTP header, as `CODE?FIELD=VALUE&...`.
 
-import type { ErrorCode } from "../base/errors.ts";
 import type { Reason } from "../base/reason.ts";
-import { olderErrorReason } from "../model/older-reasons.ts";
 
 export const REASON_HEADER = "tsswarm-reason";
 const NONE = "-";
@@ -17,9 +14,8 @@ export function reasonHeader(reason: Reason | undefined): string {
   return fields.size === 0 || header.length > LENGTH_MAX ? reason.code : header;
 }
 
-/** A malformed header counts as no reason. */
-export function receivedReason(header: unknown, code: ErrorCode, message: string): Reason | undefined {
-  if (header === undefined) return olderErrorReason(code, message.slice(0, LENGTH_MAX));
+/** An absent or malformed header counts as no reason. */
+export function receivedReason(header: unknown): Reason | undefined {
   if (typeof header !== "string" || header.length > LENGTH_MAX) return undefined;
   const [, name, fields] = /^([a-z][a-z\d-]*)(\?\S*)?$/.exec(header) ?? [];
   return name === undefined ? undefined : { code: name, fields: Object.fromEntries(new URLSearchParams(fields)) };

@@ -81,7 +81,7 @@ export function fromWire(error: unknown, peer: string): SwarmError {
   if (typeof exact === "string" && exact in GRPC_STATUS) {
     const code = exact as ErrorCode;
     return new SwarmError(code, message, {
-      reason: receivedReason(wire.metadata?.get(REASON_HEADER)[0], code, message),
+      reason: receivedReason(wire.metadata?.get(REASON_HEADER)[0]),
     });
   }
   switch (wire.code) {

@@ -16,7 +16,6 @@ const PULLED = "registry.example/web:1";
 interface Cluster {
   isMember: boolean;
   needs: ImageNeed[];
-  tasks: ImageNeed[];
   /** If set, the leader fails every request with this error. */
   failure?: SwarmError;
   afterAnswer?: () => Promise<void> | void;
@@ -26,14 +25,13 @@ interface Cluster {
 async function node(
   options: Partial<ImageStoreOptions> = {},
 ): Promise<{ store: ImageStore; cluster: Cluster; registry: FakeOrigin }> {
-  const cluster: Cluster = { isMember: true, needs: [], tasks: [] };
+  const cluster: Cluster = { isMember: true, needs: [] };
   const registry = new FakeOrigin();
   const { store } = await openStore(undefined, {
     ...options,
     registryOf: () => registry,
     needed: clusterNeeds({
       isMember: () => cluster.isMember,
-      tasks: () => cluster.tasks,
       queryLeader: async (held) => {
         if (cluster.failure !== undefined) throw cluster.failure;
         const answer = matchNeeds(cluster.needs, held);
@@ -124,13 +122,6 @@ test("without a manager only what a registry has is removed, until the node leav
   await store.remove("spare:1", { force: false }, signal);
   cluster.isMember = false;
   assert.deepEqual(await afterPrune(store), []);
-});
-
-test("under an older leader, the node's own tasks determine which images are needed", async () => {
-  const { store, cluster } = await node();
-  cluster.failure = new SwarmError("FailedPrecondition", "does not know this call");
-  cluster.tasks = [need("web:1", (await store.inspect("web:1")).digest)];
-  assert.deepEqual(await afterPrune(store), ["web:1"]);
 });
 
 test("a service that is created, or an image that arrives, during a prune is not overlooked", async () => {

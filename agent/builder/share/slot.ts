@@ -38,7 +38,7 @@ export async function takeSlot(
   return held.move();
 }
 
-/** Renews the lease until the returned function is called. With an older leader, each manager counts for itself. */
+/** Renews the lease until the returned function is called. */
 async function lease(
   { callLeader, clock }: Deps,
   {
@@ -50,7 +50,7 @@ async function lease(
 ): Promise<() => Promise<void>> {
   const send = async (state: State, until: AbortSignal): Promise<boolean> => {
     const request = { buildId, state, userId: share.userId, limit: share.builds };
-    return (await callLeader((leader, options) => leader.leaseBuildSlot(request, options), until))?.granted !== false;
+    return (await callLeader((leader, options) => leader.leaseBuildSlot(request, options), until)).granted;
   };
   for (let state: State = State.NEW; !(await send(state, signal)); state = State.WAITING) {
     onWait(atLimit(share));

@@ -3,7 +3,6 @@
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { HeldImage, NeededImage } from "../../../proto/gen/blobs.ts";
-import { type ImageNeed, matchNeeds } from "../../../proto/model/image/needs.ts";
 import type { ClusterNeeds } from "./service-images.ts";
 
 export interface ClusterNeedsOptions {
@@ -14,13 +13,10 @@ export interface ClusterNeedsOptions {
    * session.
    */
   readonly querySoleManager?: (images: readonly HeldImage[]) => readonly NeededImage[] | undefined;
-  /** Rejects with FailedPrecondition if the leader is too old to support the query. */
   readonly queryLeader: (images: readonly HeldImage[], signal: AbortSignal) => Promise<readonly NeededImage[]>;
-  /** The images of this node's tasks, including finished ones. This is the fallback under an older leader. */
-  readonly tasks: () => Iterable<ImageNeed>;
 }
 
-export function clusterNeeds({ queryLeader, querySoleManager, isMember, tasks }: ClusterNeedsOptions): ClusterNeeds {
+export function clusterNeeds({ queryLeader, querySoleManager, isMember }: ClusterNeedsOptions): ClusterNeeds {
   return async (images, signal) => {
     if (!isMember()) return [];
     try {
@@ -28,7 +24,7 @@ export function clusterNeeds({ queryLeader, querySoleManager, isMember, tasks }:
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;
-      return error.code === "FailedPrecondition" ? matchNeeds(tasks(), images) : "unknown";
+      return "unknown";
     }
   };
 }

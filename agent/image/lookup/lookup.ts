@@ -161,7 +161,7 @@ export class ImageLookup {
     }
     if (held === undefined || held.digest === "") return unpinned;
     if (current === undefined) {
-      // Older CLIs do not send the service's current image, and this node's copy must not replace it.
+      // A new service gets the image that others run under this tag, which this node's copy must not replace.
       const used = this.#options.pinnedAs(tagOfImage(name) ?? "")[0];
       if (used !== undefined && used.digest !== held.digest)
         return { ...answerWith(used), warning: say.usedInCluster(used, failure) };

@@ -1,10 +1,10 @@
 // Exchanges image information with the leader. The node reports which images it has and is fetching. The leader says
-// where to get an image and who may read one. If the leader is unreachable or too old, nodes work without peers.
+// where to get an image and who may read one. If the leader is unreachable, nodes work without peers.
 
-import { abortable, aborted, withDeadline } from "../../../proto/base/abort.ts";
+import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { inBatches } from "../../../proto/base/arrays.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { SwarmError, errorText, isSwarmError, hasReason } from "../../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import { retry } from "../../../proto/base/retry.ts";
@@ -51,7 +51,7 @@ export type CallLeader = <T>(
     options: { readonly signal: AbortSignal; readonly timeoutMs: number },
   ) => Promise<T>,
   signal: AbortSignal,
-) => Promise<T | undefined>;
+) => Promise<T>;
 
 type ReportedImages = Map<string, "whole" | "fetching">;
 
@@ -68,7 +68,6 @@ export class TrackerClient {
   #reportedInventory = "";
   /** Resolved while there is a session. */
   #session = Promise.withResolvers<undefined>();
-  #isLeaderTooOld = false;
 
   constructor(options: TrackerClientOptions) {
     this.#options = options;
@@ -120,9 +119,8 @@ export class TrackerClient {
     const { clock, logger } = this.#options;
     this.#client = client;
     this.#reported = undefined;
-    this.#isLeaderTooOld = false;
     this.#session.resolve(undefined);
-    const retryIf = (error: unknown): boolean => isSwarmError(error) && error.code !== "FailedPrecondition";
+    const retryIf = (error: unknown): boolean => isSwarmError(error);
     const onRetry = (error: unknown): void => {
       logger.warn("failed to report this node's images to the leader", { error: errorText(error) });
       this.#reported = undefined;
@@ -132,12 +130,6 @@ export class TrackerClient {
         await retry({ clock, signal, delay: RETRY_MS, retryIf, onRetry }, () => this.#report(client, signal));
         await this.#changed.wait(signal);
       }
-    } catch (error) {
-      if (signal.aborted || !isSwarmError(error, "FailedPrecondition")) throw error;
-      logger.debug("the leader does not track image locations", { error: errorText(error) });
-      this.#isLeaderTooOld = true;
-      await aborted(signal);
-      signal.throwIfAborted();
     } finally {
       if (this.#client === client) {
         this.#client = undefined;
@@ -172,7 +164,7 @@ export class TrackerClient {
     return allowed;
   }
 
-  /** Returns what the tag refers to on the other managers. Empty if the leader is unavailable or too old. */
+  /** Returns what the tag refers to on the other managers. Empty if the leader is unavailable. */
   async findTag(tag: string, signal: AbortSignal): Promise<readonly TagOnNode[]> {
     try {
       return (await this.#leader().findTag({ tag }, { signal, timeoutMs: REPLY_TIMEOUT_MS })).found;
@@ -183,10 +175,7 @@ export class TrackerClient {
     }
   }
 
-  /**
-   * Returns the images that services need. Waits briefly for a session. Rejects with FailedPrecondition if the leader
-   * is too old.
-   */
+  /** Returns the images that services need. Waits briefly for a session. */
   async needed(images: readonly HeldImage[], signal: AbortSignal): Promise<readonly NeededImage[]> {
     const client = await this.#connected(signal);
     const needs: NeededImage[] = [];
@@ -197,7 +186,7 @@ export class TrackerClient {
     return needs;
   }
 
-  /** Makes a call that is safe to repeat, and outlasts an election. Returns undefined if the leader is too old for it. */
+  /** Makes a call that is safe to repeat, and outlasts an election. */
   readonly callLeader: CallLeader = (call, signal) => {
     const { clock } = this.#options;
     const endMs = clock.monotonicMs() + ELECTION_MS;
@@ -206,7 +195,6 @@ export class TrackerClient {
     return retry({ clock, signal, delay: ELECTION_RETRY_MS, retryIf }, async () =>
       call(await this.#connected(signal), { signal, timeoutMs: REPLY_TIMEOUT_MS }),
     ).catch((error: unknown) => {
-      if (hasReason(error, "unimplemented")) return undefined;
       if (signal.aborted || !isOutage(error)) throw error;
       // With this code, a task retries its pull.
       throw new SwarmError("Unavailable", `this node cannot reach the cluster's leader: ${errorText(error)}`, {
@@ -222,11 +210,8 @@ export class TrackerClient {
   }
 
   #leader(): Client<typeof ImageSourcesService> {
-    if (this.#client === undefined || this.#isLeaderTooOld)
-      throw new SwarmError(
-        "Unavailable",
-        "cannot look up image locations: this node has no session with a leader that tracks them",
-      );
+    if (this.#client === undefined)
+      throw new SwarmError("Unavailable", "cannot look up image locations: this node has no session with the leader");
     return this.#client;
   }
 

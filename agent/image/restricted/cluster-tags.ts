@@ -38,7 +38,7 @@ export class ClusterTags {
   async held(name: string, signal: AbortSignal): Promise<readonly HeldTag[]> {
     const { callLeader, hostname, images } = this.#options;
     const others = await callLeader((leader, options) => leader.listTags({ tag: name }, options), signal);
-    return [...images.inventoryTags().map((tag) => ({ hostname, tag })), ...(others?.found ?? [])]
+    return [...images.inventoryTags().map((tag) => ({ hostname, tag })), ...others.found]
       .flatMap(({ tag, ...node }) => (tag === undefined ? [] : [{ ...node, tag }]))
       .filter(({ tag }) => (name === "" || tag.tag === name) && (tag.isLocal || tag.stacks.length > 0))
       .sort(latestFirst);

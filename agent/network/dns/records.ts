@@ -53,7 +53,6 @@ function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: Endpoin
       collector.add(serviceId === "" ? "container" : "task", name, { addresses: [address], lasting: false });
     if (serviceId === "") continue;
     collector.add("task", slotName(endpoint), { addresses: isStarted ? [address] : [], lasting: false, served });
-    // An older manager sends templates as they are written.
     if (isHostName(hostname)) collector.addHost("host", hostname, { address, served });
     for (const { name, networkId } of endpoint.discovery?.hostnames ?? [])
       if (networkId === attachment.networkId) collector.addHost("host", name, { address, served });

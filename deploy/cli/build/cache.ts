@@ -1,7 +1,6 @@
 // Lists and prunes this node's build cache, for `builder` and `system`.
 
 import { ago, printDecimalBytes } from "../../../proto/base/units.ts";
-import { parseUntil } from "../../../proto/model/prune-filters.ts";
 import type { BuildCacheRecord } from "../../docker/json/responses.ts";
 import { type Context, print } from "../context.ts";
 import { ellipsis } from "../format/ellipsis.ts";
@@ -51,9 +50,6 @@ export async function pruneCache(
   { all = false, filter, keepStorage }: CachePruning,
 ): Promise<{ readonly ids: ReadonlySet<string>; readonly sizeBytes: number }> {
   const filters = filtersOf(filter);
-  // A 0.2.0 daemon would accept several times and prune up to the latest one.
-  for (const { key, values } of filters)
-    if (key === "until" || key === "unused-for") parseUntil(values, { key, nowMs: context.now() });
   const pruned = await (await context.builds()).pruneCache({ all, filters, keepBytes: keepStorage });
   const ids = pruned.CachesDeleted ?? [];
   if (ids.length > 0) print(context, `Deleted build cache objects:\n${ids.join("\n")}\n\n`);

@@ -35,7 +35,7 @@ async function resolveTarget(
   context: Context,
   ref: string,
 ): Promise<{ readonly id: string; readonly exec: typeof execInTask }> {
-  // A 0.1.0 daemon has no container API. An unreachable daemon is reported by the call below.
+  // An unreachable daemon is reported by the call below.
   const found = (await context.isLimitedUser())
     ? undefined
     : await context

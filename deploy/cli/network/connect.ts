@@ -67,10 +67,7 @@ async function isService(context: Context, ref: string): Promise<boolean> {
   const container = await context
     .containers()
     .then((containers) => containers.inspect(ref))
-    .catch((error: unknown) =>
-      // A 0.1.0 daemon has no standalone containers.
-      isSwarmError(error, "Unavailable") ? undefined : absent(error),
-    );
+    .catch(absent);
   if (found === undefined && container === undefined)
     throw notFound(`service ${ref} not found: specify a service, or a container on this node`);
   return found !== undefined && container?.Name !== `/${ref}`;

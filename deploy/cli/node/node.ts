@@ -152,8 +152,8 @@ async function tunnelEntries(context: Context): Promise<ReadonlyMap<string, Tunn
     const { nodes } = await (await context.control()).getTunnel({}, { signal: context.signal });
     return new Map(nodes.map(({ entry, nodeId }) => [nodeId, entry]));
   } catch (error) {
-    // An older leader lacks this call, and so does the history that --at reads.
-    if (isSwarmError(error, "FailedPrecondition", "InvalidArgument")) return new Map();
+    // The history that --at reads lacks this call.
+    if (isSwarmError(error, "InvalidArgument")) return new Map();
     throw error;
   }
 }

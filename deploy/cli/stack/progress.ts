@@ -53,7 +53,7 @@ export async function removeWithVolumes(
 ): Promise<void> {
   const { projectVolumes } = await import("../../client/operations/up/volumes.ts");
   const { name: stack } = project;
-  // Invalid files and older managers fail here, before anything is removed.
+  // Invalid files fail here, before anything is removed.
   await projectVolumes(context, project);
   const control = await context.control();
   await showDeployment(context, async (on) => {

@@ -107,9 +107,7 @@ export async function changeAcme(context: Context, change: AcmeChange | undefine
   const { after } = await changeCluster(context, ({ spec = ClusterSpec.create() }) => {
     const dns = { ...AcmeDns.create(), ...spec.acme?.dns, ...change.dns };
     checkAcmeDns(dns);
-    // An older leader rejects even empty DNS settings.
-    const hasDns = dns.job !== "" || spec.acme?.dns !== undefined;
-    const acme = { ...AcmeConfig.create(), ...spec.acme, ...change.settings, dns: hasDns ? dns : undefined };
+    const acme = { ...AcmeConfig.create(), ...spec.acme, ...change.settings, dns };
     return { spec: { ...spec, acme }, acmeEabKey: change.eabKey };
   });
   if (after.spec?.acme?.agreeTos === false)

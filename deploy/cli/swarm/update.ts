@@ -95,10 +95,8 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
     defaultLog: defaultLogOf(options) ?? spec.defaultLog,
     router: changedRouter(spec.router, options),
     raft: changedRaft(spec.raft, options),
-    // An older leader rejects these fields, even if they are false.
-    autolock: options.autolock === false && spec.autolock !== true ? undefined : (options.autolock ?? spec.autolock),
-    imageCheck:
-      options.imageCheck === false && spec.imageCheck !== true ? undefined : (options.imageCheck ?? spec.imageCheck),
+    autolock: options.autolock ?? spec.autolock,
+    imageCheck: options.imageCheck ?? spec.imageCheck,
     ...(certExpiry === undefined ? {} : { nodeCertExpiryMs: parseDuration(certExpiry) }),
     ...(dispatcherHeartbeat === undefined ? {} : { heartbeatPeriodMs: parseDuration(dispatcherHeartbeat) }),
     ...(taskHistoryLimit === undefined ? {} : { taskHistoryLimit: historyLimit(taskHistoryLimit) }),

@@ -1,14 +1,14 @@
 // Removes unused volumes, for `volume prune` and `system prune`.
 
-import type { PruneVolumesRequest } from "../../../proto/gen/local.ts";
+import { PruneVolumesRequest } from "../../../proto/gen/local.ts";
 import { takeBoolean } from "../../../proto/model/filters.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print } from "../context.ts";
 import { type PruneOptions, filtersOf } from "../options.ts";
 
 /** `--all` is short for `--filter all=true`. Throws InvalidArgument. */
-export function volumePruneRequest({ all, filter = [] }: PruneOptions): Omit<PruneVolumesRequest, "withWarnings"> {
+export function volumePruneRequest({ all, filter = [] }: PruneOptions): PruneVolumesRequest {
   const { isOn = false, others } = takeBoolean(filtersOf(all === true ? [...filter, "all=true"] : filter), "all");
-  return { all: isOn, filters: others };
+  return PruneVolumesRequest.create({ all: isOn, filters: others });
 }
 
 /** Prints the removed names and returns the number of bytes reclaimed. */
@@ -16,12 +16,7 @@ export async function removeUnusedVolumes(context: Context, options: PruneOption
   const local = await context.local();
   let sizeBytes = 0;
   let isFirst = true;
-  const request = { ...volumePruneRequest(options), withWarnings: true };
-  for await (const removed of local.pruneVolumes(request, { signal: context.signal })) {
-    if (removed.warning !== undefined) {
-      warn(context, `WARNING: ${removed.warning}`);
-      continue;
-    }
+  for await (const removed of local.pruneVolumes(volumePruneRequest(options), { signal: context.signal })) {
     print(context, isFirst ? `Deleted Volumes:\n${removed.name}` : removed.name);
     isFirst = false;
     sizeBytes += removed.sizeBytes;

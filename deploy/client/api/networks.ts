@@ -1,5 +1,5 @@
 // Calls for networks of both scopes. The daemon merges the scopes and resolves names. Cluster networks use gRPC where it adds something:
-// the tasks of all nodes, warnings, and the user's name in the cluster's history. A 0.1.0 daemon has only gRPC and only cluster networks.
+// the tasks of all nodes, warnings, and the user's name in the cluster's history.
 
 import { unlessCode } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
@@ -11,7 +11,7 @@ import { auxiliaryWarnings } from "../../../proto/model/network/ipam.ts";
 import { type ListedNetwork, networkMetadataJson, networkJson } from "../../docker/json/network.ts";
 import type { Json } from "../../docker/json/value.ts";
 import { OWN_FORM, filtersQuery } from "./query.ts";
-import { type Transports, daemonStatus, httpIfServed } from "../transport/transports.ts";
+import { type Transports, isManager } from "../transport/transports.ts";
 
 /** The daemon waits up to a minute for stopping tasks before it rejects a removal. */
 const REMOVE_TIMEOUT_MS = 90_000;
@@ -28,8 +28,7 @@ export class NetworkClient {
     filters: readonly Filter[],
     { clusterView }: { readonly clusterView: boolean },
   ): Promise<readonly ListedNetwork[]> {
-    const http = await httpIfServed(this.#transports);
-    if (http === undefined) return listClusterNetworks(this.#transports, filters);
+    const http = await this.#transports.http();
     return http.call("GET /networks", {
       query: { filters: filtersQuery(filters), "cluster-view": clusterView, ...OWN_FORM },
     });
@@ -54,7 +53,7 @@ export class NetworkClient {
     { auxiliary, scope }: { readonly auxiliary: Readonly<Record<string, string>>; readonly scope: string | undefined },
   ): Promise<{ readonly id: string; readonly warnings: readonly string[] }> {
     const { control, http, signal } = this.#transports;
-    if (scope === "local" || !(await daemonStatus(this.#transports)).isManager) {
+    if (scope === "local" || !(await isManager(this.#transports))) {
       const { Id, Warning = "" } = await (
         await http()
       ).call("POST /networks/create", { body: requestJson(spec, auxiliary, scope) });
@@ -73,19 +72,9 @@ export class NetworkClient {
 
   /** Returns the names of the removed networks. */
   async prune(filters: readonly Filter[]): Promise<readonly string[]> {
-    const http = await httpIfServed(this.#transports);
-    if (http !== undefined)
-      return (
-        (await http.call("POST /networks/prune", { query: { filters: filtersQuery(filters) } })).NetworksDeleted ?? []
-      );
-    const { control, signal } = this.#transports;
-    const names: string[] = [];
-    while ((await daemonStatus(this.#transports)).isManager) {
-      const { removed } = await (await control()).pruneNetworks({ filters }, { signal });
-      if (removed.length === 0) break;
-      names.push(...removed);
-    }
-    return names;
+    const http = await this.#transports.http();
+    const pruned = await http.call("POST /networks/prune", { query: { filters: filtersQuery(filters) } });
+    return pruned.NetworksDeleted ?? [];
   }
 
   /** `endpoint` is an EndpointConfig in Docker's JSON. */
@@ -101,9 +90,9 @@ export class NetworkClient {
 
   /** Returns the reference to use with the cluster's API, or undefined if this node answers for the network. */
   async #clusterRef(ref: string): Promise<string | undefined> {
-    const { http, isManager } = await daemonStatus(this.#transports);
-    if (!isManager) return undefined;
-    const found = await http?.call("GET /networks/{ref}", on(ref)).catch(unlessCode("NotFound"));
+    if (!(await isManager(this.#transports))) return undefined;
+    const http = await this.#transports.http();
+    const found = await http.call("GET /networks/{ref}", on(ref)).catch(unlessCode("NotFound"));
     // The HTTP API also reports "not found" when there is no leader. The cluster's API tells the two apart.
     if (found === undefined) return ref;
     if (found.Scope === "swarm") return found.Id;

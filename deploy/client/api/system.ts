@@ -3,12 +3,11 @@
 import type { ImageUploadHeader } from "../../../proto/gen/local.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
-import { olderWarningReason } from "../../../proto/model/older-reasons.ts";
 import type { JsonObject } from "../../docker/json/value.ts";
 import type { EventMessage } from "../../docker/json/responses.ts";
 import { daemonError } from "../errors.ts";
 import { OWN_FORM, type TimeRange, filtersQuery } from "./query.ts";
-import { type Transports, daemonStatus, httpIfServed } from "../transport/transports.ts";
+import { type Transports, isManager } from "../transport/transports.ts";
 
 export type ObjectKind =
   | "container"
@@ -28,13 +27,13 @@ export class SystemClient {
     this.#transports = transports;
   }
 
-  /** The data of `docker info`. Empty for a 0.1.0 daemon. */
+  /** The data of `docker info`. */
   async dockerInfo(): Promise<JsonObject> {
-    return (await (await httpIfServed(this.#transports))?.call("GET /info")) ?? {};
+    return (await this.#transports.http()).call("GET /info");
   }
 
   async isManager(): Promise<boolean> {
-    return (await daemonStatus(this.#transports)).isManager;
+    return isManager(this.#transports);
   }
 
   /** Returns an object in Docker's JSON. `size` applies to containers. */
@@ -53,9 +52,7 @@ export class SystemClient {
     const query = { ...range, filters: filtersQuery(filters), extended: true };
     for await (const message of await (await this.#transports.http()).lines("GET /events", { query })) {
       if ("Error" in message) throw daemonError("Unavailable", message.Error);
-      yield "Warning" in message
-        ? { ...message, Reason: message.Reason ?? olderWarningReason(message.Warning)?.code }
-        : message;
+      yield message;
     }
   }
 

@@ -23,9 +23,7 @@ export async function optionalCluster(
     const control = await client.control();
     return await control.getCluster({}, { signal: client.signal, timeoutMs: WAIT_MS });
   } catch (error) {
-    // InvalidArgument: with --at, the history of an older daemon does not answer this call.
-    if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "NotLeader", "FailedPrecondition", "InvalidArgument"))
-      return undefined;
+    if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "NotLeader", "FailedPrecondition")) return undefined;
     throw error;
   }
 }

@@ -157,7 +157,7 @@ export class HttpTransport {
       ? (JSON.parse(body) as { message?: string })
       : { message: response.statusMessage };
     const code = CODES[status] ?? "FailedPrecondition";
-    const reason = receivedReason(response.headers[REASON_HEADER], code, message);
+    const reason = receivedReason(response.headers[REASON_HEADER]);
     throw daemonError(code, message, { reason, details: { status: String(status) } });
   }
 

@@ -15,7 +15,5 @@ export function openHttpTransport(socket: string, signal: AbortSignal): HttpTran
   } catch (error) {
     throw cannotConnect(socket, error);
   }
-  throw unavailable(
-    `unix://${socket} does not serve standalone containers: a tsswarm daemon of version 0.2.0 or later is required`,
-  );
+  throw unavailable(`unix://${socket} is not the socket of a running tsswarm daemon: check -H and TSSWARM_HOST`);
 }

@@ -1,7 +1,7 @@
 // The routes for this node's volumes.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { Volume } from "../../../proto/gen/local.ts";
+import { PruneVolumesRequest, Volume } from "../../../proto/gen/local.ts";
 import { takeBoolean } from "../../../proto/model/filters.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { volumeJson } from "../../docker/json/volume.ts";
@@ -47,16 +47,10 @@ export const VOLUME_ROUTES: Routes = {
   "POST /volumes/prune": async (request, { local }) => {
     // Before API 1.42, prune also removed named volumes.
     const { isOn: all = request.version < 42, others: filters } = takeBoolean(request.query.filters(), "all");
-    const removed = [];
-    const warnings = [];
-    for await (const each of local.pruneVolumes({ all, filters, withWarnings: true }, request)) {
-      if (each.warning === undefined) removed.push(each);
-      else warnings.push(each.warning);
-    }
+    const removed = await Array.fromAsync(local.pruneVolumes(PruneVolumesRequest.create({ all, filters }), request));
     return json({
       VolumesDeleted: removed.map(({ name }) => name),
       SpaceReclaimed: removed.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
-      ...(warnings.length > 0 && { Warnings: warnings }),
     });
   },
 };

@@ -4,7 +4,7 @@ import type { ReportHost } from "../../../agent/index.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
-import { errorText, hasReason } from "../../../proto/base/errors.ts";
+import { errorText } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import {
@@ -79,7 +79,6 @@ export class Host {
       } catch (error) {
         signal.throwIfAborted();
         if (error instanceof AssertionError) throw error;
-        if (hasReason(error, "unimplemented")) return;
         stored = undefined;
         logger.debug("failed to report the host; retrying", { error: errorText(error) });
       }

@@ -101,7 +101,7 @@ export async function openBuildNode(
     engine,
     cacheBytes,
     cgroupParent: bed.cgroupParent,
-    callLeader: () => Promise.resolve(undefined),
+    callLeader: () => Promise.resolve({ found: [], granted: true } as never),
     runDir: join(dir, "run"),
     registries: testClient().client,
     loginsFor: () => Promise.resolve([]),

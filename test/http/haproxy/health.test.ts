@@ -1,7 +1,6 @@
 // When the health URL fails for a router that is not draining.
 
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import type { Connectivity } from "../../../agent/router/types.ts";
 import { endpoint, route } from "../../support/fixtures/routing-table.ts";
@@ -38,17 +37,6 @@ test("a router that the cluster has left behind is unhealthy, also without a tab
   assert.equal(await after(1, FOLLOWING), 200);
   await f.serve({ ...table, draining: true });
   assert.equal(await after(1, FOLLOWING), 503);
-});
-
-test("an adopted HAProxy with an older configuration is unhealthy until its first table", async (t) => {
-  const { after, f, table } = await open(t);
-  await f.restartDaemon();
-  const path = `${f.process.directory}/haproxy.cfg`;
-  writeFileSync(path, readFileSync(path, "utf8").replace(/.*str\(failing\).*/, ""));
-  await f.process.load(t.signal);
-  assert.equal(await after(8, LEFT_BEHIND), 503);
-  await f.serve(table);
-  assert.equal(await after(1, FOLLOWING), 200);
 });
 
 test("a lost quorum and a lost service leave a router healthy, but a broken network does not", async (t) => {

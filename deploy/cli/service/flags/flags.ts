@@ -93,10 +93,10 @@ export function addFlags(command: Command, subcommand: FlagCommand): Command {
   return addContainerFlags(command);
 }
 
-function parserOf({ check, isCheckedLate = false, isRepeatable = false, set }: Flag) {
+function parserOf({ check, isRepeatable = false, set }: Flag) {
   return (value: string, previous: unknown): unknown => {
     if (check !== undefined) check(value);
-    else if (!isCheckedLate) checkOnSample(value, set);
+    else checkOnSample(value, set);
     return isRepeatable ? collect(value, previous as string[] | undefined) : value;
   };
 }

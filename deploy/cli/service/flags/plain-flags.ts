@@ -1,18 +1,9 @@
 // Builds the flags that the field table (proto/fields) describes completely.
 
 import { Option } from "commander";
-import { UINT32_MAX } from "../../../../proto/base/integer.ts";
 import { type Setting, settings } from "../../../../proto/fields/sections.ts";
 import { fromItems, itemsOf, typeOf } from "../../../../proto/fields/values.ts";
 import type { Flag, ListFlag } from "./types.ts";
-
-// A bad flag value normally exits with 125. These flags were released exiting with 1 for some values, which scripts may
-// rely on: counts above the managers' limit but within these ranges, and any unknown concurrency policy.
-const WIDER_RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
-  "--max-concurrent": [0, UINT32_MAX],
-  "--min-available": [0, 1_000_000],
-};
-const CHECKED_LATE = "--concurrency-policy";
 
 export const PLAIN_FLAGS: readonly (Flag | ListFlag)[] = settings("flag").map((setting) =>
   typeOf(setting.row).isList === true ? listFlag(setting) : valueFlag(setting),
@@ -21,14 +12,11 @@ export const PLAIN_FLAGS: readonly (Flag | ListFlag)[] = settings("flag").map((s
 function valueFlag({ name: flag, row, set }: Setting): Flag {
   const type = typeOf(row);
   const { long = flag } = new Option(flag);
-  const range = WIDER_RANGES[long];
-  const options = range === undefined ? row : { ...row, range };
   return {
     flag,
     help: "help" in row ? row.help : "",
     choices: type.words && Object.keys(type.words),
-    isCheckedLate: long === CHECKED_LATE,
-    set: (spec, text) => set(spec, type.parse(text, long, options), long),
+    set: (spec, text) => set(spec, type.parse(text, long, row), long),
   };
 }
 

@@ -16,8 +16,6 @@ export interface Flag {
   readonly help: string;
   /** The values offered by shell completion. */
   readonly choices?: readonly string[] | undefined;
-  /** A bad value fails the command (exit status 1) instead of the flag parser (125). */
-  readonly isCheckedLate?: boolean;
   /** Every occurrence is applied, instead of only the last. */
   readonly isRepeatable?: boolean;
   /** Checks a value while the flags are parsed. By default, `set` is tried on a sample spec. */

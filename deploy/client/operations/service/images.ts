@@ -1,6 +1,5 @@
 // Asks the daemon about a service's image: its digest (see agent/image/lookup/lookup.ts) and its VOLUME paths.
 
-import { hasReason } from "../../../../proto/base/errors.ts";
 import type { ResolveImageRequest, ResolveImageResponse } from "../../../../proto/gen/local.ts";
 import type { ImageVolumes, RegistryLogin, ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
@@ -44,16 +43,10 @@ export async function lookUpImage(
   const { domain: registry } = parseImageReference(query.reference);
   const login = query.login ?? (await findCredentials(client, { registry, credentialEnv }, onProgress));
   const local = await client.local();
-  try {
-    const found = await local.resolveImage({ ...query, login, withVolumes: true }, { signal: client.signal });
-    if (found.warning !== "") onProgress({ kind: "warning", message: found.warning });
-    if (found.kept === true) onProgress({ kind: "image-kept", image: query.reference });
-    return found;
-  } catch (error) {
-    // Older daemons cannot resolve digests.
-    if (hasReason(error, "unimplemented")) return UNPINNED;
-    throw error;
-  }
+  const found = await local.resolveImage({ ...query, login, withVolumes: true }, { signal: client.signal });
+  if (found.warning !== "") onProgress({ kind: "warning", message: found.warning });
+  if (found.kept === true) onProgress({ kind: "image-kept", image: query.reference });
+  return found;
 }
 
 /** Without `registry`, only the images on the daemon's node are checked. */

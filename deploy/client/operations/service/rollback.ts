@@ -35,10 +35,8 @@ export async function planRollbackService(
   const spec = await earlierSpec(client, service, revision);
   const missing = revision === 0 ? "previous specification" : `revision ${revision}`;
   if (spec === undefined) throw preconditionError(`service ${ref} has no ${missing}`);
-  // Older managers plan an update, in which absent schedules would keep the current ones.
-  const backups = spec.backups ?? (service.spec.backups && { schedules: [] });
   const imageVolumes = await imageVolumesOf(client, spec);
-  return planService(client, { id: service.id, spec: { ...spec, backups }, imageVolumes, rollbackTo: revision });
+  return planService(client, { id: service.id, spec, imageVolumes, rollbackTo: revision });
 }
 
 async function earlierSpec(

@@ -114,6 +114,5 @@ async function pinnedImage(
   const mayBeRebuilt = first === undefined && current.digest !== "" && tagOfImage(current.image) !== undefined;
   if (force !== true || resolveImage === "never" || !mayBeRebuilt) return "unchanged";
   const found = await lookUpImage(client, { reference: current.image, current, onlyIfRebuilt: true }, onProgress);
-  // An older daemon ignores `onlyIfRebuilt` and returns the registry's digest.
   return found.local === undefined ? "unchanged" : found;
 }

@@ -1,6 +1,5 @@
 // The expiry in a deploy's request and response, and the list of all expiries.
 
-import { hasReason } from "../../../../proto/base/errors.ts";
 import {
   type DeployOptions,
   type DeployStackResponse,
@@ -38,12 +37,12 @@ export async function checkedExpiry(
   return options;
 }
 
-/** Call it before each build of a deploy. No stack expires under an older manager. */
+/** Call it before each build of a deploy. */
 export async function postponeExpiry(client: OperationClient, stack: string): Promise<void> {
   const control = await client.control();
   await control.postponeExpiry({ stack, requestId: "" }, { signal: client.signal }).catch((error: unknown) => {
     // Lifetimes stand still without a leader, and a build needs none.
-    if (!hasReason(error, "unimplemented") && !isTransient(error)) throw error;
+    if (!isTransient(error)) throw error;
   });
 }
 

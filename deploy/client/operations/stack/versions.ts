@@ -1,6 +1,5 @@
 // Reads the files that a stack was deployed from, and how the running stack differs from them.
 
-import { hasReason } from "../../../../proto/base/errors.ts";
 import { type StackDifference, StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import { OMISSION_TEXTS, Outcome } from "../../../../proto/model/service/stack-versions.ts";
 import type { OperationClient } from "../../operation.ts";
@@ -34,33 +33,28 @@ const OUTCOMES: Readonly<Partial<Record<Outcome, DeployedVersion["outcome"]>>> =
 
 const CHANGES: Readonly<Record<string, string>> = { added: "is not in the file", removed: "was removed" };
 
-/** For admins and the stack's deployers. Older managers have no versions. Throws NotFound for an unknown `version`. */
+/** For admins and the stack's deployers. Throws NotFound for an unknown `version`. */
 export async function stackVersions(
   client: Pick<OperationClient, "control" | "signal">,
   { name, version = 0 }: { readonly name: string; readonly version?: number | undefined },
 ): Promise<StackVersions> {
   const control = await client.control();
-  try {
-    const { current, differences, source, versions } = await control.getStackVersions(
-      { stack: name, number: version },
-      { signal: client.signal },
-    );
-    return {
-      versions: versions.map(({ author, meta, number, omission, outcome }) => ({
-        number,
-        author,
-        atMs: meta?.createdAtMs ?? 0,
-        outcome: OUTCOMES[outcome] ?? "failed",
-        isCurrent: number === current,
-        missing: OMISSION_TEXTS[omission],
-      })),
-      differences,
-      source: source.length === 0 ? undefined : StoredSource.decode(source),
-    };
-  } catch (error) {
-    if (hasReason(error, "unimplemented")) return { versions: [], differences: [], source: undefined };
-    throw error;
-  }
+  const { current, differences, source, versions } = await control.getStackVersions(
+    { stack: name, number: version },
+    { signal: client.signal },
+  );
+  return {
+    versions: versions.map(({ author, meta, number, omission, outcome }) => ({
+      number,
+      author,
+      atMs: meta?.createdAtMs ?? 0,
+      outcome: OUTCOMES[outcome] ?? "failed",
+      isCurrent: number === current,
+      missing: OMISSION_TEXTS[omission],
+    })),
+    differences,
+    source: source.length === 0 ? undefined : StoredSource.decode(source),
+  };
 }
 
 export function differenceLines({ change, kind, lines, name }: StackDifference): readonly string[] {

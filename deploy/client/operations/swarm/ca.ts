@@ -3,7 +3,6 @@
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import type { Cluster, RootCa } from "../../../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../../../proto/gen/specs.ts";
-import { checkRotationAccepted } from "../../../../proto/model/ca-rotation.ts";
 import { type NormalizedNode, normalizeCluster, normalizeNode } from "../../../../proto/model/objects.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { poll } from "../../follow.ts";
@@ -41,7 +40,6 @@ export async function rotateCa(
     return { spec: edit?.(normalizeCluster(found).spec), rotateRoot };
   });
   const [before, after] = [normalizeCluster(update.before).rootCa, normalizeCluster(update.after).rootCa];
-  checkRotationAccepted(rotateRoot, { before, after });
   if (before.rotation !== undefined) onProgress({ kind: "resumed" });
   const isChanged = (before.rotation ?? after.rotation) !== undefined || before.caDigest !== after.caDigest;
   return { cluster: isChanged && !detach ? await untilRotated(client, onProgress) : update.after, isChanged };

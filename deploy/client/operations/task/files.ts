@@ -57,7 +57,7 @@ async function taskFiles(client: Pick<OperationClient, "control" | "signal">, re
     yield { frame: { $case: "stdinClosed", value: {} } };
   }
   const call = (open: Partial<CopyOpen>, archive?: Archive): ReturnType<typeof nodeFrames> =>
-    nodeFrames(control.copyFiles(requests(open, archive), { signal }), "cp with a task", signal);
+    nodeFrames(control.copyFiles(requests(open, archive), { signal }), signal);
   async function* read(path: string): Archive {
     for await (const frame of call({ action: CopyOpen_Action.READ, path }))
       if (frame?.$case === "stdout") yield frame.value;

@@ -34,7 +34,7 @@ export class ForwardStream {
       yield { frame: { $case: "open", value: { taskId, kind: { $case: "forward", value: { ports, user: "" } } } } };
       yield* multiplexer.output();
     }
-    const frames = nodeFrames((await client.control()).portForward(requests(), { signal }), "port-forward", signal);
+    const frames = nodeFrames((await client.control()).portForward(requests(), { signal }), signal);
     const deadline = { clock: client.clock, ms: OPEN_MS, what: "reaching the task's node" };
     const started = withDeadline(deadline, (until) => abortable(frames.next(), until));
     started

@@ -1,19 +1,12 @@
 // Reads a node's responses on a stream into one of its tasks.
 
-import {
-  type ErrorCode,
-  hasReason,
-  isSwarmError,
-  preconditionError,
-  unavailable,
-} from "../../../../proto/base/errors.ts";
+import { type ErrorCode, isSwarmError, unavailable } from "../../../../proto/base/errors.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
 import { daemonError } from "../../errors.ts";
 
-/** Ends only after the node has reported success. `what` names the command. */
+/** Ends only after the node has reported success. */
 export async function* nodeFrames(
   frames: AsyncIterable<StreamFrame>,
-  what: string,
   signal: AbortSignal,
 ): AsyncGenerator<StreamFrame["frame"]> {
   try {
@@ -23,8 +16,6 @@ export async function* nodeFrames(
       yield frame;
     }
   } catch (error) {
-    if (hasReason(error, "unimplemented"))
-      throw preconditionError(`${what} needs tsswarm 0.4.0 or later on the managers: upgrade them first`);
     // Callers take Cancelled for Ctrl-C.
     if (signal.aborted || !isSwarmError(error, "Cancelled")) throw error;
   }

@@ -5,7 +5,6 @@ import { once } from "node:events";
 import { Duplex } from "node:stream";
 import { abortable } from "../../../../proto/base/abort.ts";
 import { errorText, unavailable } from "../../../../proto/base/errors.ts";
-import { isOlderCommandUnknown } from "../../../../proto/model/older-reasons.ts";
 import type { SshEndpoint } from "../../contexts/endpoint.ts";
 import type { Env } from "../../contexts/selection.ts";
 import { SSH_FAILED, sshArguments } from "../ssh-arguments.ts";
@@ -114,7 +113,5 @@ function streamOf(child: ChildProcessWithoutNullStreams, url: string): Duplex {
 
 function explain(code: number, reason: string): string {
   if (code === NOT_FOUND) return `tsswarm is not installed there, or is not in the PATH of ssh commands (${reason})`;
-  if (code !== SSH_FAILED && isOlderCommandUnknown(reason))
-    return "tsswarm on that host is too old for remote clients: upgrade it";
   return reason;
 }

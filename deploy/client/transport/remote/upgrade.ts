@@ -3,7 +3,6 @@
 import type { Duplex } from "node:stream";
 import { withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
-import { SwarmError, hasReason } from "../../../../proto/base/errors.ts";
 import { HttpTransport } from "../http.ts";
 import { type Dial, type Link, closeOnAbort } from "./link.ts";
 
@@ -13,27 +12,15 @@ export async function upgradeToRpc(link: Link, timeoutMs: number): Promise<Duple
   const upgraded = withDeadline(deadline, (until) =>
     new HttpTransport(link, until).hijack("POST /tsswarm/rpc", {}, { Upgrade: "h2c" }),
   );
-  const stream = await orTooOld(upgraded, `${link.peer} cannot serve remote clients`);
+  const stream = await upgraded;
   closeOnAbort(stream, link.signal);
   return stream;
 }
 
 export function nodeDialer(manager: (signal: AbortSignal) => HttpTransport, ref: string): Dial {
   return async (signal) => {
-    const dialed = manager(signal).hijack("POST /tsswarm/nodes/{ref}/dial", { ref });
-    const stream = await orTooOld(dialed, "the manager cannot serve --node");
+    const stream = await manager(signal).hijack("POST /tsswarm/nodes/{ref}/dial", { ref });
     closeOnAbort(stream, signal);
     return stream;
   };
-}
-
-async function orTooOld(upgraded: Promise<Duplex>, problem: string): Promise<Duplex> {
-  try {
-    return await upgraded;
-  } catch (error) {
-    if (!hasReason(error, "unimplemented")) throw error;
-    throw new SwarmError("FailedPrecondition", `${problem}: upgrade tsswarm there and restart its daemon`, {
-      cause: error,
-    });
-  }
 }

@@ -2,7 +2,6 @@
 
 import { invalid } from "../../../../proto/base/errors.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
-import { requestFilters } from "../../../../proto/model/filters.ts";
 import { Fields } from "../../../docker/json/fields.ts";
 import { parseJson } from "./body.ts";
 
@@ -59,7 +58,7 @@ export class Query {
     const given = Fields.of(parseJson(this.string("filters"), "filters"), "filters");
     const valuesOf = (key: string): readonly string[] =>
       Array.isArray(given.value(key)) ? given.strings(key) : Object.keys(given.object(key).json);
-    return requestFilters(Object.keys(given.json).map((key) => [key, valuesOf(key)]));
+    return Object.keys(given.json).map((key) => ({ key, values: valuesOf(key) }));
   }
 
   #number(key: string, form: RegExp, wanted: string): number | undefined {

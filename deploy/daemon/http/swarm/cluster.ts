@@ -3,7 +3,6 @@
 import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import type { SwarmJoinRequest } from "../../../../proto/gen/local.ts";
 import { ClusterSpec } from "../../../../proto/gen/specs.ts";
-import { checkRotationAccepted } from "../../../../proto/model/ca-rotation.ts";
 import { DEFAULTS } from "../../../../proto/model/defaults.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import { pendingWarning, untilRewrapped } from "../../../client/operations/swarm/autolock.ts";
@@ -84,8 +83,6 @@ export const CLUSTER_ROUTES: Routes = {
       { version: versionOf(request), spec: readClusterSpec(body, before.spec), ...rotate, rotateRoot },
       request,
     );
-    if (rotateRoot !== undefined)
-      checkRotationAccepted(rotateRoot, { before: before.rootCa, after: normalizeCluster(after).rootCa });
     if (after.autolock?.generation !== before.autolock?.generation) await untilKeyApplied(request, backend);
     return empty(200);
   }),

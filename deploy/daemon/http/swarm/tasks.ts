@@ -3,7 +3,7 @@
 import { isSwarmError, unlessCode } from "../../../../proto/base/errors.ts";
 import type { Filter } from "../../../../proto/gen/control.ts";
 import type { Service, Task } from "../../../../proto/gen/objects.ts";
-import { byLabels, compileFilters, filterValues, takeBoolean } from "../../../../proto/model/filters.ts";
+import { filterValues, takeBoolean } from "../../../../proto/model/filters.ts";
 import { normalizeTask } from "../../../../proto/model/objects.ts";
 import { type TaskContext, apiTaskJson, ownTaskJson } from "../../../docker/json/swarm/api-json.ts";
 import { type DockerForm, decodeForm } from "../../../docker/json/swarm/docker-form.ts";
@@ -36,18 +36,9 @@ async function find(request: ApiRequest, { control }: Backend): Promise<Task> {
 async function list(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const { isOn, others } = takeBoolean(request.query.filters(), "_up-to-date");
   const current = isOn === true ? await upToDate(others, request, backend) : (task: Task) => [task];
-  // Managers before 0.3.0 would match the labels of the container instead of those of the service.
-  const isLabelled = compileFilters<Task>(
-    others.filter(({ key }) => key === "label"),
-    { label: byLabels(({ serviceLabels }) => serviceLabels) },
-  );
-  const filters = others.filter(({ key }) => key !== "label");
   const context = await contextOf(others, request, backend);
-  return jsonList(backend.control.listTasks({ filters }, request), ({ tasks }) =>
-    tasks
-      .filter(isLabelled)
-      .flatMap(current)
-      .map((task) => apiTaskJson(normalizeTask(task), context)),
+  return jsonList(backend.control.listTasks({ filters: others }, request), ({ tasks }) =>
+    tasks.flatMap(current).map((task) => apiTaskJson(normalizeTask(task), context)),
   );
 }
 

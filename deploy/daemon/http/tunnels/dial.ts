@@ -1,7 +1,7 @@
 // Turns a connection into a new one to any node's Docker API, through the leader and that node's agent session.
 
 import { abortable } from "../../../../proto/base/abort.ts";
-import { SwarmError, hasReason, unavailable } from "../../../../proto/base/errors.ts";
+import { unavailable } from "../../../../proto/base/errors.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
 import { toFrames } from "../../../../proto/rpc/stream-frames.ts";
 import type { Backend, Route } from "../route.ts";
@@ -33,11 +33,7 @@ async function viaLeader(request: ApiRequest, { control }: Backend, node: string
   const output = outputOf(control.dialNode(requests(), request));
   // Releases the call even if the client disconnects before its output is read.
   signal.addEventListener("abort", () => void output.return().catch(() => undefined), { once: true });
-  const started = await prefetchFirst(output).catch((error: unknown) => {
-    if (!hasReason(error, "unimplemented")) throw error;
-    const message = "reaching a node through a manager needs tsswarm 0.3.0 or later on the leader: upgrade it first";
-    throw new SwarmError("FailedPrecondition", message, { cause: error });
-  });
+  const started = await prefetchFirst(output);
   return (pieces) => {
     input.resolve(pieces);
     return started;

@@ -1,6 +1,6 @@
 // Finds out which cluster a connection reaches, and as which user. Both calls need a quorum.
 
-import { hasReason, isSwarmError } from "../../../../proto/base/errors.ts";
+import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { type NormalizedUser, ROLE_NAMES, normalizeUser } from "../../../../proto/model/users/user.ts";
 import type { ViewContext } from "../handlers.ts";
 
@@ -39,8 +39,7 @@ export async function currentUser(
     const user = await control.getCurrentUser({}, { signal });
     return user.spec && normalizeUser(user);
   } catch (error) {
-    const predatesUsers = hasReason(error, "unimplemented");
-    if (predatesUsers || isSwarmError(error, "NotFound")) return undefined;
+    if (isSwarmError(error, "NotFound")) return undefined;
     throw error;
   }
 }

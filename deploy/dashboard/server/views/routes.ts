@@ -1,6 +1,5 @@
 // Serves the views of routes. History has the routes of services, but not the state of routers and certificates.
 
-import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { routesOf, siteNames } from "../../../../proto/model/routes/routes.ts";
 import { type Routing, routingOf } from "../../../client/queries/routes.ts";
 import type { AttentionItem } from "../../api/common.ts";
@@ -57,18 +56,13 @@ function hasRoutes({ services }: Snapshot): boolean {
   return services.values().some(({ spec }) => routesOf(spec).length > 0);
 }
 
-/** Undefined for a past time, and if the daemon or the leader is older than routes. */
+/** Undefined for a past time. */
 async function listRoutes(
   { control, isPast, signal }: ViewContext,
   serviceIds: readonly string[],
 ): Promise<Routing | undefined> {
   if (isPast) return undefined;
-  try {
-    return routingOf(await Array.fromAsync(control.listRoutes({ serviceIds }, { signal })));
-  } catch (error) {
-    if (isSwarmError(error, "FailedPrecondition")) return undefined;
-    throw error;
-  }
+  return routingOf(await Array.fromAsync(control.listRoutes({ serviceIds }, { signal })));
 }
 
 /** Lists the certificates, routers and routes that need attention, worst first. */

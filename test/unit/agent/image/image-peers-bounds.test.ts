@@ -363,13 +363,6 @@ test("reports all local images to a leader first, then changes, including the en
   assert.deepEqual(told.splice(0), [{ ...blank, complete: true, has: here.slice() }]);
   over.abort(new Error("the session is over"));
   await running;
-  failure = new SwarmError("FailedPrecondition", "does not know this call");
-  const again = new AbortController();
-  const older = news.run(client, again.signal).catch(() => undefined);
-  await settled();
-  await assert.rejects(news.find("sha256:1", [], never), { code: "Unavailable" });
-  again.abort(new Error("the session is over"));
-  await older;
 });
 
 test("a call that finds no leader fails with the code for which a task retries its pull", async () => {

@@ -6,7 +6,6 @@ import { mkdtemp, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { status } from "@grpc/grpc-js";
 import { LocalVolumes, VolumeReporter, createVolumeHandlers } from "../../../../agent/index.ts";
 import { GATE_WAIT_MS } from "../../../../agent/volume/replica-gate.ts";
 import { findNode } from "../../../../manager/control/nodes/nodes.ts";
@@ -19,7 +18,6 @@ import { Deployment } from "../../../../proto/gen/stacks.ts";
 import { ActivateWork } from "../../../../proto/gen/volume-jobs.ts";
 import { type ReportVolumesRequest, VolumeDisk } from "../../../../proto/gen/volumes.ts";
 import { DeploymentState, withMeta } from "../../../../proto/model/service/stack.ts";
-import { fromWire } from "../../../../proto/rpc/status.ts";
 import { addService } from "../../../support/manager/cluster-state.ts";
 import { spinUntil } from "../../../support/time/spin-until.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
@@ -28,8 +26,6 @@ import { copiesOf, mounting, putCopy, volumeStore } from "../../../support/manag
 const { signal } = new AbortController();
 const CALL = { signal, caller: { kind: "local" } } as const;
 const PLAIN = { driver: "", labels: {}, options: {} };
-const unknownCall = (): Promise<never> => Promise.reject(fromWire({ code: status.UNIMPLEMENTED }, "the leader"));
-const OLDER_LEADER = { reportVolumes: unknownCall, neededVolumes: unknownCall };
 
 /** Node n1, which can be restarted on the same directory. */
 class TestNode {
@@ -267,19 +263,6 @@ test("without a leader, prune removes only anonymous volumes, and fails if named
   await node.clock.advance(10_000);
   await failed;
   assert.deepEqual(node.names(), ["data"]);
-});
-
-test("with an older leader, prune keeps named volumes and warns, and volume rm does not wait", async (t) => {
-  const node = await withHome(t);
-  await node.connect(OLDER_LEADER);
-  const [only] = await Array.fromAsync(node.prune(true));
-  assert.match(only?.warning ?? "", /^1 named volume was not pruned: the leader is older than 0\.3\.0/);
-  assert.deepEqual(
-    await Array.fromAsync(node.handlers.pruneVolumes({ all: true, filters: [], withWarnings: false }, CALL)),
-    [],
-  );
-  await node.handlers.removeVolume({ name: "data" }, CALL);
-  assert.deepEqual(node.volumes.removals(), []);
 });
 
 test("the leader's response admits a copy, unless another one has a higher epoch", async (t) => {

@@ -52,9 +52,7 @@ test("a second run only waits, and --quiet prints nothing", async () => {
   assert.match(err, /already in progress/);
 });
 
-test("fails if an older leader ignores the request, or if it is interrupted", async () => {
-  const ignored = await ca(["--rotate", "--detach"], [OLD]);
-  assert.deepEqual([ignored.code, /upgrade the managers first/.test(ignored.err)], [1, true]);
+test("fails if it is interrupted", async () => {
   const interrupted = await ca(["--rotate"], [TRUSTING, new SwarmError("Cancelled", "x")], AbortSignal.abort());
   assert.deepEqual([interrupted.code, /continues in the background/.test(interrupted.err)], [1, true]);
 });

@@ -10,7 +10,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { PortForwards } from "../../../../agent/task/remote/forwards.ts";
 import { forwardPorts } from "../../../../deploy/client/operations/task/port-forward.ts";
 import { SwarmError, preconditionError, unavailable } from "../../../../proto/base/errors.ts";
-import { because } from "../../../../proto/base/reason.ts";
 import { Task } from "../../../../proto/gen/objects.ts";
 import type { ConnectionFrame, StreamFrame } from "../../../../proto/gen/streams.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
@@ -123,7 +122,7 @@ test("a leader change resets open connections and delays new ones, and a lasting
   await Promise.all([assert.rejects(ended, /there is no leader/), pass(65)]);
 });
 
-test("the command fails at once for a bad or busy port, a stopped service, a denial and older managers", async (t) => {
+test("the command fails at once for a bad or busy port, a stopped service and a denial", async (t) => {
   const { control, local, state } = await start(t);
   const fails = async (port: string, expected: RegExp): Promise<void> => {
     const { code, err, out } = await runCommand(["port-forward", "db", "0:7", port], { control: control as never });
@@ -134,8 +133,6 @@ test("the command fails at once for a bad or busy port, a stopped service, a den
   await fails(`${local}:7`, /cannot listen on 127.0.0.1:\d+: the port is already in use/);
   state.leader.abort(new SwarmError("PermissionDenied", "no access"));
   await fails("0:7", /no access/);
-  (state.leader = new AbortController()).abort(preconditionError("unknown call", because("unimplemented")));
-  await fails("0:7", /needs tsswarm 0.4.0 or later on the managers/);
   state.tasks = [];
   await fails("0:7", /db has no running task/);
 });

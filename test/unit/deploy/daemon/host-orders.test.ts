@@ -11,9 +11,7 @@ import type { InstallerStatus } from "../../../../deploy/daemon/maintenance/inst
 import { PackageStore } from "../../../../deploy/daemon/maintenance/packages.ts";
 import { hostSystemd } from "../../../../deploy/daemon/maintenance/systemd.ts";
 import { checkHostReport } from "../../../../manager/dispatcher/check-host.ts";
-import { preconditionError } from "../../../../proto/base/errors.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
-import { because } from "../../../../proto/base/reason.ts";
 import { Group } from "../../../../proto/base/task-group.ts";
 import type { ReportHostRequest } from "../../../../proto/gen/dispatcher.ts";
 import {
@@ -207,7 +205,7 @@ test("a daemon that is not the host's enabled service neither reboots nor upgrad
   assert.deepEqual(node.calls, []);
 });
 
-test("reports only changes, and stops with an older leader", async (t) => {
+test("reports only changes", async (t) => {
   const node = await new TestHost(t).restart();
   await node.clock.advance(60_000);
   writeFileSync(`${node.dir}/reboot-required`, "");
@@ -217,9 +215,6 @@ test("reports only changes, and stops with an older leader", async (t) => {
       [false, true],
     ),
   );
-  const reportHost = t.mock.fn(() => Promise.reject(preconditionError("older", because("unimplemented"))));
-  await node.host.report({ reportHost }, "session", t.signal);
-  assert.equal(reportHost.mock.callCount(), 1);
 });
 
 test("the leader limits a report", () => {

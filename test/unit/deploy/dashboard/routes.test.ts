@@ -8,8 +8,6 @@ import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.t
 import { fileRows } from "../../../../deploy/dashboard/server/views/resources/files.ts";
 import { ROUTE_VIEWS, routeProblems } from "../../../../deploy/dashboard/server/views/routes.ts";
 import { currentRoutes } from "../../../../deploy/dashboard/server/views/routes/rows.ts";
-import { SwarmError } from "../../../../proto/base/errors.ts";
-import { because } from "../../../../proto/base/reason.ts";
 import { StoreChange } from "../../../../proto/gen/control.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
 import { ListRoutesResponse, RouteStatus, CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
@@ -121,17 +119,11 @@ test("the routes of all pages are shown with the first page's routers", async ()
   assert.deepEqual([routers?.length, ...routes.map(({ url }) => url)], [1, "http://a.test:81", "http://b.test:81"]);
 });
 
-test("a past time and an older daemon show the stored routes, and an overview without routes makes no call", async () => {
+test("a past time shows the stored routes, and an overview without routes makes no call", async () => {
   const unexpected = (): never => assert.fail("ListRoutes was called");
-  const older = (): never => {
-    throw new SwarmError("FailedPrecondition", "the daemon does not know this call", {
-      reason: because("unimplemented"),
-    });
-  };
-  for (const each of [context(["a.test"], unexpected, true), context(["a.test"], older)]) {
-    const routes = [{ name: "a.test", url: "", service: "web", port: 80, options: [] }];
-    assert.deepEqual(await ROUTE_VIEWS.routes.load(each, { service: "web" }), { routes, omitted: 0 });
-    assert.deepEqual(await ROUTE_VIEWS.routeProblems.load(each, {}), []);
-  }
+  const past = context(["a.test"], unexpected, true);
+  const routes = [{ name: "a.test", url: "", service: "web", port: 80, options: [] }];
+  assert.deepEqual(await ROUTE_VIEWS.routes.load(past, { service: "web" }), { routes, omitted: 0 });
+  assert.deepEqual(await ROUTE_VIEWS.routeProblems.load(past, {}), []);
   assert.deepEqual(await ROUTE_VIEWS.routeProblems.load(context([], unexpected), {}), []);
 });

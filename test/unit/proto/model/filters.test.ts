@@ -10,7 +10,6 @@ import {
   byPattern,
   compileFilters,
   oneOf,
-  requestFilters,
   takeBoolean,
 } from "../../../../proto/model/filters.ts";
 import { byUntil, labelFilters, parseUntil } from "../../../../proto/model/prune-filters.ts";
@@ -73,10 +72,9 @@ const SELECTED: readonly (readonly [Given, string])[] = [
   [{ until: ["1800"] }, "web"],
 ];
 
-test("keys and values combine as in Docker, whether or not the labels are sent separately", () => {
+test("keys and values combine as in Docker", () => {
   for (const [given, expected] of SELECTED) {
     assert.equal(select(filtersOf(given)), expected, JSON.stringify(given));
-    assert.equal(select(requestFilters(Object.entries(given))), expected, JSON.stringify(given));
   }
 });
 
@@ -101,15 +99,6 @@ test("rejects a pattern with catastrophic backtracking", () => {
     code: "InvalidArgument",
     message: /matching timed out/,
   });
-});
-
-test("a request has one filter for each label, which older daemons all require", () => {
-  const values = ["a", "b"];
-  const sent = requestFilters(["label", "node.label", "label!", "name"].map((key) => [key, values]));
-  assert.deepEqual(
-    sent.map((filter) => `${filter.key}=${filter.values.join()}`),
-    ["label=a", "label=b", "node.label=a", "node.label=b", "label!=a,b", "name=a,b"],
-  );
 });
 
 test("a boolean option is separated from the other filters", () => {

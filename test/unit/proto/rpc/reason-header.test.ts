@@ -35,16 +35,16 @@ test("a reason survives rewrapping, a thread and two calls, and details stay on 
 test("long fields are left out, and a malformed header is ignored", () => {
   assert.equal(reasonHeader(because("exec-failed", { errno: "x".repeat(1_024) })), "exec-failed");
   for (const header of ["", "{}", "a, b", "?a=b", "a".repeat(1_025), ["a"]])
-    assert.equal(receivedReason(header, "NotFound", MISSING), undefined);
+    assert.equal(receivedReason(header), undefined);
 });
 
-test("only the text of an older gRPC peer is matched", () => {
+test("a message is no reason", () => {
   const error = new SwarmError("NotFound", MISSING);
   assert.equal(overGrpc(error)?.reason, undefined);
-  assert.deepEqual(overGrpc(error, { [REASON_HEADER]: undefined })?.reason, because("no-such-image"));
+  assert.deepEqual(overGrpc(error, { [REASON_HEADER]: undefined })?.reason, undefined);
 });
 
-test("the HTTP API sends a reason beside Docker's body, and only an older daemon's text is matched", async (t) => {
+test("the HTTP API sends a reason beside Docker's body", async (t) => {
   const worker = errorResponse(preconditionError("x", because("worker-node")));
   assert.deepEqual([worker.status, worker.body], [503, '{"message":"x"}\n']);
   const missing = errorResponse(new SwarmError("NotFound", MISSING));
@@ -56,7 +56,7 @@ test("the HTTP API sends a reason beside Docker's body, and only an older daemon
   });
   t.after(() => server.close(() => rmSync(dir, { recursive: true })));
   await once(server.listen(join(dir, "s")), "listening");
-  for (const reason of [because("worker-node"), undefined, because("no-such-image")])
+  for (const reason of [because("worker-node"), undefined, undefined])
     await assert.rejects(new HttpTransport(join(dir, "s"), t.signal).send("GET /info"), { reason });
 });
 
@@ -65,29 +65,4 @@ test("the dashboard tells a lost quorum from an unreachable daemon", () => {
   for (const error of [leaderless, unreachable("m1", "x", leaderless), overGrpc(leaderLostError("x", undefined))])
     assert.equal(problemOf(error).state, "no-quorum");
   assert.equal(problemOf(unreachable("m1", "no leader")).state, "unreachable");
-});
-
-test("the messages of 0.3.0 get their reasons", () => {
-  const start = 'unable to start container process: exec: "/x": ';
-  for (const [message, expected] of Object.entries({
-    "m1 does not know this call; upgrade tsswarm there first (x)": "unimplemented",
-    "page not found": "unimplemented",
-    "the cluster has no leader yet: 2 of 3 managers are reachable": "no-leader",
-    "this manager is no longer the leader; try again": "leader-lost",
-    "this manager was removed from the cluster's managers": "manager-removed",
-    "This node is not a swarm manager. Worker nodes can't be used": "worker-node",
-    'This node is not a swarm manager. Use "tsswarm swarm init"': "not-in-cluster",
-    "this node is not a swarm manager yet": "no-cluster-yet",
-    "network n is in use by service web (until its update is complete)": "needed-by-update",
-    "network n is in use by service web": "-",
-    "cannot seal volume data: it is in use by web; stop that container first": "volume-in-use",
-    "rsync ran out of disk space": "no-space",
-    "no such volume: my-space": "-",
-    [`${start}executable file not found in $PATH`]: "exec-failed?errno=ENOENT",
-    [`${start}stat /x: no such file or directory`]: "exec-failed?errno=ENOENT",
-    [`${start}permission denied`]: "exec-failed?errno=EACCES",
-    [`${start}is a directory`]: "exec-failed?errno=EISDIR",
-    [`${start}exec format error`]: "-",
-  }))
-    assert.equal(reasonHeader(receivedReason(undefined, "Unavailable", message)), expected, message);
 });

@@ -1,6 +1,6 @@
 // Removes a stack, after naming what is lost and what stays.
 
-import { notFound, unlessCode } from "../../../../../proto/base/errors.ts";
+import { notFound } from "../../../../../proto/base/errors.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";
 import { expiryStatusOf } from "../../../../../proto/model/service/expiry.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
@@ -75,7 +75,6 @@ async function otherRemovals(client: OperationClient, stack: string): Promise<re
 }
 
 async function expires(client: OperationClient, stack: string): Promise<boolean> {
-  // An older daemon or leader rejects the request, and has no expiries.
-  const all = (await listExpiries(client).catch(unlessCode("FailedPrecondition", "InvalidArgument"))) ?? [];
+  const all = await listExpiries(client);
   return all.some((each) => each.stack === stack && expiryStatusOf(each) !== "paused");
 }

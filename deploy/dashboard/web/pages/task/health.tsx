@@ -43,8 +43,7 @@ function LiveHealth({ task }: { readonly task: TaskDetails }): VNode {
       <Loaded view={report}>
         {({ found, warnings }) => {
           if (warnings.length > 0) return <Warnings warnings={warnings} />;
-          if (found === null)
-            return <p class="muted">No results: the container is not running, or its node runs an older version.</p>;
+          if (found === null) return <p class="muted">No results: the container is not running.</p>;
           return found.results.length === 0 ? (
             <p class="muted">No results yet.</p>
           ) : (

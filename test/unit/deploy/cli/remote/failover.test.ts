@@ -122,7 +122,6 @@ test("failures of credentials and certificates say what is wrong", async (t) => 
   );
   await assert.rejects(failure({ status: 401 }), { code: "Unauthenticated", message: /rejected the credentials/ });
   await assert.rejects(failure({ names: ["other.example"] }), /valid for DNS:other.example, not 127.0.0.1/);
-  await assert.rejects(failure({}), /cannot serve remote clients: upgrade tsswarm there/);
 });
 
 test("a command stays with its manager although the name resolves to others too", async (t) => {

@@ -28,7 +28,6 @@ test("problems on either host are explained", async (t) => {
   const cases = [
     [undefined, /ssh is not installed on this host/],
     ['echo "sh: tsswarm: not found" >&2; exit 127', /tsswarm is not installed there/],
-    ['echo "tsswarm: unknown command: tsswarm system dial-stdio" >&2; exit 1', /too old/],
     ["echo Welcome; read line", /login shell printed "Welcome\\n"/],
     ["exit 0", /ssh exited with status 0/],
   ] as const;

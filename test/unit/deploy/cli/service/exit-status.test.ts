@@ -7,8 +7,6 @@ import { readCommandLine } from "../../../../../deploy/cli/command-line.ts";
 import { addFlags } from "../../../../../deploy/cli/service/flags/flags.ts";
 import { ServiceCluster } from "../../../../parity/support/service-front-ends.ts";
 
-const JOB = ["--mode=replicated-job", "--schedule=@daily"];
-
 function read(flag: string) {
   const program = new Command("tsswarm");
   addFlags(program.command("create"), "create");
@@ -20,7 +18,9 @@ test("a malformed value is a usage error", () => {
     "--replicas=-1",
     "--replicas=4294967296",
     "--max-concurrent=many",
-    "--min-available=1000001",
+    "--max-concurrent=100001",
+    "--min-available=100001",
+    "--concurrency-policy=queue",
     "--limit-pids=-2",
     "--health-retries=1000001",
     "--strategy=random",
@@ -28,16 +28,13 @@ test("a malformed value is a usage error", () => {
     assert.throws(() => read(flag), { exitCode: 125 }, flag);
 });
 
-test("a count above the managers' limit or an unknown concurrency policy fails the command, as in the releases", async () => {
+test("a count above the managers' limit fails the command", async () => {
   const cluster = await ServiceCluster.start();
-  for (const [flag, mode, message] of [
-    ["--replicas=100001", [], /replicated\.replicas 100001 /],
-    ["--max-concurrent=100001", JOB, /replicated_job\.max_concurrent 100001 /],
-    ["--min-available=100001", [], /min_available 100001 /],
-    ["--limit-pids=4194305", [], /task\.limits\.pids 4194305 /],
-    ["--concurrency-policy=queue", JOB, /invalid value "queue" for --concurrency-policy/],
+  for (const [flag, message] of [
+    ["--replicas=100001", /replicated\.replicas 100001 /],
+    ["--limit-pids=4194305", /task\.limits\.pids 4194305 /],
   ] as const) {
     read(flag);
-    await assert.rejects(cluster.create("cli", { cli: [...mode, flag] }), { message });
+    await assert.rejects(cluster.create("cli", { cli: [flag] }), { message });
   }
 });

@@ -7,7 +7,6 @@ import { runCreate } from "../../../../../deploy/cli/service/create.ts";
 import type { FlagValues } from "../../../../../deploy/cli/service/flags/types.ts";
 import { runUpdate } from "../../../../../deploy/cli/service/update.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
-import { because } from "../../../../../proto/base/reason.ts";
 import { ResolveImageResponse } from "../../../../../proto/gen/local.ts";
 import { Service } from "../../../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../../../proto/gen/specs.ts";
@@ -70,13 +69,6 @@ test("a new service is pinned to the current digest, and is created even if the 
   assert.equal(unknown.warnings, "no registry answers\n");
   const unasked = await said(create({ resolveImage: false }), found);
   assert.deepEqual([pinnedBy(unasked)[1], unasked.asked], ["", []]);
-  const older = (): never => {
-    throw new SwarmError("FailedPrecondition", "the daemon does not know this call", {
-      reason: because("unimplemented"),
-    });
-  };
-  const besideOlder = await said(create({}), older);
-  assert.deepEqual([pinnedBy(besideOlder)[1], besideOlder.warnings], ["", ""]);
 });
 
 test("updating the image resolves it again, and other updates keep the digest and platforms", async () => {

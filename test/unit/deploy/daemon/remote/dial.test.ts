@@ -6,7 +6,6 @@ import type { Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { status } from "@grpc/grpc-js";
 import { Streams } from "../../../../../agent/streams.ts";
 import type { Backend, Routes } from "../../../../../deploy/daemon/http/route.ts";
 import type { Peer } from "../../../../../deploy/daemon/http/server/peer.ts";
@@ -26,7 +25,6 @@ import { NodeStatus_State } from "../../../../../proto/gen/objects.ts";
 import { ApiOpen, type StreamFrame } from "../../../../../proto/gen/streams.ts";
 import type { NormalizedNode } from "../../../../../proto/model/objects.ts";
 import type { CallContext } from "../../../../../proto/rpc/caller.ts";
-import { fromWire } from "../../../../../proto/rpc/status.ts";
 import { addNode, memoryStore } from "../../../../support/manager/cluster-state.ts";
 import { spinUntil } from "../../../../support/time/spin-until.ts";
 import { send } from "./tunnel.ts";
@@ -123,7 +121,7 @@ test("a lost agent session closes the connection", async (t) => {
   await Promise.all([once(socket.resume(), "end"), agent.close()]);
 });
 
-test("an unknown, old or down node and an old leader are errors before the upgrade", async (t) => {
+test("an unknown, old or down node is an error before the upgrade", async (t) => {
   const { change, dial } = await cluster(t);
   const check = (reply: { status: number; body: string }, expected: RegExp): void =>
     assert.match(`${reply.status} ${reply.body}`, expected);
@@ -132,9 +130,6 @@ test("an unknown, old or down node and an old leader are errors before the upgra
   check(await dial("w1"), /^409 .*runs tsswarm 0\.2\.0.*needs 0\.3\.0/);
   await change((node) => ({ ...node, status: { ...node.status, state: NodeStatus_State.DOWN } }));
   check(await dial("w1"), /^503 .*is down/);
-  const next = () => Promise.reject(fromWire({ code: status.UNIMPLEMENTED }, "the leader"));
-  const old = await cluster(t, { dialNode: () => ({ [Symbol.asyncIterator]: () => ({ next }) }) });
-  check(await old.dial("w1"), /^409 .*0\.3\.0 or later on the leader/);
 });
 
 test("Exec, which deployers may call, does not open a node's API", async (t) => {
