@@ -70,6 +70,7 @@ function comparable(spec: NormalizedTaskSpec): object {
     volumeShared: undefined,
     volumeSingleCopy: undefined,
     volumePerNode: undefined,
+    volumeStaysPlain: undefined,
     volumeSeed: undefined,
     volumeCreateSubpath: undefined,
   }));

@@ -259,7 +259,19 @@ const KEPT_SNAPSHOTS: Feature = {
   otherwise: "store",
 };
 
+export const VOLUME_CONVERSION: Feature = {
+  level: 5,
+  what: "converting a plain volume",
+  fields: [
+    "VolumeJob.work.convert",
+    "TaskSpec.container.mounts.volumeStaysPlain?",
+    "ServiceSpec.task.container.mounts.volumeStaysPlain?",
+  ],
+  otherwise: "refuse",
+};
+
 export const VOLUME_FEATURES: readonly Feature[] = [
+  VOLUME_CONVERSION,
   FAILOVER_MOUNTS,
   AUTOMATIC_FAILOVER,
   KEPT_SNAPSHOTS,
