@@ -67,5 +67,6 @@ export { streamUrl } from "./builder/context/download.ts";
 export { taskAccess } from "./task/remote/access.ts";
 export { type HeldTag, identifiedBy } from "./image/restricted/cluster-tags.ts";
 export type { DockerCopies } from "./volume/rsync/docker-copies.ts";
+export { tableFields } from "./network/table/table-file.ts";
 export { portKey } from "./network/mesh/plan.ts";
 export { findPortConflicts } from "./network/mesh/port-conflicts.ts";

@@ -60,18 +60,8 @@ export function isAnonymous({ labels }: VolumeRecord): boolean {
   return Object.hasOwn(labels, ANONYMOUS_LABEL);
 }
 
-/**
- * Releases before 0.3.0 would mount any `_data`. They reject a volume whose record has no `name`, so a volume that they
- * must not use stores it as `guardedName`.
- */
-function encode(record: VolumeRecord): string {
-  const { name, ...rest } = record;
-  const isPlain = copyOf(record).state === "active" && record.driver === undefined && !("size" in record.options);
-  return JSON.stringify(isPlain ? record : { guardedName: name, ...rest });
-}
-
 export function writeRecord(path: string, record: VolumeRecord): Promise<void> {
-  return writeAtomic(join(path, FILE), encode(record), { sync: true });
+  return writeAtomic(join(path, FILE), JSON.stringify(record), { sync: true });
 }
 
 /**
@@ -88,7 +78,7 @@ export async function createVolumeDir(
     await mkdir(join(temporary, DATA), { recursive: true, mode: 0o755 });
     await fill?.(temporary);
     if (isLasting) await writeRecord(temporary, record);
-    else await writeFile(join(temporary, FILE), encode(record), { mode: 0o600 });
+    else await writeFile(join(temporary, FILE), JSON.stringify(record), { mode: 0o600 });
     await rename(temporary, path);
   } catch (error) {
     await rm(temporary, { recursive: true, force: true });
@@ -103,6 +93,8 @@ export async function hasDataDir(path: string): Promise<boolean> {
 
 /** Returns "damaged" if volume.json is missing or cannot be parsed. */
 export async function readVolume(path: string): Promise<VolumeRecord | "damaged"> {
+  // Releases 0.3.0 and 0.4.0 renamed the key. No migration can find every such record, because a volume's disk may be
+  // mounted after the daemon starts.
   const decode = ({ guardedName, ...record }: VolumeRecord & { readonly guardedName?: string }): VolumeRecord =>
     guardedName === undefined ? record : { ...record, name: guardedName };
   try {

@@ -7,9 +7,7 @@ import type { IdMap } from "../../../native/index.ts";
 import { wrapDiskFullError } from "../../../proto/base/disk-full.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
-import { tryParseJson } from "../../../proto/base/json.ts";
 import { RestartRule_Condition, StoredContainer, StoredState } from "../../../proto/gen/containers.ts";
-import { parseSecurityOptions } from "../../../proto/model/task/security-options.ts";
 import { WRITABLE_LAYER_DIRS } from "../../container/files.ts";
 import { normalizeConfig } from "../config.ts";
 import type { NormalizedConfig } from "../types.ts";
@@ -63,7 +61,7 @@ export function readRecords(dir: string): Records | undefined {
   const stored = read(join(dir, CONTAINER_FILE), StoredContainer) ?? read(join(dir, EPHEMERAL_FILE), StoredContainer);
   if (stored?.config === undefined) return undefined;
   const state = read(join(dir, STATE_FILE), StoredState) ?? StoredState.create();
-  return { stored: { ...stored, ...readIdMap(withDescribedProfile(normalizeConfig(stored.config))) }, state };
+  return { stored: { ...stored, ...readIdMap(normalizeConfig(stored.config)) }, state };
 }
 
 /** For a directory with unreadable records. It can be deleted if the container never ran or was ephemeral. */
@@ -91,20 +89,13 @@ async function replace(path: string, bytes: Uint8Array, isSynced: boolean): Prom
 }
 
 /**
- * Stores the range of a container's user namespace as an invalid device rule. Releases before 0.3.0 would ignore a new
- * field and run the container as the host's root. They keep this rule, and report it instead of starting the container.
+ * Stores the range of a container's user namespace as a device rule with this exact text. Release 0.4.0 reads it only
+ * from there, and without it would run the container as the host's root after a rollback.
  */
 function withStoredIdMap(config: NormalizedConfig, idMap: IdMap | undefined): NormalizedConfig {
   if (idMap === undefined) return config;
   const rule = `a user namespace (${idMap.uid}:${idMap.gid}:${idMap.size}) needs tsswarm 0.3.0 or later`;
   return { ...config, options: { ...config.options, deviceRules: [rule, ...config.options.deviceRules] } };
-}
-
-/** Releases before 0.4.0 accepted apparmor=unconfined, but stored it only in the description of the request. */
-function withDescribedProfile(config: NormalizedConfig): NormalizedConfig {
-  const described = tryParseJson(config.description) as { readonly securityOptions?: string[] } | undefined;
-  const apparmor = config.container.apparmor || parseSecurityOptions(described?.securityOptions).apparmor;
-  return { ...config, container: { ...config.container, apparmor } };
 }
 
 function readIdMap(config: NormalizedConfig): { readonly config: NormalizedConfig; readonly idMap?: IdMap } {

@@ -290,9 +290,9 @@ export class DefaultBridge {
     const { logger, subnet: configured } = this.#options;
     // Reservations outlive a reboot, so only those with a veth can delay a new `--bip`.
     const tasks = [...this.#reserved].filter(([taskId]) => configured === undefined || this.#attached.has(taskId));
-    const addresses = [...(this.#standalone?.addresses() ?? []), ...tasks.map(([, { address }]) => address)];
+    const isInUse = tasks.length + (this.#standalone?.addresses().length ?? 0) > 0;
     const networks = this.#standalone?.subnets() ?? [];
-    return findSubnet({ worker: this.worker, logger, bridge: this.#bridge, configured, saved, addresses, networks });
+    return findSubnet({ worker: this.worker, logger, bridge: this.#bridge, configured, saved, isInUse, networks });
   }
 
   /** Prefers the previous subnet. If none is free, the bridge runs without IPv6. */

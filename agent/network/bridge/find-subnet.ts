@@ -2,13 +2,10 @@
 
 import { readFile } from "node:fs/promises";
 import { type NetworkWorker, rtnetlink } from "../../../native/index.ts";
-import { type IpRange, networkOf, toIpRange } from "../../../proto/base/ip.ts";
+import { type IpRange, toIpRange } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { chooseSubnet } from "./choose-subnet.ts";
 import { isSameSubnet, parseBridgeSubnet, routesOf, withGateway } from "./subnet.ts";
-
-/** The prefix length of every bridge before 0.3.0. Those releases stored the subnet only once a task had used it. */
-const UNSAVED_PREFIX = 16;
 
 export interface SubnetQuery {
   readonly worker: NetworkWorker;
@@ -18,25 +15,23 @@ export interface SubnetQuery {
   /** The value of `--bip`. */
   readonly configured: string | undefined;
   readonly saved: string | undefined;
-  /** The addresses of running containers on the bridge, without prefix lengths. */
-  readonly addresses: readonly string[];
+  /** Whether running containers have addresses on the bridge. */
+  readonly isInUse: boolean;
   /** The subnets (CIDR) of the node's other networks. */
   readonly networks: readonly string[];
 }
 
 /** Throws FailedPrecondition if no subnet can be used. */
 export async function findSubnet(query: SubnetQuery): Promise<IpRange> {
-  const { addresses, bridge, configured, saved } = query;
-  const [used] = addresses;
+  const { bridge, configured, isInUse, saved } = query;
   const known = saved === undefined ? undefined : parseBridgeSubnet(saved);
-  const derived = used === undefined ? undefined : networkOf({ ...toIpRange(used), prefix: UNSAVED_PREFIX });
   const present = await subnetsOn(query);
   // The kernel's state wins over the saved one, which can be missing or out of date.
   const confirmed = present.find((each) => known !== undefined && isSameSubnet(each, known));
   const situation = {
     configured: configured === undefined ? undefined : parseBridgeSubnet(configured),
-    previous: confirmed ?? present[0] ?? known ?? derived,
-    isInUse: used !== undefined,
+    previous: confirmed ?? present[0] ?? known,
+    isInUse,
     routes: routesOf(await readFile("/proc/thread-self/net/route", "utf8"), bridge),
     networks: query.networks.map(toIpRange).filter(({ bits }) => bits === 32),
   };

@@ -257,7 +257,7 @@ export class BridgeKernel {
     return master === this.#bridgeIndex && up && group === TASK_GROUP;
   }
 
-  /** Reconnects veths whose bridge was deleted, and groups and binds those of releases before 0.3.0. */
+  /** Reconnects and binds veths whose bridge, group or neighbour entries were removed. */
   async #connectVeths(veths: DesiredBridge["veths"]): Promise<void> {
     const bridge = this.#bridgeIndex;
     for (const link of await this.#links()) {
@@ -274,7 +274,7 @@ export class BridgeKernel {
     await this.#setHairpins([...veths.keys()].filter((name) => all.has(name)));
   }
 
-  /** Releases before 0.3.0 leave the neighbour entries of the tasks that they remove. Standalone containers have no IPv6. */
+  /** Removes the neighbour entries of tasks whose reservations were lost. Standalone containers have no IPv6. */
   async #unbindOthers(wanted: () => DesiredBridge): Promise<void> {
     const messages = [rtnetlinkNeighbours.dumpNeighbours(FAMILY.v4)];
     const [list = []] = await this.#worker.run([{ protocol: "route", messages }]);

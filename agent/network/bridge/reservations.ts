@@ -60,10 +60,7 @@ export class ReservationFile {
     this.#next = undefined;
     if (state === undefined) return;
     const path = join(this.#dir, FILE);
-    const saved = {
-      ...state,
-      reserved: Object.fromEntries([...state.reserved].map(([id, each]) => [id, encode(each)])),
-    };
+    const saved = { ...state, reserved: Object.fromEntries(state.reserved) };
     try {
       await mkdir(this.#dir, { recursive: true, mode: 0o700 });
       await writeAtomic(path, JSON.stringify(saved), { sync: false, mode: 0o666 });
@@ -76,13 +73,6 @@ export class ReservationFile {
 
 interface SavedReservation extends Omit<Reserved, "ports"> {
   readonly ports: readonly Partial<PortConfig>[];
-  /** The ports on one address. After a downgrade, the daemon would open anything in `ports` on all addresses. */
-  readonly boundPorts?: readonly Partial<PortConfig>[];
-}
-
-function encode(reserved: Reserved): SavedReservation {
-  const lists = Object.groupBy(reserved.ports, ({ hostIp }) => (hostIp === undefined ? "ports" : "boundPorts"));
-  return { ...reserved, ports: [], ...lists };
 }
 
 function decode(saved: {
@@ -93,8 +83,8 @@ function decode(saved: {
   readonly reserved?: Readonly<Record<string, SavedReservation>>;
 }): SavedNetwork {
   const reserved = Object.entries(saved.reserved ?? {}).map(
-    ([id, { ports, boundPorts = [], ...addresses }]) =>
-      [id, { ...addresses, ports: [...ports, ...boundPorts].map((port) => PortConfig.fromPartial(port)) }] as const,
+    ([id, { ports, ...addresses }]) =>
+      [id, { ...addresses, ports: ports.map((port) => PortConfig.fromPartial(port)) }] as const,
   );
   for (const [id, { address, addressV6 = address }] of reserved)
     if ([address, addressV6].some((text) => parseAddress(text) === undefined))

@@ -21,11 +21,6 @@ const WRITE_EVERY_MS = 2_000;
 const UNWRITTEN_MAX = 1_000;
 /** The protobuf wire type of an entry. The message's other fields are varints. */
 const LENGTH_DELIMITED = 2;
-/**
- * An entry that does not decode, and that `decodeIntact` skips. Releases before 0.3.0 discard a file that has it. They
- * would otherwise restore encrypted networks as plain ones.
- */
-const DOWNGRADE_GUARD = Buffer.from([0x22, 0x01, 0x7f]);
 
 export interface TableFileOptions {
   /** `<state>/network`. */
@@ -105,10 +100,8 @@ export class TableFile {
 
   /** Appends the changes and schedules a rewrite. The table is encoded when the rewrite happens. */
   note(table: NetworkTableCopy, changed: TableChanges): void {
-    const guarded = (bytes: Uint8Array): Uint8Array =>
-      table.networks.values().some(({ encrypted }) => encrypted) ? Buffer.concat([DOWNGRADE_GUARD, bytes]) : bytes;
-    const changes = guarded(table.encodeChanges(changed));
-    this.#encode = () => guarded(table.encode());
+    const changes = table.encodeChanges(changed);
+    this.#encode = () => table.encode();
     if (!this.#hasNoted) this.#writing = this.#writing.then(() => this.#write());
     this.#hasNoted = true;
     if (this.#unwritten.length === 0) this.#writing = this.#writing.then(() => this.#append());
@@ -162,8 +155,13 @@ export class TableFile {
   }
 }
 
-/** Drops the last field if a power failure or a full disk cut its append short. */
 function decodeIntact(bytes: Uint8Array): NetworkTableMessage {
+  const fields = tableFields(bytes);
+  return NetworkTableMessage.decode(fields.length === 0 ? bytes : Buffer.concat(fields));
+}
+
+/** Splits the file into protobuf fields. Drops the last if a power failure or a full disk cut its append short. */
+export function tableFields(bytes: Uint8Array): readonly Uint8Array[] {
   const fields: Uint8Array[] = [];
   let at = 0;
   const varint = (): number => {
@@ -178,8 +176,7 @@ function decodeIntact(bytes: Uint8Array): NetworkTableMessage {
     const start = at;
     const [tag, value] = [varint(), varint()];
     if (tag % 8 === LENGTH_DELIMITED) at += value;
-    const field = bytes.subarray(start, at);
-    if (at <= bytes.length && !DOWNGRADE_GUARD.equals(field)) fields.push(field);
+    if (at <= bytes.length) fields.push(bytes.subarray(start, at));
   }
-  return NetworkTableMessage.decode(fields.length === 0 ? bytes : Buffer.concat(fields));
+  return fields;
 }

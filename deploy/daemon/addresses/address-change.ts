@@ -3,9 +3,8 @@
 
 import { isIP } from "node:net";
 import { errorText } from "../../../proto/base/errors.ts";
-import { isInRange, parseIpRange } from "../../../proto/base/ip.ts";
 import type { HostAddress } from "./address-choice.ts";
-import { chooseAdvertiseAddr, describeAddresses, joinHostPort, splitHostPort } from "./addresses.ts";
+import { chooseAdvertiseAddr, describeAddresses, splitHostPort } from "./addresses.ts";
 import type { NodeAddresses } from "./config.ts";
 
 /** An address with its prefix length, such as "10.0.0.5/24". */
@@ -41,14 +40,7 @@ export function checkAdvertisedAddress(
   } catch (error) {
     return { kind: "foreign", advice: `${foreign(known, addresses).advice} (${errorText(error)})` };
   }
-  // An address in one of this host's own subnets is taken to be its former address, not a router's.
-  const here = addresses.filter(({ cidr }) => {
-    const range = parseIpRange(cidr);
-    return range !== undefined && isInRange(host, range);
-  });
-  const [only, ...others] = here;
-  if (only === undefined || others.length > 0 || known.askedAddr !== undefined) return foreign(known, addresses);
-  return moved(joinHostPort({ host: only.address, port }));
+  return foreign(known, addresses);
 }
 
 function foreign(known: NodeAddresses, addresses: readonly HostAddress[]): AddressCheck & { readonly kind: "foreign" } {

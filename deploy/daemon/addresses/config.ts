@@ -14,7 +14,7 @@ export interface NodeAddresses {
   readonly dataPathAddr: string;
   /**
    * The advertise address as the user gave it: an address, an interface, or empty. If the daemon chose among several
-   * addresses, this is the chosen interface. Absent in files written by 0.1.0.
+   * addresses, this is the chosen interface.
    */
   readonly askedAddr?: string;
 }
@@ -26,8 +26,7 @@ export async function readAddresses(dir: string): Promise<NodeAddresses | null> 
   const path = join(dir, FILE);
   const addresses = await readJsonFile(path, {
     bestEffort: true,
-    // Older versions did not write dataPathAddr.
-    decode: ({ listenAddr, advertiseAddr, dataPathAddr = "", askedAddr }) => {
+    decode: ({ listenAddr, advertiseAddr, dataPathAddr, askedAddr }) => {
       if (typeof listenAddr !== "string" || typeof advertiseAddr !== "string") throw new Error("a field is missing");
       if (typeof dataPathAddr !== "string") throw new Error("the data path address is not a string");
       const known = { listenAddr, advertiseAddr, dataPathAddr };

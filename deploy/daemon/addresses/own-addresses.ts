@@ -84,7 +84,7 @@ export function hostAddrs(): readonly string[] {
     .sort();
 }
 
-function hostNetworks(): readonly HostNetwork[] {
+export function hostNetworks(): readonly HostNetwork[] {
   return Object.entries(networkInterfaces()).flatMap(([interfaceName, list = []]) =>
     list
       .filter((each) => !each.internal && !each.address.startsWith("fe80:") && !OWN_INTERFACE.test(interfaceName))

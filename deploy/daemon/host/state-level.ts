@@ -8,11 +8,8 @@ import { writeAtomic } from "../../../proto/base/durable.ts";
 import { readTextIfExists } from "../../../proto/base/optional-files.ts";
 import { LEVEL, VERSION } from "../../../proto/model/levels.ts";
 
-/**
- * Raise this to the level of the first release that writes state which earlier releases would misread. Adding a field
- * does not require it. Such state must not be written while an upgrade holds the level.
- */
-const STATE_LEVEL = 1;
+/** The previous release reads what this one writes. Older ones would misread it. */
+const STATE_LEVEL = LEVEL - 1;
 const HOLD_FILE = "held-level";
 
 interface StateLevel {
@@ -21,20 +18,21 @@ interface StateLevel {
   readonly writtenBy: string;
 }
 
-/**
- * Throws FailedPrecondition if the directory needs a newer daemon. Otherwise records this daemon's level if it is
- * higher. Returns whether the directory had a level, which 0.1.0 did not record.
- */
-export async function claimStateLevel(stateDir: string): Promise<boolean> {
-  const path = join(stateDir, "level.json");
-  const found = await read(path);
+/** Returns 0 if the directory has no level. Throws FailedPrecondition if it needs a newer daemon. */
+export async function readStateLevel(stateDir: string): Promise<number> {
+  const found = await read(join(stateDir, "level.json"));
   if (found !== undefined && found.needsLevel > LEVEL)
     throw preconditionError(
       `state directory ${stateDir} was written by tsswarm ${found.writtenBy}, and this is ${VERSION}: install ${found.writtenBy} or later, ` +
         "or choose another --state-dir",
     );
-  await raiseStateLevel(stateDir, Math.min(STATE_LEVEL, await heldLevel(stateDir)));
-  return found !== undefined;
+  return found?.needsLevel ?? 0;
+}
+
+/** Locks out the releases that cannot use the directory any more. One without a level has none to return to. */
+export async function claimStateLevel(stateDir: string): Promise<void> {
+  const wanted = (await readStateLevel(stateDir)) === 0 ? LEVEL : STATE_LEVEL;
+  await raiseStateLevel(stateDir, Math.min(wanted, await heldLevel(stateDir)));
 }
 
 /** Keeps daemons below this level away from the directory. Call it before writing what they would misread. */
@@ -54,9 +52,13 @@ export function holdStateLevel(stateDir: string): Promise<void> {
   return writeAtomic(join(stateDir, HOLD_FILE), `${LEVEL}\n`, { sync: true });
 }
 
-export async function releaseStateLevel(stateDir: string): Promise<void> {
+/** A finished upgrade locks out the previous release, so the migrations need not run again. */
+export async function releaseStateLevel(
+  stateDir: string,
+  { isFinished }: { readonly isFinished: boolean },
+): Promise<void> {
   await rm(join(stateDir, HOLD_FILE), { force: true });
-  await raiseStateLevel(stateDir, STATE_LEVEL);
+  await raiseStateLevel(stateDir, isFinished ? LEVEL : STATE_LEVEL);
 }
 
 async function heldLevel(stateDir: string): Promise<number> {

@@ -123,7 +123,7 @@ async function cleanUp(
   // First, because without the installer's files a repeated order would install the package again.
   await write(deps, record);
   await deps.installer.finish();
-  await releaseStateLevel(deps.stateDir);
+  await releaseStateLevel(deps.stateDir, { isFinished: record.outcome.progress === Progress.FINISHED });
   await deps.packages.keepOnly(deps.installed, signal);
   await write(deps, { ...record, isCleanedUp: true });
   return record.outcome;

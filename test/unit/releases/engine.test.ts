@@ -10,7 +10,7 @@ import { EventFiles } from "../../../agent/engine/event-files.ts";
 import { hasRestartPolicy, readRecords, writeStored } from "../../../agent/engine/standalone/records.ts";
 import { ImageStore } from "../../../agent/index.ts";
 import { Records } from "../../../agent/network/local/records.ts";
-import { claimStateLevel } from "../../../deploy/daemon/host/state-level.ts";
+import { migrateNodeFiles } from "../../../deploy/daemon/migrations/run.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { stateOf } from "../../releases/fixture.ts";
@@ -21,13 +21,6 @@ const never = new AbortController().signal;
 const deps = { clock: new ManualClock(), random: seededRandom(1), logger };
 
 for (const { commit: release } of RELEASES.filter(({ level }) => level >= 2)) {
-  test(`the state directory of ${release} is accepted, and stays readable for that release`, async (t) => {
-    const state = await stateOf(t, release);
-    const before = readFileSync(`${state}/level.json`, "utf8");
-    await claimStateLevel(state);
-    assert.equal(readFileSync(`${state}/level.json`, "utf8"), before);
-  });
-
   test(`the standalone containers of ${release} have their settings, state and networks`, async (t) => {
     const state = await stateOf(t, release);
     const all = readdirSync(`${state}/engine`).map((id) => readRecords(join(state, "engine", id)));
@@ -44,12 +37,14 @@ for (const { commit: release } of RELEASES.filter(({ level }) => level >= 2)) {
   });
 
   test(`a container that ${release} created with apparmor=unconfined keeps that`, async (t) => {
-    const engine = `${await stateOf(t, release)}/engine`;
+    const state = await stateOf(t, release);
+    const engine = `${state}/engine`;
     const dir = join(engine, readdirSync(engine)[0] ?? "");
     const { stored } = readRecords(dir) ?? assert.fail();
     assert.equal(stored.config.container.apparmor, "");
     const description = stored.config.description.replace('"securityOptions":[', '$&"apparmor:unconfined"');
     await writeStored(dir, { ...stored, config: { ...stored.config, description } });
+    await migrateNodeFiles(state);
     assert.equal(readRecords(dir)?.stored.config.container.apparmor, "unconfined");
   });
 

@@ -46,25 +46,6 @@ test("changes are saved at once, and a torn append loses only itself", async (t)
   }
 });
 
-test("earlier releases cannot decode a table while it has an encrypted network", async (t) => {
-  const dir = mkdtempSync(`${tmpdir()}/table-`);
-  t.after(() => rmSync(dir, { recursive: true }));
-  const file = new TableFile({ dir, runDir: dir, clock: { ...systemClock, after: () => () => undefined }, logger });
-  const table = new NetworkTableCopy();
-  const save = async (encrypted: boolean) => {
-    const changes = [{ item: { $case: "network", value: { id: "n", encrypted } } } as const];
-    const changed = table.take(NetworkTableMessage.fromPartial({ complete: true, resultsIn: 1, changes }));
-    assert.ok(changed);
-    file.note(table, changed);
-    await file.flush();
-    assert.deepEqual(await file.read(), NetworkTableMessage.decode(table.encode()));
-    return readFileSync(`${dir}/table`);
-  };
-  const [guarded, plain] = [await save(true), await save(false)];
-  assert.throws(() => NetworkTableMessage.decode(guarded), /wire type/);
-  assert.equal(NetworkTableMessage.decode(plain).changes.length, 1);
-});
-
 test("a daemon never restores a network as plain after it was encrypted, even if saving fails", async (t) => {
   const dir = mkdtempSync(`${tmpdir()}/table-`);
   t.after(() => rmSync(dir, { recursive: true }));

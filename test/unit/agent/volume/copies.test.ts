@@ -90,10 +90,8 @@ test("a seal fails while a container runs, lasts through a restart, and only a l
   await assert.rejects(node.hold("c2"), /is being moved to another node/);
   for (const id of ["c1", "c2"]) await node.volumes.forget(id, signal);
   assert.equal(await node.prune(), 0);
-  assert.doesNotMatch(await readFile(join(node.dir, "data/volume.json"), "utf8"), /"name"/, "0.2.0 must reject it");
 
   await node.activate({ epoch: 5 });
-  assert.match(await readFile(join(node.dir, "data/volume.json"), "utf8"), /"name":"data"/);
   await assert.rejects(node.seal(0), /has epoch 5, not 0/);
   await assert.rejects(node.activate({ epoch: 4 }), /already knows epoch 5/);
   await node.seal(5);

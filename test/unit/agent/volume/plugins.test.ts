@@ -1,7 +1,7 @@
 // Tests volumes that plugins store, against a mock that also hangs, restarts and responds with garbage.
 
 import assert from "node:assert/strict";
-import { mkdir, mkdtemp, readFile, readdir, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import type { ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -189,8 +189,6 @@ test("a later daemon unmounts what the previous one mounted, also if the plugin 
   assert.deepEqual([...node.mock.mounts], ["data running"]);
   await node.volumes.release("running", signal);
   assert.deepEqual([node.mock.mounts.size, await readdir(join(node.dir, "volumes/data/mounts"))], [0, []]);
-  const record = JSON.parse(await readFile(join(node.dir, "volumes/data/volume.json"), "utf8")) as object;
-  assert.ok(!("name" in record), "older releases must not mount the empty _data");
 });
 
 test("a hanging Mount delays nothing else, times out, and is unmounted", async (t) => {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { chooseImagePort, releaseDefaultImagePort } from "../../../../deploy/daemon/images/image-port.ts";
 import { parseDaemonOptions } from "../../../../deploy/daemon/settings/options.ts";
-import { claimStateLevel } from "../../../../deploy/daemon/host/state-level.ts";
+import { migrateNodeFiles } from "../../../../deploy/daemon/migrations/run.ts";
 import { isInstalled } from "../../../../proto/base/installed.ts";
 
 function stateDir(t: TestContext): string {
@@ -17,8 +17,8 @@ function stateDir(t: TestContext): string {
 }
 
 async function start(dir: string, hasDockerd: boolean, ...flags: string[]): Promise<number> {
-  const isStateKnown = await claimStateLevel(dir);
-  return chooseImagePort(parseDaemonOptions(["--state-dir", dir, ...flags]), { isStateKnown, hasDockerd });
+  await migrateNodeFiles(dir);
+  return chooseImagePort(parseDaemonOptions(["--state-dir", dir, ...flags]), { hasDockerd });
 }
 
 test("a new node leaves 7946 to dockerd, even one installed later, unless the flag says otherwise", async (t) => {

@@ -36,11 +36,6 @@ test("an address that the user chose stays until the daemon is given another", (
   assert.equal(followed(known("swarm.example.org:2377")), "same");
 });
 
-test("if the file does not record who chose, the address is updated when it can only have been this host's", () => {
-  assert.equal(followed(known("192.168.1.5:2377")), "192.168.1.7:2377");
-  assert.equal(followed(known("203.0.113.9:2377")), "foreign");
-});
-
 test("does not guess when there are several addresses or none", () => {
   for (const networks of [[ETH0, ETH1], []]) {
     const answer = checkAdvertisedAddress(known("172.20.0.5:2377", { askedAddr: "" }), {

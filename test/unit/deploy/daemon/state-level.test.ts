@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { claimStateLevel } from "../../../../deploy/daemon/host/state-level.ts";
-import { VERSION } from "../../../../proto/model/levels.ts";
+import { LEVEL, VERSION } from "../../../../proto/model/levels.ts";
 
 test("rejects a directory modified by a newer version, and accepts one from this or an older version", async () => {
   const dir = await mkdtemp(join(tmpdir(), "level-"));
@@ -14,9 +14,9 @@ test("rejects a directory modified by a newer version, and accepts one from this
   try {
     await claimStateLevel(dir);
     const written = await readFile(path, "utf8");
-    assert.equal(written, `{"needsLevel":1,"writtenBy":"${VERSION}"}\n`);
+    assert.equal(written, `{"needsLevel":${LEVEL},"writtenBy":"${VERSION}"}\n`);
     await claimStateLevel(dir);
-    await writeFile(path, '{"needsLevel":2,"writtenBy":"0.2.4","more":true}');
+    await writeFile(path, `{"needsLevel":${LEVEL - 1},"writtenBy":"0.2.4","more":true}`);
     await claimStateLevel(dir);
     assert.match(await readFile(path, "utf8"), /0\.2\.4/);
     await writeFile(path, "");
