@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { parseDuration } from "../../proto/base/units.ts";
+import { splitCommas } from "../../proto/model/image/build-job.ts";
 import { progressLines } from "../client/operations/stack/report.ts";
 import { finishText } from "../migrate/finish.ts";
 import { migrate } from "../migrate/migrate.ts";
@@ -14,6 +15,7 @@ import { collect, validatedBy } from "./options.ts";
 interface MoveFlags {
   readonly timeout: string;
   readonly monitor?: string;
+  readonly ignore?: readonly string[];
   readonly stopFirst?: readonly string[];
 }
 
@@ -22,11 +24,13 @@ export function addMigrate(parent: Command, context: Context): void {
     .command("plan")
     .description("Show whether and how Docker's stacks can move")
     .action(async () => print(context, planText(await planMigration(context))));
-  addMove(parent.command("stack").description("Move stacks from Docker, with their data"), context, "tsswarm").option(
-    "--stop-first <list>",
-    "Service that must not run in both clusters at once, although it has no data",
-    collect,
-  );
+  addMove(parent.command("stack").description("Move stacks from Docker, with their data"), context, "tsswarm")
+    .option(
+      "--stop-first <list>",
+      "Service that must not run in both clusters at once, although it has no data",
+      collect,
+    )
+    .option("--ignore <list>", "Move without these settings, which cannot be applied", collect);
   addMove(parent.command("back").description("Return stacks to Docker, with their current data"), context, "docker");
   parent
     .command("finish")
@@ -43,12 +47,19 @@ function addMove(command: Command, context: Context, target: Side): Command {
       "Time that new tasks must run before they get the ports (default 5s, or 20s if one uses Docker's socket)",
       validatedBy(parseDuration),
     )
-    .action(async (stacks: readonly string[], { monitor, stopFirst = [], timeout }: MoveFlags) => {
+    .action(async (stacks: readonly string[], { ignore, monitor, stopFirst = [], timeout }: MoveFlags) => {
       const times = {
         timeoutMs: parseDuration(timeout),
         monitorMs: monitor === undefined ? undefined : parseDuration(monitor),
       };
-      const request = { ...times, stacks: [...new Set(stacks)].sort(), target, stopFirst, credentialEnv: context.env };
+      const request = {
+        ...times,
+        stacks: [...new Set(stacks)].sort(),
+        target,
+        stopFirst,
+        ignore: splitCommas(ignore),
+        credentialEnv: context.env,
+      };
       context.outliveOutput?.();
       try {
         await migrate(context, request, (event) => {

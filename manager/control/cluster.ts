@@ -19,6 +19,7 @@ import type { CallContext } from "../../proto/rpc/caller.ts";
 import { storedRouter } from "../../proto/model/service/kept-settings.ts";
 import { storedSettings } from "../../proto/model/swarm-settings.ts";
 import { nextAutolock } from "./unlock-key.ts";
+import { checkLogDriver } from "../../proto/model/task/log-warnings.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { storeEabKey } from "./certificates.ts";
@@ -62,6 +63,7 @@ export async function updateCluster(
     const cluster = theCluster(tx);
     checkVersion({ found: cluster.meta.version, requested: request.version });
     const { spec, rotateWorkerToken, rotateManagerToken } = request;
+    checkLogDriver({ before: cluster.spec.defaultLog, after: spec?.defaultLog });
     const isOn = (spec?.autolock ?? cluster.spec.autolock) === true;
     tx.clusters.update({
       ...cluster,

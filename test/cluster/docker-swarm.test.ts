@@ -74,14 +74,14 @@ test("a job has an iteration as soon as it is created or updated", async () => {
 });
 
 test("pins a loaded image even if the client does not, and resending the spec changes nothing", async () => {
-  const LogDriver = { Name: "fluentd", Options: { "fluentd-async": "true" } };
+  const LogDriver = { Name: "local", Options: { compress: "true" } };
   const spec = { Mode: { Replicated: { Replicas: 0 } }, TaskTemplate: { ContainerSpec: { Image: DEMO }, LogDriver } };
   for (const [Name, agent, digest] of [
     ["library", "dockerode", /^sha256:/],
     ["command", "Docker-Client/28.2.2 (linux)", /^$/],
   ] as const) {
     const { text } = await api.call("POST /services/create", { ...spec, Name }, { "User-Agent": agent });
-    assert.match(text, /log driver fluentd is ignored/);
+    assert.match(text, /log option compress is ignored/);
     const made = await lab.control.getService({ ref: Name }, { signal: bound() });
     assert.match(made.spec?.task?.container?.imageDigest ?? "", digest);
     await update(Name, spec);

@@ -12,7 +12,7 @@ const driver = (name: string) => requests("--log-driver TaskTemplate.LogDriver.N
 const option = (key: string, value: string) =>
   requests("--log-opt TaskTemplate.LogDriver.Options logging.options", pair(key, value));
 
-test("every front end stores any log setting, with the same warning for one without effect", async () => {
+test("every front end stores any log option, with the same warning for one without effect", async () => {
   const cases: [Requests, object, RegExp][] = [
     [combined(option("tag", "x"), option("max-file", "2")), ["", { tag: "x", "max-file": "2" }], /^$/],
     [option("colour", "red"), ["", { colour: "red" }], /log option colour is ignored/],
@@ -21,8 +21,6 @@ test("every front end stores any log setting, with the same warning for one with
       ["none", { "max-size": "1m" }],
       /no effect with log driver none/,
     ],
-    [combined(driver("fluentd"), option("tag", "x")), ["fluentd", { tag: "x" }], /log driver fluentd is ignored/],
-    [driver("redsi"), ["redsi", {}], /log driver redsi is ignored.*supported: .*redis/],
     [combined(driver("syslog"), option("max-size", "10k")), ["syslog", { "max-size": "10k" }], /^$/],
   ];
   for (const [request, stored, warning] of cases)
@@ -32,6 +30,18 @@ test("every front end stores any log setting, with the same warning for one with
       assert.deepEqual([config.driver, config.options], stored, frontEnd);
       assert.match(cluster.warnings, warning, frontEnd);
     }
+});
+
+test("a service that has such a driver can be scaled, updated and rolled back", async () => {
+  const cluster = await ServiceCluster.start();
+  const { name } = await cluster.create("stack", { ...driver("fluentd"), stackFlags: ["--ignore=logging"] });
+  assert.match(cluster.warnings, /log driver fluentd cannot be used/);
+  cluster.finish();
+  await cluster.run(["service", "scale", "-d", `${name}=2`]);
+  await cluster.run(["service", "update", "-d", "--env-add=A=1", "--log-opt=tag=x", name]);
+  await cluster.run(["service", "update", "-d", "--log-driver=local", name]);
+  await cluster.run(["service", "rollback", "-d", name]);
+  assert.deepEqual(logConfigOf(cluster.spec.task.container), { driver: "fluentd", options: { tag: "x" } });
 });
 
 test("service update adds a log option to the stored ones, and a new driver keeps only the limits", async () => {

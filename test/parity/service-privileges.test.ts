@@ -27,6 +27,7 @@ const KEYS = {
   security_opt: ["seccomp=unconfined", "apparmor=unconfined"],
 };
 const NAMES = ["privileged", "devices", "pid", "ipc", "seccomp", "apparmor"];
+const IGNORE = `--ignore=${NAMES.join()},userns`;
 const FLAGS = ["--privileged", "--device=/dev/fuse", "--pid=host", "--ipc=host", "--shm-size=1g"];
 
 const BIND = { type: "bind", source: "/a", target: "/a", read_only: true };
@@ -40,16 +41,17 @@ async function redeploy(cluster: ServiceCluster, requests: Requests) {
   return cluster.spec.task.container;
 }
 
-test("without --allow, privileged keys are ignored unread, each with a note that names the flag", async () => {
+test("without --allow, privileged keys need --ignore, and are then not read", async () => {
   const cluster = await ServiceCluster.start();
   const stack = { ...KEYS, devices: ["not a device"], security_opt: ["seccomp=missing.json", "apparmor:unconfined"] };
-  assert.deepEqual(await cluster.create("stack", { stack }), await created("stack", {}));
+  await assert.rejects(cluster.create("stack", { stack }), new RegExp(`add --ignore ${NAMES.toSorted().join()}\\b`));
+  assert.deepEqual(await cluster.create("stack", { stack, stackFlags: [IGNORE] }), await created("stack", {}));
   for (const name of NAMES)
     assert.match(cluster.warnings, new RegExp(`${name} is ignored: deploy with --allow ${name} `));
 });
 
 test("--allow applies only the keys that it names", async () => {
-  const stackFlags = ["--allow", "pid,devices"];
+  const stackFlags = ["--allow", "pid,devices", IGNORE];
   const spec = await created("stack", { stack: KEYS, stackFlags });
   assert.deepEqual(spec, await created("cli", { cli: ["--pid=host", "--device=/dev/fuse"] }));
   await assert.rejects(created("stack", { stackFlags: ["--allow", "all"] }), /it must be one of privileged, devices/);
@@ -59,7 +61,7 @@ test("a later deploy without --allow fails, and one without the keys removes the
   const cluster = await ServiceCluster.start();
   const spec = await cluster.create("stack", { stack: KEYS, stackFlags: NAMES.map((name) => `--allow=${name}`) });
   await assert.rejects(
-    redeploy(cluster, { stack: KEYS, stackFlags: ["--allow=pid,ipc"] }),
+    redeploy(cluster, { stack: KEYS, stackFlags: ["--allow=pid,ipc", IGNORE] }),
     /service shop_web would lose privileged, devices, seccomp, apparmor: add --allow privileged,devices,seccomp,apparmor/,
   );
   assert.deepEqual(cluster.spec, spec);
@@ -179,10 +181,10 @@ test("every front end accepts disabled SELinux labels and Docker's default AppAr
 test("userns_mode applies at once if private, and only when allowed if host", async () => {
   const mode = async (requests: Requests) => (await created("stack", requests)).task.container.usernsMode;
   assert.equal(await mode({ stack: { userns_mode: "private" } }), "private");
-  assert.equal(await mode({ stack: { userns_mode: "host" } }), "");
+  assert.equal(await mode({ stack: { userns_mode: "host" }, stackFlags: [IGNORE] }), "");
   assert.equal(await mode({ stack: { userns_mode: "host" }, stackFlags: ["--allow=userns"] }), "host");
   const cluster = await ServiceCluster.start();
-  await cluster.create("stack", { stack: { userns_mode: "keep-id" } });
+  await cluster.create("stack", { stack: { userns_mode: "keep-id" }, stackFlags: [IGNORE] });
   assert.match(cluster.warnings, /userns_mode is ignored: it must be "private" or "host"/);
 });
 
@@ -208,10 +210,13 @@ test("a stack's service leaves its user namespace only when allowed, or with a w
   }));
   const [confined, host] = [{ userns_mode: "private" }, { userns_mode: "host" }];
   await cluster.create("stack", { stack: confined });
-  assert.equal((await redeploy(cluster, { stack: host })).usernsMode, "private");
+  assert.equal((await redeploy(cluster, { stack: host, stackFlags: [IGNORE] })).usernsMode, "private");
   assert.match(cluster.warnings, /userns is ignored: deploy with --allow userns/);
   assert.equal((await redeploy(cluster, { stack: host, stackFlags: ["--allow=userns"] })).usernsMode, "host");
-  await assert.rejects(redeploy(cluster, { stack: host }), /would lose userns: add --allow userns/);
+  await assert.rejects(
+    redeploy(cluster, { stack: host, stackFlags: [IGNORE] }),
+    /would lose userns: add --allow userns/,
+  );
   await redeploy(cluster, { stack: confined });
   assert.doesNotMatch(cluster.warnings, /it loses/);
   assert.equal((await redeploy(cluster, {})).usernsMode, "");

@@ -6,6 +6,7 @@ import { parseDuration, NS_PER_MS, durationNs } from "../../../proto/base/units.
 import { ALLOWANCES } from "../../../proto/model/service/privileges.ts";
 import type { Context } from "../context.ts";
 import { BUILD_PRIVILEGES } from "../../client/operations/stack/consent.ts";
+import { collect } from "../options.ts";
 import type { DeployFlags } from "./deploy.ts";
 import { addComposeFile, addFileOptions, sourceOf } from "./files.ts";
 import { LIFETIME_MS } from "../../../proto/model/service/expiry.ts";
@@ -47,7 +48,9 @@ export function addDeployOptions(command: Command): Command {
 export function addConsentAndImageOptions(command: Command): Command {
   const help = 'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")';
   addFileOptions(command, [...ALLOWANCES, ...BUILD_PRIVILEGES]);
-  return command.option("--resolve-image <string>", help, resolveModeOf, "always");
+  return command
+    .option("--ignore <list>", "Deploy without these settings of the file, which cannot be applied", collect)
+    .option("--resolve-image <string>", help, resolveModeOf, "always");
 }
 
 function addStackOptions(command: Command): Command {

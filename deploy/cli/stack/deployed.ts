@@ -70,7 +70,16 @@ function selectedFile({ files }: StoredSource, names: readonly string[] | undefi
   throw invalid(`choose one of the stack's files with -c: ${files.map(({ name }) => name).join(", ")}`);
 }
 
-function commandOf({ allow, build, profiles, prune, resolveImage, up, withRegistryAuth }: StoredSource): string {
+function commandOf({
+  allow,
+  build,
+  ignore,
+  profiles,
+  prune,
+  resolveImage,
+  up,
+  withRegistryAuth,
+}: StoredSource): string {
   const words = [
     up ? "up" : "stack deploy",
     build !== up && (build ? "--build" : "--no-build"),
@@ -79,6 +88,7 @@ function commandOf({ allow, build, profiles, prune, resolveImage, up, withRegist
     resolveImage !== "always" && `--resolve-image ${resolveImage}`,
     profiles.length > 0 && `--profile ${profiles.join()}`,
     allow.length > 0 && `--allow ${allow.join()}`,
+    ignore.length > 0 && `--ignore ${ignore.join()}`,
   ];
   return words.filter(Boolean).join(" ");
 }

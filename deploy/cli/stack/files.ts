@@ -18,6 +18,7 @@ const ALWAYS_ALLOWED: ReadonlySet<string> = new Set(["shm_size", "mount_options"
 export interface FileOptions extends ConsentOptions {
   readonly composeFile?: readonly string[];
   readonly envFile?: readonly string[];
+  readonly ignore?: readonly string[] | undefined;
   readonly profile?: readonly string[];
   readonly skipInterpolation?: boolean;
 }
@@ -67,5 +68,6 @@ export async function sourceOf(
     envFiles: options.envFile,
     profiles: options.profile?.flatMap((each) => each.split(",")),
     allow: options.allow,
+    ignore: splitCommas(options.ignore),
   };
 }

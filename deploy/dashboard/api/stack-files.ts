@@ -22,6 +22,8 @@ export interface DeployAction {
   readonly version?: number | undefined;
   /** Repeats that version's `--allow`. */
   readonly allow?: boolean;
+  /** The value of `--ignore`, in addition to that version's. */
+  readonly ignore?: string;
   /** Rejects the deploy unless this is still the current version. 0 means that there is none. */
   readonly replaces?: number | undefined;
 }

@@ -4,6 +4,7 @@
 import { basename, dirname, resolve } from "node:path";
 import { exhausted, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import { checkStackSize } from "../../../proto/model/service/stack-size.ts";
+import { Losses } from "./losses.ts";
 import { Notes } from "./notes.ts";
 import { errorAt, withLocation } from "./location.ts";
 import { type CombineContext, combineForCompose, combineForStack } from "./project/combine.ts";
@@ -58,7 +59,7 @@ export function loadProject(request: LoadRequest): Project {
     return { model: resolveResources(model, { keepsUnused: false }), reading };
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    throw rewrap(error, [error.message, ...how.reading.skipped.lines()].join("\n"));
+    throw rewrap(error, [error.message, ...how.reading.losses.lines()].join("\n"));
   }
 }
 
@@ -91,10 +92,10 @@ function checkServiceCount(texts: readonly string[]): void {
 function begin(request: LoadRequest, sources: Sources, dialect: Dialect): CombineContext {
   const { cwd, files, interpolates, isUp = false, obstacles } = request;
   const directory = dirname(resolve(cwd, request.paths[0] ?? "-"));
-  const notes = { obstacles, warnings: new Notes(), hints: new Notes(), skipped: new Notes() };
+  const notes = { obstacles, warnings: new Notes(), hints: new Notes(), losses: new Losses() };
   const dotEnv = resolve(directory, ".env");
   const skipped = isUp || request.envFiles.length > 0 ? undefined : { path: dotEnv, name: sources.nameOf(dotEnv) };
-  const variables = { env: request.env, envByFile: new Map(), hintForUnset: skippedVariables(files, skipped) };
+  const variables = { env: request.env, envByFile: new Map(), lossOfUnset: skippedVariables(files, skipped) };
   const spend = budget(valuesMaxOf(files));
   const reading: ReadContext = {
     dialect,

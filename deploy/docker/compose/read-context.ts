@@ -6,6 +6,7 @@ import { VALUES_MAX } from "../../../proto/base/value-limit.ts";
 import type { LocalInput, StoredSource } from "../../../proto/gen/stack-versions.ts";
 import { type Notes, type Obstacles, mapAll } from "./notes.ts";
 import { type SourceLocation, own } from "./location.ts";
+import type { Loss, Losses } from "./losses.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -55,7 +56,7 @@ export interface ReadContext {
   /** The variables of each Compose file, by its name in locations. An included file also has those of its own .env. */
   readonly envByFile: Map<string, Variables>;
   /** Explains an unset variable that Docker Compose would set. */
-  hintForUnset(name: string): string | undefined;
+  lossOfUnset(name: string): Loss | undefined;
   readonly interpolates: boolean;
   /** The base directory for relative paths. */
   readonly directory: string;
@@ -63,8 +64,8 @@ export interface ReadContext {
   readonly warnings: Notes;
   /** Warnings about input that may not be read as intended. */
   readonly hints: Notes;
-  /** The hints from `hintForUnset`, which may explain an error. */
-  readonly skipped: Notes;
+  /** The settings that a deploy needs `--ignore` for. */
+  readonly losses: Losses;
   /** Takes the errors that leave the rest of the project usable, and the caller checks it. Otherwise they are thrown. */
   readonly obstacles?: Obstacles | undefined;
   /** Counts produced values, and throws if aliases, ranges or includes expand to too many. */
@@ -88,12 +89,12 @@ export function attempt<T>({ obstacles }: ReadContext, work: () => T): T | undef
 /** Looks up a variable that the file uses at `at`. */
 export function variableAt(at: SourceLocation | undefined, name: string, reading: ReadContext): string | undefined {
   const value = usedVariable(at, name, reading);
-  const hint = value === undefined ? reading.hintForUnset(name) : undefined;
-  if (hint !== undefined) for (const notes of [reading.hints, reading.skipped]) notes.add(at, hint);
+  const loss = value === undefined ? reading.lossOfUnset(name) : undefined;
+  if (loss !== undefined) reading.losses.add(at, loss);
   return value;
 }
 
-/** Like `variableAt`, without a hint if it is unset. */
+/** Like `variableAt`, but it is no loss if the variable is unset. */
 export function usedVariable(
   at: SourceLocation | undefined,
   name: string,

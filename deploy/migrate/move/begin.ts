@@ -20,11 +20,13 @@ export interface MigrateRequest extends MoveOptions {
   readonly target: Side;
   /** Services that must not run in both clusters at once, although they have no data. */
   readonly stopFirst: readonly string[];
+  /** The settings to move without. */
+  readonly ignore?: readonly string[];
   readonly credentialEnv: CredentialEnv | undefined;
 }
 
 export async function begin(move: Move & MigrateRequest): Promise<Migration> {
-  const { client, hosts, stacks, stopFirst } = move;
+  const { client, hosts, ignore = [], stacks, stopFirst } = move;
   const clusters = { hosts, swarm: await readSwarm(client, hosts), cluster: await readCluster(client) };
   const groups = unmovedGroups(clusters, await readRecords(client));
   const unknown = stacks.find((stack) => !groups.some((each) => each.stacks.includes(stack)));
@@ -35,7 +37,11 @@ export async function begin(move: Move & MigrateRequest): Promise<Migration> {
   const stranger = stopFirst.find((name) => !group.services.some(({ Spec }) => Spec.Name === name));
   if (stranger !== undefined) throw invalid(`invalid --stop-first "${stranger}": these stacks have no such service`);
   const plan = await planGroup(client, clusters, group);
-  const { obstacles } = plan.findings;
+  const { losses, obstacles } = plan.findings;
+  if ([...losses].some((setting) => !ignore.includes(setting)))
+    obstacles.add(
+      `tsswarm cannot apply some settings, which "tsswarm migrate plan" lists: to move without them, add --ignore ${[...losses].join()}`,
+    );
   if (obstacles.size > 0)
     throw preconditionError(`cannot move ${stacks.join(", ")}\n${section("Obstacles", obstacles).trimEnd()}`);
   const missing = (kind: FileKindName): readonly string[] =>

@@ -6,6 +6,8 @@ export class Findings {
   /** Why it cannot move, each with the fix. */
   readonly obstacles: Set<string> = new Set();
   readonly differences: Set<string> = new Set();
+  /** The settings that it can move only without, by their names for `--ignore`. */
+  readonly losses: Set<string> = new Set();
 
   /** Returns what `plan` returns. If it is rejected, that becomes an obstacle about `subject`. */
   async attempt<T>(subject: string, plan: () => readonly T[] | Promise<readonly T[]>): Promise<readonly T[]> {

@@ -7,6 +7,8 @@ import { isIngressPort, protocolName } from "../../../proto/model/network/port.t
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob, replicasOf, withReplicas } from "../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { logDriverProblem } from "../../../proto/model/task/log-warnings.ts";
+import { logConfigOf } from "../../../proto/model/task/log-driver.ts";
 import { Fields } from "../../docker/json/fields.ts";
 import { serviceWarnings } from "../../docker/json/swarm/read-container.ts";
 import { readServiceSpec } from "../../docker/json/swarm/read-service.ts";
@@ -29,6 +31,10 @@ export function planService({ cluster, swarm }: Clusters, service: DockerService
   const json = Fields.of(service.Spec);
   const converted = withOurNames(readServiceSpec(json), { service, swarm });
   serviceWarnings(json).forEach(note);
+  if (logDriverProblem(logConfigOf(converted.task.container)) !== undefined) {
+    findings.losses.add("logging");
+    note("to move it without its log driver, add --ignore logging");
+  }
   if (!(STACK_LABEL in Labels)) note("it becomes a stack of the same name");
   const tasks = swarm.tasks.filter(({ ServiceID }) => ServiceID === service.ID);
   const isIdle = !tasks.some((task) => isLive(task) || isWanted(task));

@@ -1,4 +1,4 @@
-// Checks the log settings that users specify, for every front end. Settings without effect are stored, with a warning.
+// Checks the log settings that users specify, for every front end. Options without effect are stored, with a warning.
 
 import { invalid, isSwarmError } from "../../base/errors.ts";
 import type { LogConfig } from "../../gen/specs.ts";
@@ -14,8 +14,6 @@ import {
 } from "./log-driver.ts";
 import { SYSLOG_OPTIONS, syslogSettings } from "./log-syslog.ts";
 
-/** Docker's other built-in drivers. */
-const DOCKER_ONLY_DRIVERS = ["awslogs", "etwlogs", "fluentd", "gcplogs", "gelf", "splunk"];
 const CACHE_OPTIONS = LIMIT_OPTIONS.map((key) => `cache-${key}`);
 /** Options that Docker accepts for any of these drivers. */
 const DOCKER_ONLY_OPTIONS = ["compress", "mode", "max-buffer-size", "cache-disabled", "cache-compress"];
@@ -28,7 +26,7 @@ export interface LogWarning {
 
 export function logWarnings({ driver, options }: LogConfig): readonly LogWarning[] {
   if (driver !== "" && !LOG_DRIVERS.includes(driver)) {
-    const warning = `log driver ${driver} is ignored: the output stays on the node, as with json-file (supported: ${LOG_DRIVERS.join(", ")})`;
+    const warning = `log driver ${driver} cannot be used, so the output would stay on the node: choose one of ${LOG_DRIVERS.join(", ")}`;
     return [{ warning }];
   }
   const warnings = Object.entries(options).flatMap(([option, value]): readonly LogWarning[] => {
@@ -40,7 +38,18 @@ export function logWarnings({ driver, options }: LogConfig): readonly LogWarning
     return reason === undefined ? [] : [{ option, warning: `log option ${option} is ignored: ${reason}` }];
   });
   const problem = driver === "syslog" ? problemOf(() => syslogSettings(options)) : undefined;
-  return problem === undefined ? warnings : [{ warning: `log driver syslog is ignored: ${problem}` }, ...warnings];
+  return problem === undefined ? warnings : [{ warning: `log driver syslog cannot be used: ${problem}` }, ...warnings];
+}
+
+/** Why the driver would send nothing. Undefined if it works. */
+export function logDriverProblem(config: LogConfig): string | undefined {
+  return logWarnings(config).find(({ option }) => option === undefined)?.warning;
+}
+
+/** Throws InvalidArgument for a driver that would send nothing, unless it is stored already, which must not block updates. */
+export function checkLogDriver({ after, before }: Readonly<Record<"after" | "before", LogConfig | undefined>>): void {
+  const problem = after && logDriverProblem(after);
+  if (problem !== undefined && problem !== (before && logDriverProblem(before))) throw invalid(problem);
 }
 
 /** The fields to store for a service. Docker accepts any driver and option there. */
@@ -54,9 +63,9 @@ export function serviceLogConfig({ logDriver: driver, logOptions: options }: Log
 /** The same for a standalone container. Like Docker, it throws InvalidArgument for an unknown driver or option. */
 export function containerLogConfig(fields: LogFields): ReturnType<typeof serviceLogConfig> {
   const { logDriver: driver, logOptions: options } = fields;
-  if (driver === "" || LOG_DRIVERS.includes(driver)) checkOptions({ driver, options });
-  else if (!DOCKER_ONLY_DRIVERS.includes(driver) && !/[/:]/.test(driver))
+  if (driver !== "" && !LOG_DRIVERS.includes(driver))
     throw invalid(`unknown log driver "${driver}": valid drivers are ${LOG_DRIVERS.join(", ")}`);
+  checkOptions({ driver, options });
   const { config, ignored } = serviceLogConfig(fields);
   logLimits(config);
   // `logs --details` shows a container's attributes even if its files do not hold them.

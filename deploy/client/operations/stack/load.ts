@@ -39,6 +39,8 @@ export interface StackSource extends ConsentOptions {
   /** The paths of files with further variables. */
   readonly envFiles?: readonly string[] | undefined;
   readonly profiles?: readonly string[] | undefined;
+  /** The settings to deploy without. Any other that cannot be applied, and is not harmless, is an error. */
+  readonly ignore?: readonly string[] | undefined;
   /** Gives the files the meaning that they have for `tsswarm up`. `findProject` sets it. */
   readonly up?: boolean | undefined;
   /** @internal Has the files that were already read. */
@@ -51,13 +53,21 @@ export function loadStack(
   onProgress: OnProgress,
   project: ReturnType<typeof readProject> = readProject(source, onProgress),
 ): ConvertedStack {
-  const { name, build = false } = source;
-  const { hints, warnings } = project.reading;
+  const { name, build = false, ignore = [] } = source;
+  const { hints, losses, warnings } = project.reading;
   // Report these first, because an unset variable is often the cause of a later error.
   reportWarnings(onProgress, [...warnings.lines(), ...hints.lines()]);
+  const skippedVariables = losses.lines();
   checkNoVariableLost(project.reading);
-  const stack = stackOf(project, name, { build, allow: ALLOWANCES.filter((each) => source.allow?.includes(each)) });
-  reportWarnings(onProgress, [...stack.notes, ...hostPathNotes(project, existsSync)]);
+  let stack: ConvertedStack;
+  try {
+    stack = stackOf(project, name, { build, allow: ALLOWANCES.filter((each) => source.allow?.includes(each)) });
+  } catch (error) {
+    reportWarnings(onProgress, skippedVariables);
+    throw error;
+  }
+  attempt(project.reading, () => losses.check(ignore));
+  reportWarnings(onProgress, [...losses.lines(ignore), ...stack.notes, ...hostPathNotes(project, existsSync)]);
   for (const path of stack.builds.flatMap(({ job }) => pathsOf(job)))
     attempt(project.reading, () => project.paths.check(path));
   return stack;

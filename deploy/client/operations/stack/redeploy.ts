@@ -12,9 +12,10 @@ export function textsOf({ files }: StoredSource): readonly StackText[] {
 /** Part of a request for `deployStack`. It lacks `allow` and `prune`, which need the consent of whoever deploys. */
 export function redeployOf(
   source: StoredSource,
-): Pick<StackOptions, "basedOn" | "profiles" | "resolveImage" | "texts" | "up"> {
+): Pick<StackOptions, "basedOn" | "ignore" | "profiles" | "resolveImage" | "texts" | "up"> {
   const resolveImage = (["changed", "never"] as const).find((each) => each === source.resolveImage);
-  return { basedOn: source, texts: textsOf(source), profiles: source.profiles, up: source.up, resolveImage };
+  const { ignore, profiles, up } = source;
+  return { basedOn: source, texts: textsOf(source), ignore, profiles, up, resolveImage };
 }
 
 /** What becomes of each local input. One that is not kept fails the deploy until it is removed from the text. */

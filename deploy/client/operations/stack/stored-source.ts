@@ -32,6 +32,7 @@ export function storedSourceOf({ model, reading }: Project, request: Request): U
     ),
     profiles: used.profiles.filter((name) => name !== ""),
     allow: ALLOWANCES.filter((each) => request.allow?.includes(each)),
+    ignore: reading.losses.settings(),
     up: reading.isUp,
     build: request.build !== undefined || request.basedOn?.build === true,
     prune: request.prune === true,

@@ -2,25 +2,33 @@
 // would change the services of stacks that are already deployed.
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
+import type { Loss } from "../losses.ts";
 import type { Files } from "../read-context.ts";
 
 const DEFINITION = /^[ \t]*(?:export[ \t]+)?([\w.-]+)[ \t]*[=:]/gm;
 
 /**
- * Returns a function that gives the hint for an unset variable, if there is one. `dotEnv` is the file that Compose would
+ * Returns a function that gives the loss for an unset variable, if there is one. `dotEnv` is the file that Compose would
  * read. It is opened only if a variable is unset.
  */
 export function skippedVariables(
   files: Files,
   dotEnv: { readonly path: string; readonly name: string } | undefined,
-): (variable: string) => string | undefined {
+): (variable: string) => Loss | undefined {
   let defined: ReadonlySet<string | undefined> | undefined;
   return (variable) => {
     defined ??= new Set(dotEnv === undefined ? [] : namesIn(files, dotEnv.path));
     if (dotEnv !== undefined && defined.has(variable))
-      return `a variable is set only in ${dotEnv.name}, which is not read: to use it, add --env-file ${dotEnv.name}, or deploy with "tsswarm up"`;
+      return {
+        setting: ".env",
+        message: `a variable is set only in ${dotEnv.name}, which is not read: to use it, add --env-file ${dotEnv.name}, or deploy with "tsswarm up"`,
+      };
     if (variable === "COMPOSE_PROJECT_NAME")
-      return "COMPOSE_PROJECT_NAME is not set under the rules of docker stack: export it, or write the stack's name";
+      return {
+        setting: variable,
+        message:
+          "COMPOSE_PROJECT_NAME is not set under the rules of docker stack: export it, or write the stack's name",
+      };
     return undefined;
   };
 }

@@ -69,19 +69,22 @@ export function imageOf(key: string, service: Service): string {
 }
 
 /** An empty entrypoint clears the image's, so the command runs directly. `docker stack` does this only for [""]. */
-function commandOf(service: Service, { reading, notes }: StackScope): Pick<ContainerSpec, "command" | "args"> {
+function commandOf(service: Service, { reading }: StackScope): Pick<ContainerSpec, "command" | "args"> {
   const { entrypoint } = service;
   const args = service.command ?? [];
   const isEmptied = entrypoint?.join("") === "" && (entrypoint.length > 0 || reading.dialect === "compose");
   // dockerd, too, runs the image's command for an empty one, although the Compose specification says otherwise.
   if (service.command?.length === 0 && (entrypoint ?? []).length === 0 && !isEmptied)
-    notes.add(
-      locationOf(service, "command"),
-      "an empty command is ignored: set entrypoint to drop the image's command",
-    );
+    reading.losses.add(locationOf(service, "command"), {
+      setting: "command",
+      message: "an empty command is ignored: set entrypoint to drop the image's command",
+    });
   if (!isEmptied) return { command: entrypoint ?? [], args };
   if (args.length === 0)
-    notes.add(locationOf(service, "entrypoint"), "an empty entrypoint is ignored without a command");
+    reading.losses.add(locationOf(service, "entrypoint"), {
+      setting: "entrypoint",
+      message: "an empty entrypoint is ignored without a command",
+    });
   return { command: args, args: [] };
 }
 
@@ -104,10 +107,12 @@ function healthOf(service: Service): HealthConfig | undefined {
   return service.healthcheck.disable === true ? { ...HEALTH.empty, test: ["NONE"] } : messageOf(HEALTH, service, {});
 }
 
-function loggingOf({ logging = {} }: Service, { notes }: StackScope): LogFields {
+function loggingOf({ logging = {} }: Service, { notes, reading }: StackScope): LogFields {
   const { driver = "", options = {} } = logging;
   const { config, ignored } = serviceLogConfig({ logDriver: driver, logOptions: options });
   for (const { option, warning } of ignored)
-    notes.add(option === undefined ? locationOf(logging, "driver") : locationOf(options, option), warning);
+    if (option === undefined)
+      reading.losses.add(locationOf(logging, "driver"), { setting: "logging", message: warning });
+    else notes.add(locationOf(options, option), warning);
   return config;
 }

@@ -28,7 +28,7 @@ export function endpointOf(service: Service, scope: StackScope): EndpointSpec {
   });
 }
 
-function portOf(port: Port, { notes, obstacles, reading }: StackScope): PortConfig {
+function portOf(port: Port, { obstacles, reading }: StackScope): PortConfig {
   const { published = 0, target = 0 } = port;
   if (hasHostIp(port) && !reading.isUp)
     obstacles.add(
@@ -36,7 +36,10 @@ function portOf(port: Port, { notes, obstacles, reading }: StackScope): PortConf
       `port ${target} cannot be published only on ${port.host_ip ?? ""}: deploy with "tsswarm up" to open it there on the task's node, remove the address to publish it on all node addresses, or remove the port to keep it private`,
     );
   if (typeof published === "string")
-    notes.add(locationOf(port), `only the first port of the range ${published} is published`);
+    reading.losses.add(locationOf(port), {
+      setting: "port_range",
+      message: `only the first port of the range ${published} is published`,
+    });
   return createMessage(PortConfig, {
     name: port.name,
     hostIp: hasHostIp(port) ? port.host_ip : undefined,

@@ -7,7 +7,16 @@ import { ipamOptionsOf, missingProtection } from "../../../../proto/model/networ
 import { type Named, mapNamed, own, locationOf, errorAt, sortedBy } from "../location.ts";
 import { networksOf } from "../schema/model.ts";
 import type { Attachment, Network, Service } from "../types.ts";
-import { type StackScope, fullName, warnIgnored, isSet, createMessage, orDefault, stackLabels } from "./scope.ts";
+import {
+  type StackScope,
+  fullName,
+  loseIgnored,
+  warnIgnored,
+  isSet,
+  createMessage,
+  orDefault,
+  stackLabels,
+} from "./scope.ts";
 
 const NO_SETTING = "service network attachments do not support this setting";
 /** A host in a URL, after an option or before a port. A bare word would also match the user in `pg_isready -U postgres`. */
@@ -40,9 +49,12 @@ function networkSpec(name: string, network: Network, scope: StackScope): Network
     return value;
   });
   if (ipam.driver !== "default") warnIgnored(scope, ipam, { driver: "the managers allocate addresses" });
-  for (const each of ipam.config ?? []) warnIgnored(scope, each, { aux_addresses: "use ip_range to exclude them" });
+  for (const each of ipam.config ?? []) loseIgnored(scope, each, { aux_addresses: "use ip_range to exclude them" });
   if (network.enable_ipv4 === false)
-    scope.notes.add(locationOf(network, "enable_ipv4"), "enable_ipv4 is ignored: IPv4 cannot be disabled");
+    scope.reading.losses.add(locationOf(network, "enable_ipv4"), {
+      setting: "enable_ipv4",
+      message: "enable_ipv4 is ignored: IPv4 cannot be disabled",
+    });
   return createMessage(NetworkSpec, {
     name,
     labels: stackLabels(scope, network.labels),
@@ -73,8 +85,9 @@ export function attachmentsOf(member: Member, scope: StackScope): readonly Netwo
   const attachments = networksOf(service).map((key) => {
     const target = fullName(scope, key, own(scope.model.networks, key));
     const attachment = own(service.networks, key) ?? {};
-    const unknown = ["interface_name", "link_local_ips", "mac_address", "priority", "gw_priority"];
-    warnIgnored(scope, attachment, Object.fromEntries(unknown.map((each) => [each, NO_SETTING])));
+    const unknown = ["interface_name", "link_local_ips", "mac_address", "gw_priority"];
+    loseIgnored(scope, attachment, Object.fromEntries(unknown.map((each) => [each, NO_SETTING])));
+    warnIgnored(scope, attachment, { priority: NO_SETTING });
     const aliases = [...(attachment.aliases ?? []), ...(PREDEFINED_NETWORKS.includes(target) ? [] : keys)];
     return createMessage(NetworkAttachmentConfig, {
       target,
@@ -112,7 +125,7 @@ function networkOfMode(service: Service, scope: StackScope): string | undefined 
       locationOf(service, "network_mode"),
       `network_mode ${mode} is not supported: use "tsswarm up", or remove it to give the service its own addresses and external access`,
     );
-  warnIgnored(scope, service, {
+  (["bridge", "default"].includes(mode) ? warnIgnored : loseIgnored)(scope, service, {
     network_mode: "use networks, with the external network host for the node's own network",
   });
   return undefined;
@@ -120,9 +133,9 @@ function networkOfMode(service: Service, scope: StackScope): string | undefined 
 
 function addressesOf(attachment: Attachment, { isReplicated }: Member, scope: StackScope): readonly string[] {
   const reason = "connect to the service by name";
-  warnIgnored(scope, attachment, { ipv6_address: reason });
+  loseIgnored(scope, attachment, { ipv6_address: reason });
   const { ipv4_address: address = "" } = attachment;
   if (address !== "" && isReplicated && scope.reading.dialect === "compose") return [address];
-  warnIgnored(scope, attachment, { ipv4_address: reason });
+  loseIgnored(scope, attachment, { ipv4_address: reason });
   return [];
 }

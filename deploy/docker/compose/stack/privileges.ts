@@ -1,5 +1,5 @@
 // The service keys that weaken a container's isolation. `docker stack deploy` ignores them, so many files have them
-// without effect. Each applies only if the deploy allows it.
+// without effect. Each applies only if the deploy allows it, and otherwise needs `--ignore`.
 
 import { isObject } from "../../../../proto/base/json.ts";
 import { type ContainerSpec, NamespaceMode } from "../../../../proto/gen/specs.ts";
@@ -39,21 +39,22 @@ export function withheldPrivileges(service: Service, allowed: readonly Privilege
 }
 
 /** The values of keys that are not allowed are neither read nor checked. Throws InvalidArgument. */
-export function privilegesOf(service: Service, { allowed, notes, obstacles, reading }: StackScope): Privileges {
+export function privilegesOf(service: Service, { allowed, obstacles, reading }: StackScope): Privileges {
   const at = (name: Privilege) => locationOf(service, KEYS[name] ?? name);
   const { apparmor, noNewPrivileges, seccomp } = parseSecurityOptions(service.security_opt);
+  const lose = (setting: Privilege, message: string): void => reading.losses.add(at(setting), { setting, message });
   for (const name of withheldPrivileges(service, allowed))
     // A named profile may be stricter than the default, so it is never ignored.
     if (name === "apparmor" && apparmor !== UNCONFINED)
       obstacles.add(at(name), `AppArmor profile ${apparmor} replaces the default: add --allow apparmor to accept that`);
     else if (reading.isUp)
       obstacles.add(at(name), `${name} weakens the container's isolation: add --allow ${name} to accept that`);
-    else notes.add(at(name), `${name} is ignored: deploy with --allow ${name} to apply it`);
+    else lose(name, `${name} is ignored: deploy with --allow ${name} to apply it`);
   for (const name of ["pid", "ipc"] as const)
     if (!["", "host", "private", ...(name === "ipc" ? ["none", "shareable"] : [])].includes(service[name] ?? ""))
-      notes.add(at(name), `${name} is ignored: a task can share only the host's namespace`);
+      lose(name, `${name} is ignored: a task can share only the host's namespace`);
   const { userns_mode: userns = "" } = service;
-  if (!USERNS_MODES.includes(userns)) notes.add(at("userns"), 'userns_mode is ignored: it must be "private" or "host"');
+  if (!USERNS_MODES.includes(userns)) lose("userns", 'userns_mode is ignored: it must be "private" or "host"');
   const read = <T>(name: Privilege, value: () => T): T | undefined =>
     allowed.includes(name) ? obstacles.attempt(() => withErrorContext(at(name), name, value)) : undefined;
   const readFile = (path: string): string => {

@@ -82,6 +82,13 @@ export function warnIgnored({ notes }: StackScope, mapping: Named<unknown> | und
       notes.add(locationOf(mapping, key), `${key} is ignored: ${reason}`);
 }
 
+/** Like `warnIgnored`, for keys that change what a service does. The deploy needs `--ignore` for them. */
+export function loseIgnored({ reading }: StackScope, mapping: Named<unknown> | undefined, reasons: Labels): void {
+  for (const [setting, reason] of Object.entries(reasons))
+    if (mapping !== undefined && isSet(mapping[setting]))
+      reading.losses.add(locationOf(mapping, setting), { setting, message: `${setting} is ignored: ${reason}` });
+}
+
 type Loose<T> = T extends object ? { readonly [K in keyof T]?: Loose<T[K]> | undefined } : T;
 
 /** Calls `create` of a generated type, which accepts undefined for unset fields although its signature does not. */

@@ -29,7 +29,7 @@ import { modeOf, placementOf, resourcesOf, restartOf, updatesOf } from "./polici
 import { withheldPrivileges } from "./privileges.ts";
 import { routeListOf } from "./routes.ts";
 import { type StackScope, fullName, warnIgnored, createMessage, orDefault, stackLabels } from "./scope.ts";
-import { warnUnsupported } from "./unsupported.ts";
+import { checkPullPolicies, warnUnsupported } from "./unsupported.ts";
 import { withExtension } from "./x-tsswarm.ts";
 import { autoscaleOf } from "./scaling.ts";
 import { withSidecars } from "../up/sidecars.ts";
@@ -75,6 +75,7 @@ export function stackOf(
     dependsOn: waits?.get(key),
     preDeploy: service["x-pre-deploy"],
   }));
+  checkPullPolicies(scope, { builds: build || keptImages.length > 0 });
   if (reading.isUp) noteOneHost(scope);
   const used = new Set(services.flatMap(({ spec }) => spec.task?.networks ?? []).map(({ target }) => target));
   const networks = networkSpecs(used, scope);

@@ -1,10 +1,10 @@
-// The service keys that tsswarm does not support. Most cause a warning. Those that would confine the container or
-// preserve its data are rejected.
+// The service keys that tsswarm does not support. Harmless ones cause a warning, and those that change what a service
+// does need `--ignore`. Those that would sandbox the container or preserve its data are always rejected.
 
 import { parseSecurityOption } from "../../../../proto/model/task/security-options.ts";
 import { locationOf } from "../location.ts";
 import type { Service } from "../types.ts";
-import { type StackScope, warnIgnored, isSet } from "./scope.ts";
+import { type StackScope, loseIgnored, warnIgnored, isSet } from "./scope.ts";
 
 const NOT_FOR_SERVICES = "services do not support this setting";
 const CPU = "use deploy.resources.limits.cpus";
@@ -14,47 +14,50 @@ const LINKS = "services on the same network resolve each other by name and alias
 const HOOK = "hooks are not supported; use a job with x-pre-deploy to run a command before the services start";
 const PULL = "images are pulled when they are missing or their digest has changed (--resolve-image)";
 
-const IGNORED: Readonly<Record<string, string>> = {
-  annotations: "use labels",
+/** Without these, a service lacks a limit, a device, a name or a step that it relies on. */
+const LOST: Readonly<Record<string, string>> = {
   blkio_config: NOT_FOR_SERVICES,
-  build: "use --build to build the image",
-  cgroup: NAMESPACE,
   cgroup_parent: NOT_FOR_SERVICES,
-  cgroupns_mode: NAMESPACE,
-  cpu_count: CPU,
-  cpu_percent: CPU,
-  cpu_period: CPU,
   cpu_quota: CPU,
-  cpu_rt_period: CPU,
   cpu_rt_runtime: CPU,
-  cpu_shares: CPU,
   cpuset: CPU,
-  credential_spec: "it is only for Windows",
-  develop: "files are not watched",
   device_cgroup_rules: "list the devices in devices",
   domainname: "set the sysctl kernel.domainname",
-  expose: "services on the same network can reach each other on every port",
   gpus: GPUS,
-  isolation: "it is only for Windows",
   mac_address: NOT_FOR_SERVICES,
   models: NOT_FOR_SERVICES,
-  oom_kill_disable: "use oom_score_adj",
   post_start: HOOK,
   pre_start: HOOK,
   pre_stop: HOOK,
   provider: NOT_FOR_SERVICES,
-  pull_policy: PULL,
-  pull_refresh_after: PULL,
-  stdin_open: "tasks have no standard input",
   storage_opt: 'tasks get the size limit of their node; set "storage-opts" in its daemon.json',
   use_api_socket: "bind mount /var/run/docker.sock instead",
   uts: NAMESPACE,
 };
 
+/** These are hints, are for Windows, or describe what happens anyway. */
+const IGNORED: Readonly<Record<string, string>> = {
+  annotations: "use labels",
+  build: "use --build to build the image",
+  cgroup: NAMESPACE,
+  cgroupns_mode: NAMESPACE,
+  cpu_count: CPU,
+  cpu_percent: CPU,
+  cpu_period: CPU,
+  cpu_rt_period: CPU,
+  cpu_shares: CPU,
+  credential_spec: "it is only for Windows",
+  develop: "files are not watched",
+  expose: "services on the same network can reach each other on every port",
+  isolation: "it is only for Windows",
+  oom_kill_disable: "use oom_score_adj",
+  pull_policy: PULL,
+  pull_refresh_after: PULL,
+  stdin_open: "tasks have no standard input",
+};
+
 const IGNORED_UNLESS_UP: Readonly<Record<string, string>> = {
   container_name: 'containers are named after their tasks; use a network alias for another host name, or "tsswarm up"',
-  external_links: LINKS,
-  links: LINKS,
 };
 
 /** `up` handles these, or they have no effect on `docker compose up` either. */
@@ -84,14 +87,42 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
       scope.obstacles.add(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
     else scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
   }
-  if (!scope.reading.isUp) warnIgnored(scope, service, IGNORED_UNLESS_UP);
+  if (!scope.reading.isUp) {
+    warnIgnored(scope, service, IGNORED_UNLESS_UP);
+    for (const key of ["links", "external_links"] as const)
+      if (hasAlias(service[key]))
+        loseIgnored(scope, service, { [key]: 'give the target a network alias, or use "tsswarm up"' });
+      else warnIgnored(scope, service, { [key]: LINKS });
+  }
   if (scope.reading.isUp && service.provider !== undefined)
     scope.obstacles.add(locationOf(service, "provider"), "provider is not supported: replace it with an image");
   // A terminal stays open, which is all that an idle shell needs.
   const silent = { ...SILENT_UNDER_UP, ...(service.tty === true && { stdin_open: false }) };
-  warnIgnored(scope, scope.reading.isUp ? { ...service, ...silent } : service, {
-    ...IGNORED,
-    ...(PLAIN_RUNTIME.test(runtime) && { runtime: "tsswarm uses its own runtime" }),
-  });
-  warnIgnored(scope, service.deploy?.resources?.reservations, { devices: GPUS });
+  const rest = scope.reading.isUp ? { ...service, ...silent } : service;
+  warnIgnored(scope, service.pull_policy === "never" ? { ...rest, pull_policy: false } : rest, IGNORED);
+  loseIgnored(scope, rest, LOST);
+  if (runtime === "nvidia") loseIgnored(scope, service, { runtime: GPUS });
+  else if (PLAIN_RUNTIME.test(runtime)) warnIgnored(scope, service, { runtime: "tsswarm uses its own runtime" });
+  const reserved = service.deploy?.resources?.reservations;
+  // The name "devices" stands for the service's key of that name.
+  if (reserved !== undefined && isSet(Reflect.get(reserved, "devices")))
+    scope.reading.losses.add(locationOf(reserved, "devices"), {
+      setting: "gpus",
+      message: `devices is ignored: ${GPUS}`,
+    });
+}
+
+/** Nodes pull an image that they lack, so `pull_policy: never` holds only for those that the deploy provides. */
+export function checkPullPolicies(scope: StackScope, { builds }: { readonly builds: boolean }): void {
+  const services = Object.values(scope.model.services ?? {});
+  const built = services.filter(({ build, skipsBuild }) => builds && build !== undefined && skipsBuild !== true);
+  const isBuilt = (service: Service): boolean =>
+    built.includes(service) || built.some(({ image }) => image === service.image);
+  for (const service of services.filter((each) => each.pull_policy === "never" && !isBuilt(each)))
+    loseIgnored(scope, service, { pull_policy: "a node that lacks the image pulls it, unless the deploy builds it" });
+}
+
+/** A link "db:database" gives its target a second name. */
+function hasAlias(links: readonly string[] = []): boolean {
+  return links.some((link) => new Set(link.split(":")).size > 1);
 }

@@ -66,6 +66,13 @@ function plan(found: ReturnType<typeof service>, tasks = [task(found.ID, "b")], 
   return { ...planService({ swarm: swarmOf(tasks), cluster: { volumePolicy } }, found, findings), findings };
 }
 
+test("a log driver that tsswarm lacks is a loss", () => {
+  const found = service("a_web");
+  assert.deepEqual([...plan(found).findings.losses], []);
+  Object.assign(found.Spec.TaskTemplate, { LogDriver: { Name: "gelf" } });
+  assert.deepEqual([...plan(found).findings.losses], ["logging"]);
+});
+
 test("stacks are grouped through networks and volumes, but not through the host's network", () => {
   const services = [
     service("a_web", { networks: ["proxy"] }),

@@ -44,12 +44,16 @@ test("any config reads back, and the released fields hold only what older releas
 
 test("a setting without effect gets a warning", () => {
   const cases: readonly (readonly [string, Options, RegExp])[] = [
-    ["gelf", { tag: "a" }, /^log driver gelf is ignored[^\n]*$/],
+    ["gelf", { tag: "a" }, /^log driver gelf cannot be used[^\n]*$/],
     ["", { tag: '{{.Name}} {{index .ContainerLabels "a"}}', env: "A", mode: "non-blocking" }, /^$/],
     ["local", { tag: "a" }, /^log option tag is ignored: it has no effect with log driver local$/],
     ["journald", { tag: "{{.Task.Slot}}" }, /^log option tag is ignored: unknown field \.Task/],
     ["journald", { "env-regex": "(" }, /^log option env-regex is ignored: /],
-    ["syslog", { "syslog-address": "logs:514" }, /^log driver syslog is ignored: invalid syslog address "logs:514"/],
+    [
+      "syslog",
+      { "syslog-address": "logs:514" },
+      /^log driver syslog cannot be used: invalid syslog address "logs:514"/,
+    ],
   ];
   for (const [driver, options, expected] of cases) {
     const warnings = logWarnings({ driver, options }).map(({ warning }) => warning);
@@ -60,6 +64,7 @@ test("a setting without effect gets a warning", () => {
 test("a container with an unknown or invalid setting is rejected", () => {
   const rejected: readonly (readonly [string, Options, RegExp])[] = [
     ["sislog", {}, /^unknown log driver "sislog": valid drivers are journald, json-file, local, none, redis, syslog$/],
+    ["gelf", {}, /^unknown log driver "gelf"/],
     ["", { colour: "a" }, /^unknown log opt "colour" for json-file log driver: valid options are max-size, max-file/],
     ["json-file", { "max-size": "2t" }, /^invalid log opt max-size "2t": it must be from 64k to 1t/],
     ["json-file", { "max-file": "0" }, /^invalid log opt max-file "0": it must be an integer from 1 to 1000$/],

@@ -32,6 +32,7 @@ export function parseDeploy(fields: Fields): DeployAction {
     variables: text(fields["variables"], "list of variables", VALUE_BYTES_MAX),
     prune: fields["prune"] === true,
     allow: fields["allow"] === true,
+    ignore: text(fields["ignore"] ?? "", "list of settings"),
     version: versionNumber(fields["version"]),
     replaces: versionNumber(fields["replaces"]),
   };
@@ -55,9 +56,19 @@ export function privilegesOf({ allow }: StoredSource): readonly Privilege[] {
   return ALLOWANCES.filter((each) => allow.includes(each));
 }
 
-export function requestOf({ allow, base, files, prune, replaces, stack, variables }: Deploy): StackDeployRequest {
+export function requestOf({
+  allow,
+  base,
+  files,
+  ignore = "",
+  prune,
+  replaces,
+  stack,
+  variables,
+}: Deploy): StackDeployRequest {
   return {
     ...(base && { ...redeployOf(base), allow: allow === true ? privilegesOf(base) : [] }),
+    ignore: [...new Set([...(base?.ignore ?? []), ...(ignore.match(/[^\s,]+/g) ?? [])])],
     name: stack,
     texts: files,
     variables: variablesIn(variables),
@@ -67,13 +78,14 @@ export function requestOf({ allow, base, files, prune, replaces, stack, variable
 }
 
 export function deployCommand(action: Deploy): CliCommand {
-  const { allow = [], name, profiles = [], resolveImage, up = false, variables = {} } = requestOf(action);
+  const { allow = [], ignore = [], name, profiles = [], resolveImage, up = false, variables = {} } = requestOf(action);
   const paths = action.files.map((file) => (file.name === UNNAMED ? "-" : file.name));
   const words = [
     ...(up ? ["up", `--project-name=${name}`] : ["stack", "deploy"]),
     ...paths.map((path) => `${up ? "--file" : "--compose-file"}=${path}`),
     ...profiles.map((profile) => `--profile=${profile}`),
     ...allow.map((privilege) => `--allow=${privilege}`),
+    ...ignore.map((setting) => `--ignore=${setting}`),
     ...(resolveImage === undefined ? [] : [`--resolve-image=${resolveImage}`]),
     ...(action.prune ? [up ? "--remove-orphans" : "--prune"] : []),
   ];

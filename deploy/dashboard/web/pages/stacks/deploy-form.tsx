@@ -92,6 +92,12 @@ export function DeployForm({ action, onDiscard, onEdit, onSubmit, onVariables, s
           value={variables}
           onInput={onVariables}
         />
+        <Field
+          label="Settings to ignore"
+          hint="If an error asks for --ignore, enter its names to deploy without those settings."
+          value={action.ignore ?? ""}
+          onInput={(ignore) => onEdit({ ignore })}
+        />
         {option("prune", "Remove the stack's services that are not in this file")}
         {allow.length > 0 && option("allow", `Allow these privileges: ${allow.join(", ")}`)}
         {obstacle !== undefined && <Notice tone="error">{obstacle}</Notice>}

@@ -1,6 +1,8 @@
 // Going between `stack deploy` and `up` changes where data is only after a confirmation.
 
 import assert from "node:assert/strict";
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { CreateServiceRequest, UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import { StackSpec } from "../../../../../proto/gen/stacks.ts";
@@ -28,11 +30,13 @@ for (const isRemoved of [false, true])
     ["${DATA:-/srv/a}:/db", /from host path \/srv\/a to host path \/srv\/b/, /\/srv\/b to host path \/srv\/a/],
   ] as const)
     test(`switching ${bind} asks in both directions${isRemoved ? ", after a removal" : ""}`, async (t) => {
-      const project = new BoundProject(t, { db: [bind] }, { ".env": "DATA=/srv/b" });
+      const project = new BoundProject(t, { db: [bind] }, {});
       await project.stackDeploy();
+      writeFileSync(join(project.dir, ".env"), "DATA=/srv/b");
       if (isRemoved) await project.cluster.remove();
       await assertAsks(project, "tryUp", there);
       if (isRemoved) await project.cluster.remove();
+      rmSync(join(project.dir, ".env"));
       await assertAsks(project, "stackDeploy", back);
     });
 

@@ -46,7 +46,7 @@ test("a pasted stack cannot read files that exist", async (t) => {
     await assert.rejects(read(file), { message: new RegExp(`^${start}.*cannot read the local file .*with the CLI`) });
   // A page cannot allow a seccomp profile, and could not read one if it did.
   const text = `${WEB}    security_opt: ["seccomp=${dir}/profile.json"]`;
-  assert.equal((await read(text)).services[0]?.spec?.task?.container?.seccomp, "");
+  await assert.rejects(read(text), /add --ignore seccomp$/);
   assert.throws(() => loadStack({ name: "shop", text, allow: ["seccomp"] }, () => undefined), {
     message: /^stdin:4: seccomp.*cannot read the local file .*with the CLI/,
   });

@@ -75,7 +75,7 @@ test("a removal, a cancellation and the deploy of a stored version write what th
     [{ kind: "remove-stack", stack: "shop" }, "removeStack"],
     [{ kind: "cancel-deploy", stack: "shop" }, "cancelDeployment"],
     [{ ...deployOf(text), version: 1, allow: true }, "deployStack"],
-    [{ ...deployOf(text), version: 1 }, "deployStack"],
+    [{ ...deployOf(text), version: 1, ignore: "privileged, gpus" }, "deployStack"],
   ] as const;
   for (const [action, method] of cases) {
     const [page, cli] = [daemonWith(source), new RecordingDaemon()];

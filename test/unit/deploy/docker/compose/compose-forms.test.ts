@@ -9,12 +9,13 @@ import { test } from "node:test";
 import { diskFiles } from "../../../../../deploy/client/operations/stack/load.ts";
 import type { LoadRequest } from "../../../../../deploy/docker/compose/load.ts";
 import { printProject } from "../../../../../deploy/docker/compose/print.ts";
-import { type Texts, printedWeb, projectOf, shop, specOf, web } from "./support/project.ts";
+import { type Texts, lossesOf, printedWeb, projectOf, shop, specOf, web } from "./support/project.ts";
 
 const DIALECTS = ["", "name: p\n"];
 
 function hintsOf(texts: Texts, more: Partial<LoadRequest> = {}): readonly string[] {
-  return projectOf(texts, more).reading.hints.lines();
+  const { hints, losses } = projectOf(texts, more).reading;
+  return [...hints.lines(), ...losses.lines()];
 }
 
 test("a .env that is not read is named where one of its variables is used", () => {
@@ -92,7 +93,7 @@ test("a secret of an included project comes from that project's .env, and is not
   assert.throws(() => shop(outer), /the variable KEY is not set/);
 });
 
-test("an empty command has a note, unless an entrypoint drops the image's command", () => {
-  assert.match(shop(web("command: []")).notes.join(), /^compose.yml:4: an empty command is ignored/);
-  assert.deepEqual(shop(web("command: []", "entrypoint: [app]")).notes, []);
+test("an empty command is a loss, unless an entrypoint drops the image's command", () => {
+  assert.match(lossesOf(web("command: []")).join(), /^compose.yml:4: an empty command is ignored/);
+  assert.deepEqual(lossesOf(web("command: []", "entrypoint: [app]")), []);
 });

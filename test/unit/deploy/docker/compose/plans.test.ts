@@ -1,10 +1,12 @@
-// Plans every public file of the suite that Docker accepts on real managers. Each either succeeds or fails for a listed
-// reason. External objects are created first, and secrets and configs get placeholder contents.
+// Plans every public file of the suite that Docker accepts on real managers. Each either succeeds, at most with the
+// --ignore that its error names, or fails for a listed reason.
+// External objects are created first, and secrets and configs get placeholder contents.
 
 import assert from "node:assert/strict";
+import { loadStack } from "../../../../../deploy/client/operations/stack/load.ts";
 import { loadProject } from "../../../../../deploy/docker/compose/load.ts";
 import { createMessage } from "../../../../../deploy/docker/compose/stack/scope.ts";
-import { stackOf } from "../../../../../deploy/docker/compose/stack/stack.ts";
+import { errorText } from "../../../../../proto/base/errors.ts";
 import { StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { PREDEFINED_NETWORKS } from "../../../../../proto/model/network/driver.ts";
 import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
@@ -54,9 +56,25 @@ function externalsOf(stack: StackSpec): StackSpec {
   });
 }
 
-async function plan({ request }: Case): Promise<void> {
+function load({ request }: Case, ignore: readonly string[]) {
   const project = loadProject({ ...request, interpolates: true, files: { ...request.files, bytes: () => DATA } });
-  const { spec } = stackOf(project, "app");
+  // The paths are checked only for builds.
+  return { project, ...loadStack({ name: "app", ignore }, () => undefined, { ...project, paths: undefined as never }) };
+}
+
+/** As a user who follows the error's advice once. */
+function loadAsAdvised(each: Case): ReturnType<typeof load> {
+  try {
+    return load(each, []);
+  } catch (error) {
+    const [, names] = /add --ignore (\S+)$/.exec(errorText(error)) ?? [];
+    if (names === undefined) throw error;
+    return load(each, names.split(","));
+  }
+}
+
+async function plan(each: Case): Promise<void> {
+  const { project, spec } = loadAsAdvised(each);
   const cluster = new StackCluster();
   await cluster.deploy(externalsOf(spec));
   const { steps } = await cluster.send(spec, { dryRun: true });

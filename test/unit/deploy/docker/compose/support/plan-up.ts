@@ -1,4 +1,5 @@
-// Plans a project with `up` on a fake cluster, as a user who allows its privileges and creates its external objects.
+// Plans a project with `up` on a fake cluster, as a user who allows its privileges, creates its external objects
+// and adds the --ignore that the error names.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
@@ -38,7 +39,9 @@ export async function planUp(
     else if (noun === "network") cluster.fake.createNetwork(name, {});
     else await cluster.control.createFile({ kind, spec: FileSpec.create({ name }), data: Buffer.from("1") }, LOCAL);
   }
-  const last = missing.length === 0 ? first : await plan();
+  const [advised] = /--ignore \S+$/m.exec(first.err) ?? [];
+  flags.push(...(advised?.split(" ") ?? []));
+  const last = missing.length === 0 && advised === undefined ? first : await plan();
   assert.doesNotMatch(last.err, MISSING, "the first run reports all missing objects");
   return last;
 }

@@ -46,6 +46,13 @@ export function shop(texts: Texts, more: Partial<LoadRequest> = {}): ReturnType<
   return stackOf(projectOf(texts, more), "shop");
 }
 
+/** The lines about the settings that need `--ignore`. */
+export function lossesOf(texts: Texts): readonly string[] {
+  const project = projectOf(texts);
+  stackOf(project, "shop");
+  return project.reading.losses.lines();
+}
+
 export function specOf(texts: Texts, name = "shop_web"): NormalizedServiceSpec {
   const found = shop(texts).spec.services.find(({ spec }) => spec?.name === name)?.spec;
   return normalizeServiceSpec(found ?? assert.fail(`there is no service ${name}`));

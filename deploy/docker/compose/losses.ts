@@ -1,0 +1,46 @@
+// Collects the settings of a file that a deploy cannot apply, and without which a service would not do what the file
+// says. The deploy is rejected unless `--ignore` names each of them.
+
+import { rewrap } from "../../../proto/base/errors.ts";
+import { type SourceLocation, errorAt } from "./location.ts";
+import { Notes } from "./notes.ts";
+
+export interface Loss {
+  /** The name for `--ignore`, which is the Compose key if there is one. */
+  readonly setting: string;
+  readonly message: string;
+}
+
+const LINES_MAX = 100;
+
+export class Losses {
+  readonly #settings = new Map<
+    string,
+    { readonly notes: Notes; readonly at?: SourceLocation; readonly message: string }
+  >();
+
+  add(at: SourceLocation | undefined, { message, setting }: Loss): void {
+    const first = this.#settings.get(setting) ?? { notes: new Notes(), message, ...(at && { at }) };
+    first.notes.add(at, message);
+    this.#settings.set(setting, first);
+  }
+
+  settings(): readonly string[] {
+    return [...this.#settings.keys()].sort();
+  }
+
+  lines(settings: readonly string[] = this.settings()): readonly string[] {
+    return [...this.#settings].flatMap(([setting, { notes }]) => (settings.includes(setting) ? notes.lines() : []));
+  }
+
+  /** Throws InvalidArgument unless all are `ignored`. The flag in the message is complete, so one more run suffices. */
+  check(ignored: readonly string[]): void {
+    const lost = [...this.#settings.keys()].filter((setting) => !ignored.includes(setting));
+    const [first] = lost.flatMap((setting) => this.#settings.get(setting) ?? []);
+    if (first === undefined) return;
+    const advice = `to deploy without these settings, add --ignore ${this.settings().join(",")}`;
+    // An editor shows only the first problem, so that needs the advice too.
+    const error = errorAt(first.at, `${first.message}; ${advice}`);
+    throw rewrap(error, [...this.lines(lost).slice(0, LINES_MAX), advice].join("\n"));
+  }
+}
