@@ -1,6 +1,7 @@
 // The migrations of the cluster's state, in the order in which they run. None is ever removed, because a backup of any
 // release can be restored.
 
+import { BACKUP_SCHEDULES } from "./backup-states.ts";
 import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
 import type { Migration } from "./migration.ts";
 
@@ -9,4 +10,5 @@ export const MIGRATIONS: readonly Migration[] = [
   WAIT_FOR_VOLUMES,
   ISOLATION_OFF,
   ADDRESS_POOLS,
+  BACKUP_SCHEDULES,
 ];

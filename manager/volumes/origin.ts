@@ -13,7 +13,7 @@ export const STATE_ORIGIN = "state";
 /** A task's volume is recorded before its node pulls the image and creates the volume. */
 const CREATION_DELAY_MS = 3_600_000;
 
-/** A 0.3.0 manager drops the stored origin. Any epoch may then have brought other data, so it begins a series. */
+/** Without a stored origin, any epoch may have brought other data, so it begins a series. */
 export function originOf(copy: NormalizedVolumeCopy): string {
   return copy.origin ?? originText("new", copy, Math.max(copy.meta.createdAtMs, (copy.disk?.epoch ?? 0) * 1_000));
 }

@@ -5,11 +5,7 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { nextAttemptAtMs } from "../../../proto/model/volume/backup-health.ts";
-import type {
-  NormalizedBackupDestination,
-  NormalizedBackupState,
-  NormalizedVolumeJob,
-} from "../../../proto/model/volume/objects.ts";
+import type { NormalizedBackupState, NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import { pausesBackups } from "../../../proto/model/recovery.ts";
 import { type NewId, type Pass, earlier } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
@@ -21,7 +17,6 @@ import { restoredCopies, withCurrentOrigin } from "./history.ts";
 import { STALL_MS, failureOf, noDestinationText, stallsAtMs, whyLocked } from "./jobs.ts";
 import { preCommandOf } from "./pre-command.ts";
 import { failed, isRunning, purposeOf, runsAdminCommand, schedulesOfRun, started, succeeded } from "./runs.ts";
-import { withNewSuffix } from "./series.ts";
 import { sourceOf } from "./source.ts";
 import { postponedUntilMs } from "./starting-task.ts";
 import { syncStates } from "./states.ts";
@@ -86,11 +81,8 @@ export class BackupPass implements Pass {
     const times: (UnixMs | null)[] = [];
     for (const stored of states) {
       const state = withCurrentOrigin(tx, stored);
-      // A state without an origin is new, or a 0.3.0 leader wrote it last.
-      const adopted = stored.origin === "" && state.origin !== "" ? adoptedDestination(tx, state, now) : [];
       // A step also writes at most one job, which is smaller than the state.
-      if (!tx.fits(limit - 1, [state, ...adopted])) return now;
-      for (const destination of adopted) tx.backupDestinations.update(destination);
+      if (!tx.fits(limit - 1, [state])) return now;
       if (state !== stored) tx.backupStates.update(state);
       times.push(isRunning(state) ? this.#advance({ tx, now, jobs }, state) : whenIdle({ tx, now, jobs }, state));
     }
@@ -153,16 +145,6 @@ export class BackupPass implements Pass {
     jobs.add(createJob(tx, { id: this.#newId(), ownerId: id, volume, nodeId, work: { $case: "backup", value } }));
     return now;
   }
-}
-
-function adoptedDestination(
-  tx: ReadTx,
-  state: NormalizedBackupState,
-  now: UnixMs,
-): readonly NormalizedBackupDestination[] {
-  const destination = tx.backupDestinations.get(state.destinationId);
-  if (destination?.repository === undefined || state.volume === "") return [];
-  return [{ ...destination, repository: withNewSuffix(destination.repository, now) }];
 }
 
 function whenIdle({ now, tx }: Run, state: NormalizedBackupState): UnixMs | null {

@@ -10,7 +10,6 @@ import {
   KEEP_RULES,
   type KeepRule,
   effectiveRetention,
-  nextBackupAtMs,
   schedulesIn,
 } from "../../../proto/model/volume/backup-schedule.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
@@ -53,20 +52,14 @@ export function expiredBackups(backups: readonly StoredBackup[], scope: Retentio
     ),
   );
   return series.filter((backup) => {
-    const ids = isLegacy(backup) ? state.legacyScheduleIds : parseSeriesTag(backup.series).scheduleIds;
+    const ids = parseSeriesTag(backup.series).scheduleIds;
     return !kept.has(backup) && ids.length > 0 && ids.every((id) => schedules.some((each) => each.id === id));
   });
 }
 
-/** Any schedule may have made a legacy backup, so each counts none, all, and the first after each of its times. */
 function keptFor(backups: readonly StoredBackup[], schedule: BackupSchedule, id: string): readonly StoredBackup[] {
-  const legacy = backups.filter(isLegacy);
-  const onTime = new Map(legacy.map((each) => [nextBackupAtMs(schedule, each.createdAtMs), each]));
-  return (legacy.length === 0 ? [[]] : [[], legacy, [...onTime.values()]]).flatMap((assumed) => {
-    const counted = new Set(assumed);
-    const own = backups.filter((each) => counted.has(each) || parseSeriesTag(each.series).scheduleIds.includes(id));
-    return keptBy(own, schedule);
-  });
+  const own = backups.filter((each) => parseSeriesTag(each.series).scheduleIds.includes(id));
+  return keptBy(own, schedule);
 }
 
 /** The rules of `restic forget`, in the schedule's time zone. */
@@ -78,8 +71,4 @@ function keptBy(backups: readonly StoredBackup[], { keep, timeZone = "" }: Backu
     const periods = Map.groupBy(backups, (each) => PERIOD_OF[rule](each, each.createdAtMs + offset(each.createdAtMs)));
     return [...periods.values()].slice(0, counts[rule]).flatMap(([newest]) => newest ?? []);
   });
-}
-
-function isLegacy({ series }: StoredBackup): boolean {
-  return parseSeriesTag(series).origin === "";
 }

@@ -1,7 +1,6 @@
-// The `series` tag of a backup: "OWNER.ORIGIN.SCHEDULE.SCHEDULE...". Nodes copy it without reading it. A 0.3.0 leader
-// writes only OWNER, and removes no backup that has more.
+// The `series` tag of a backup: "OWNER.ORIGIN.SCHEDULE.SCHEDULE...". Nodes copy it without reading it. The backups of
+// 0.3.0 have only OWNER, and count as manual ones.
 
-import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
 import type { BackupState } from "../../../proto/gen/backups.ts";
@@ -30,16 +29,9 @@ export function isByDeployer({ series }: { readonly series: string }): boolean {
   return series.split(".")[2] === BY_DEPLOYER;
 }
 
+/** Release 0.4.0 added suffixes, which stay in the tags of its backups. */
 export function ownerOf({ series }: Pick<BackupRepository, "series">): string {
   return series.split("_")[0] ?? "";
-}
-
-/**
- * A 0.3.0 leader prefers the backups whose tag equals `series`, so it would restore one of its own although this version
- * has made newer ones. After a change of the suffix, it takes the newest.
- */
-export function withNewSuffix(repository: BackupRepository, now: UnixMs): BackupRepository {
-  return { ...repository, series: `${ownerOf(repository)}_${Math.floor(now).toString(36)}` };
 }
 
 /** A backup for more schedules than the tag can hold names none, so it is kept like a manual one. */
@@ -73,5 +65,5 @@ export function listedSeries(
   repository: BackupRepository,
 ): Pick<ListedBackup, "isManual" | "isOwn" | "series"> {
   const { origin, owner, scheduleIds } = parseSeriesTag(tag);
-  return { series: origin, isOwn: owner === ownerOf(repository), isManual: origin !== "" && scheduleIds.length === 0 };
+  return { series: origin, isOwn: owner === ownerOf(repository), isManual: scheduleIds.length === 0 };
 }

@@ -60,20 +60,15 @@ function withSchedules(
   owned: readonly OwnedSchedule[],
   now: UnixMs,
 ): NormalizedBackupState {
-  const isLegacy = state.schedules.length === 0 && state.dueAtMs !== 0;
   // Changing a schedule does not excuse a backup that is already due.
   const owed = state.schedules.find(({ dueAtMs, id }) => dueAtMs <= now && !owned.some((each) => each.id === id));
-  const after = isLegacy ? Math.min(now, state.dueAtMs - 1) : now;
   const schedules = owned.map((each) => ({
     ...each,
-    dueAtMs:
-      (state.schedules.find(({ id }) => id === each.id) ?? owed)?.dueAtMs ?? nextBackupAtMs(each.schedule, after),
+    dueAtMs: (state.schedules.find(({ id }) => id === each.id) ?? owed)?.dueAtMs ?? nextBackupAtMs(each.schedule, now),
   }));
-  const summary = summaryOf(owned);
   return {
     ...withDueTimes(state, schedules),
-    ...summary,
-    ...(isLegacy && equalValues(summary.crons, state.crons) ? { legacyScheduleIds: owned.map(({ id }) => id) } : {}),
+    ...summaryOf(owned),
     ...(schedules.some(({ dueAtMs }) => dueAtMs <= now) ? {} : { failures: 0 }),
     ...(owned.length === 0 && state.dueAtMs !== 0 ? { error: "" } : {}),
     ...(owned.some(({ schedule }) => schedule.keep !== undefined) ? {} : { cleanupError: "" }),

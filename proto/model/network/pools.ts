@@ -4,7 +4,7 @@ import { toIpRange } from "../../base/ip.ts";
 import type { AddressPool, ClusterSpec } from "../../gen/specs.ts";
 import { DEFAULTS } from "../defaults.ts";
 
-/** The pool of a cluster that stores none. Releases before 0.3.0 stored only pools that the user specified. */
+/** The pool of a cluster that stores none. A migration stores it, but a client may meet a leader of 0.4.0. */
 const IMPLICIT_POOL: AddressPool = { base: "10.0.0.0/8", size: 16 };
 
 /** Docker's prefix length for pools that the user specifies. It gives each network 253 addresses. */

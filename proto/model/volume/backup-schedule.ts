@@ -23,7 +23,6 @@ export function backupSchedulesOf({ backups }: Pick<ServiceSpec, "backups">): re
 
 export type NormalizedScheduleState = ScheduleState & { readonly schedule: BackupSchedule };
 
-/** Empty while the leader is 0.3.0. */
 export function schedulesIn({ schedules }: Pick<BackupState, "schedules">): readonly NormalizedScheduleState[] {
   return schedules.filter((each): each is NormalizedScheduleState => each.schedule !== undefined);
 }

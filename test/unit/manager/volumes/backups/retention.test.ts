@@ -3,10 +3,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts";
+import { BACKUP_SCHEDULES } from "../../../../../manager/migrations/backup-states.ts";
+import { migrateState } from "../../../../../manager/migrations/run.ts";
 import { expiredBackups } from "../../../../../manager/volumes/backups/retention.ts";
 import type { BackupRetention } from "../../../../../proto/gen/backup-specs.ts";
 import { BackupState, ScheduleState } from "../../../../../proto/gen/backups.ts";
-import { FEATURES, features } from "../../../../../proto/model/features.ts";
 import type { StoredBackup } from "../../../../../proto/model/volume/repository.ts";
 import type { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
 import { database, hoursOf, passHours, reschedule, schedule, whileStopped } from "./support/series.ts";
@@ -45,11 +46,11 @@ function kept(backups: readonly StoredBackup[], keep: Partial<BackupRetention>, 
 /** Leaves the state and the repository as a 0.3.0 leader would have, and elects a new one. */
 async function upgrade(cluster: BackupCluster): Promise<void> {
   cluster.backups = cluster.backups.map((each) => ({ ...each, series: "own", node: `host-${each.node}` }));
-  const state = FEATURES.filter(({ level }) => level > 3).reduce(
-    (rest, feature) => features.without("backupState", rest, feature),
-    cluster.state("data"),
-  );
-  cluster.commit((tx) => tx.backupStates.update(state));
+  cluster.commit((tx) => {
+    tx.backupStates.update({ ...cluster.state("data"), schedules: [], origin: "" });
+    for (const each of tx.clusters.all()) tx.clusters.update({ ...each, migratedLevel: undefined });
+  });
+  await migrateState(cluster.store, [BACKUP_SCHEDULES]);
   cluster.newLeader();
   await cluster.pass();
 }
@@ -136,7 +137,7 @@ test("a manual backup of the cluster's state never expires", async (t) => {
   assert.deepEqual(hoursOf(cluster), [0, 3]);
 });
 
-test("backups from 0.3.0 stay while any schedule would keep them, and restore without a question", async (t) => {
+test("backups from 0.3.0 are kept like manual ones, and restore without a question", async (t) => {
   const cluster = await database(t, [schedule("@hourly", { last: 3 }), RARE]);
   await passHours(cluster, 10);
   await upgrade(cluster);
@@ -144,7 +145,16 @@ test("backups from 0.3.0 stay while any schedule would keep them, and restore wi
   assert.deepEqual(hoursOf(cluster), [4, 8, 9, 10, 11]);
   assert.match(await cluster.ok("restore data --as copy"), /from backup 00000011/);
   await passHours(cluster, 5);
-  assert.deepEqual(hoursOf(cluster), [12, 14, 15, 16]);
+  assert.deepEqual(hoursOf(cluster), [4, 8, 9, 10, 12, 14, 15, 16]);
+});
+
+test("a backup that was due under 0.3.0 is made after the upgrade", async (t) => {
+  const cluster = await database(t, [RARE]);
+  await passHours(cluster, 4);
+  const count = cluster.backups.length;
+  cluster.nowMs += 5 * 3_600_000;
+  await upgrade(cluster);
+  assert.equal(cluster.backups.length, count + 1);
 });
 
 test("backups from 0.3.0 outlast the end of a schedule and an empty start", async (t) => {

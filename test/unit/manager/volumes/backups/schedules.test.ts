@@ -274,14 +274,3 @@ test("a backup fails while the replicas of a service that was scaled up write to
     [cluster.first("db").nodeId],
   );
 });
-
-test("a 0.3.0 leader that returns does not prefer its earlier backups to newer ones", async (t) => {
-  const cluster = await scheduled(t);
-  const tagOfOlderLeader = () => cluster.view.backupDestinations.all()[0]?.repository?.series;
-  const series = tagOfOlderLeader();
-  cluster.nowMs += MINUTE_MS;
-  cluster.commit((tx) => tx.backupStates.update({ ...cluster.state("data"), origin: "" }));
-  await cluster.ok("backup data");
-  assert.notEqual(tagOfOlderLeader(), series);
-  assert.match(cluster.backups[0]?.series ?? "", /^own\./);
-});
