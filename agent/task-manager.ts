@@ -29,6 +29,7 @@ import {
 import { closedPortsText } from "../proto/model/routes/closed-ports.ts";
 import type { Controller, Executor } from "./exec/executor.ts";
 import { step } from "./exec/step.ts";
+import { isKeptVolume } from "../proto/model/volume/anonymous.ts";
 
 const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 8_000;
@@ -95,13 +96,15 @@ export class TaskManager {
 
   /**
    * Accepts a newer version of the task, and returns whether it changed. The desired state never decreases, so older
-   * versions are ignored.
+   * versions are ignored. The spec changes only when the leader names an anonymous volume.
    */
   update(task: NormalizedTask): boolean {
     assert(task.id === this.#task.id, "an update is for the same task");
-    if (task.desiredState <= this.#task.desiredState) return false;
-    const turns = this.#shouldRun && !wantsToRun(task.desiredState);
-    this.#task = { ...task, status: this.#task.status };
+    const keptCount = ({ spec }: NormalizedTask): number => spec.container.mounts.filter(isKeptVolume).length;
+    const isRaised = task.desiredState > this.#task.desiredState;
+    if (!isRaised && keptCount(task) <= keptCount(this.#task)) return false;
+    const turns = isRaised && this.#shouldRun && !wantsToRun(task.desiredState);
+    this.#task = isRaised ? { ...task, status: this.#task.status } : { ...this.#task, spec: task.spec };
     this.#controller?.update(this.#task);
     if (turns) this.#interrupt();
     this.#changed.raise();
@@ -158,6 +161,7 @@ export class TaskManager {
   }
 
   async #open(signal: AbortSignal): Promise<void> {
+    const opened = this.#task;
     while (this.#controller === undefined) {
       try {
         this.#controller = await this.#options.executor.controller(this.#task, signal);
@@ -171,6 +175,18 @@ export class TaskManager {
       }
     }
     this.#backoff.reset();
+    if (this.#task !== opened) this.#controller.update(this.#task);
+    this.#reportAnonymousVolumes(this.#controller);
+  }
+
+  /** The journal of 0.4.0 lacks them, and a running task would report no other change. */
+  #reportAnonymousVolumes(controller: Controller): void {
+    const { status } = this.#task;
+    if (status.container === undefined || status.container.anonymousVolumes !== undefined) return;
+    const anonymousVolumes = controller.status().container?.anonymousVolumes;
+    if (anonymousVolumes === undefined) return;
+    this.#task = { ...this.#task, status: { ...status, container: { ...status.container, anonymousVolumes } } };
+    this.#options.onStatus(this.#task);
   }
 
   async #next(signal: AbortSignal): Promise<void> {

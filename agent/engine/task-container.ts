@@ -86,6 +86,11 @@ export class TaskContainer {
     this.close();
   }
 
+  /** Call it when the source's configuration has changed. */
+  reconfigured(): void {
+    this.#config = undefined;
+  }
+
   #register(): void {
     const { directory, image } = this.#deps;
     const { createdAtMs, name, unit } = this.#source;

@@ -33,6 +33,7 @@ import type { ImageComponents } from "./images.ts";
 import type { NetworkComponents } from "./networks.ts";
 import type { SubsystemOptions } from "./options.ts";
 import type { VolumeComponents } from "./volumes.ts";
+import { declaredVolumes } from "../../proto/model/image/volumes.ts";
 
 export interface ContainerComponents {
   /** Set if this node cannot enforce memory limits. */
@@ -117,6 +118,12 @@ export function createContainers(options: SubsystemOptions, resources: Resources
     redis,
     shipper,
     engine,
+    volumesOfImage: (id) =>
+      images.resolve(id).then(
+        ({ config }) => declaredVolumes(config).paths,
+        // The image of an exited task may be gone.
+        () => [],
+      ),
     network: clusterNetworks,
     portProbe: (id) =>
       new PortProbe({

@@ -46,6 +46,8 @@ import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
 import type { Sidecars } from "./sidecars.ts";
 import { OneOffRelay } from "./one-off.ts";
 import { statusOf } from "./status.ts";
+import { declaredVolumes } from "../../proto/model/image/volumes.ts";
+import { anonymousPathsOf, keepAnonymousVolumes } from "./anonymous-volumes.ts";
 
 const SIGKILL = 9;
 /** How long a stop waits for traffic to drain. */
@@ -76,11 +78,14 @@ export class ContainerController implements Controller {
   #withdrawn = false;
   /** Set for a prepared task whose container is created only at start (see block-volumes.ts and trial.ts). */
   #readyImage: ContainerImage | undefined;
+  /** The VOLUME paths of the container's image. */
+  #imageVolumes: readonly string[];
 
   constructor(options: {
     readonly deps: TaskDeps;
     readonly task: NormalizedTask;
     readonly found: FoundContainer;
+    readonly imageVolumes?: readonly string[] | undefined;
     readonly files: TaskFiles;
     readonly sidecars: Sidecars;
     /** Limits concurrent creations. */
@@ -92,6 +97,8 @@ export class ContainerController implements Controller {
     this.#files = options.files;
     this.#sidecars = options.sidecars;
     this.#task = task;
+    this.#imageVolumes = options.imageVolumes ?? [];
+    this.#keepVolumes();
     this.#ports = task.routeTargets && new PortWatch(deps, task);
     this.#health = found.health;
     this.#onClose = options.onClose;
@@ -118,6 +125,7 @@ export class ContainerController implements Controller {
     this.#oneOff = task.spec.oneOff && new OneOffRelay(this.#unit);
     this.#engineView = deps.engine?.show({
       ...taskContainerSource(task, deps.node),
+      config: () => taskContainerSource(this.#task, deps.node).config(),
       unit: this.#unit,
       health: () =>
         healthView({ health: this.#healthNow(), failures: this.#monitor?.failures ?? 0 }, this.healthResults),
@@ -170,6 +178,8 @@ export class ContainerController implements Controller {
 
   update(task: NormalizedTask): void {
     this.#task = task;
+    this.#keepVolumes();
+    this.#engineView?.reconfigured();
   }
 
   async prepare(signal: AbortSignal, report: ReportProgress = ignored): Promise<void> {
@@ -202,12 +212,13 @@ export class ContainerController implements Controller {
   }
 
   async remove(signal: AbortSignal): Promise<void> {
+    await keepAnonymousVolumes(this.#deps, this.#task, signal);
     if (this.spec.logDriver === REDIS_DRIVER) await this.#deps.shipper?.rescue(this.#unit.dir);
     return this.#unit.remove(signal);
   }
 
   status(): { readonly container: ContainerStatus | undefined; readonly ports: readonly PortConfig[] } {
-    return statusOf(this.#unit, this.#healthNow());
+    return statusOf(this.#unit, this.#healthNow(), anonymousPathsOf(this.#deps, this.#task, this.#imageVolumes));
   }
 
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
@@ -266,6 +277,7 @@ export class ContainerController implements Controller {
     { task, report, isTrial = false }: CreateOptions,
     signal: AbortSignal,
   ): Promise<void> {
+    this.#imageVolumes = declaredVolumes(image.config).paths;
     const isJoining = task.spec.networkOf !== undefined && !isTrial;
     const joins = isJoining ? { network: await this.#sidecars.join(task.id, signal) } : {};
     const check = await this.#files.provide(
@@ -332,6 +344,13 @@ export class ContainerController implements Controller {
     } catch (error) {
       throw withoutAlreadyExists(error);
     }
+  }
+
+  /** After a failure, `remove` tries again before it would delete the volumes. */
+  #keepVolumes(): void {
+    keepAnonymousVolumes(this.#deps, this.#task, new AbortController().signal).catch((error: unknown) =>
+      this.#deps.logger.error("failed to keep an anonymous volume", { task: this.#task.id, error: errorText(error) }),
+    );
   }
 
   #shipLog(): void {

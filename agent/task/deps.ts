@@ -11,6 +11,8 @@ import type { LogShipper } from "./shipping/shipper.ts";
 export interface TaskDeps extends ContainerDeps {
   readonly capsules: Pick<CapsuleStore, "put" | "read">;
   readonly portProbe: (taskId: string) => Pick<PortProbe, "check">;
+  /** Returns the VOLUME paths of a stored image, for a container that an earlier daemon created. */
+  readonly volumesOfImage?: (imageId: string) => Promise<readonly string[]>;
   readonly redis?: RecordSink;
   readonly shipper?: LogShipper;
   /** Makes the container visible alongside the node's other containers. */

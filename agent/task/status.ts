@@ -4,7 +4,11 @@ import type { ContainerStatus, ContainerStatus_Health } from "../../proto/gen/ob
 import type { ContainerUnit } from "../container/unit.ts";
 import type { Controller } from "../exec/executor.ts";
 
-export function statusOf(unit: ContainerUnit, health: ContainerStatus_Health): ReturnType<Controller["status"]> {
+export function statusOf(
+  unit: ContainerUnit,
+  health: ContainerStatus_Health,
+  anonymousPaths: readonly string[] = [],
+): ReturnType<Controller["status"]> {
   const { existing, id, pid, record } = unit;
   if (record === undefined || existing.kind === "none" || existing.kind === "half") {
     return { container: undefined, ports: [] };
@@ -17,6 +21,7 @@ export function statusOf(unit: ContainerUnit, health: ContainerStatus_Health): R
     oomKilled: exit?.oomKilled ?? false,
     addresses: record.addresses,
     health,
+    ...(anonymousPaths.length > 0 && { anonymousVolumes: { paths: anonymousPaths } }),
     ...(exit === undefined ? {} : { exitCode: exit.code }),
   };
   return { container, ports: record.ports };

@@ -34,6 +34,7 @@ import { ReplicaGate } from "./replica-gate.ts";
 import { STAGED, StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
+import { type KeepRequest, keepAnonymous } from "./keep-anonymous.ts";
 
 export interface LocalVolumesOptions extends CatalogOptions {
   readonly backends?: Pick<BackendLoaders, "sized">;
@@ -256,6 +257,12 @@ export class LocalVolumes {
       dirs.push(await this.#withLock(use.name, () => this.#prepare(use, { containerId, owner }, signal), signal));
     }
     return dirs;
+  }
+
+  /** Gives a container's anonymous volume a name, so that it outlives the container. Idempotent. */
+  keepAnonymous(request: KeepRequest, signal: AbortSignal): Promise<void> {
+    const deps = { catalog: this.#catalog, users: this.#users, nowMs: this.#options.clock.now() };
+    return this.#withLock(request.name, () => keepAnonymous(deps, request), signal);
   }
 
   /** Unmounts the volumes that only this exited container was using. Idempotent. */

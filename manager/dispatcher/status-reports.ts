@@ -11,6 +11,9 @@ import { PORTS_MAX } from "../../proto/model/network/port.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 import { LISTED_PORTS_MAX } from "../../proto/model/routes/closed-ports.ts";
+import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
+import { cleanPath } from "../../proto/base/path.ts";
+import { isKeepablePath } from "../../proto/model/volume/anonymous.ts";
 
 const UPDATES_MAX = 10_000;
 const TUNNEL_ERROR_LENGTH_MAX = 500;
@@ -69,12 +72,19 @@ export function checkStatus(status: TaskStatus): TaskStatus {
   const isTooLong = Math.max(listeners.length, ports.length) > LISTED_PORTS_MAX;
   if (isTooLong || listeners.some(({ address }) => !/^[\da-f.:]{2,45}$/.test(address)))
     throw invalid("a status has too many closed ports or listeners, or an invalid listener");
+  if (!isValidVolumeReport(status.container?.anonymousVolumes?.paths ?? []))
+    throw invalid("a status has too many anonymous volumes, or an invalid path for one");
   return {
     ...status,
     why: codeOnly(status.why),
     message: sanitizeLine(status.message.slice(0, TEXT_LENGTH_MAX)),
     error: sanitizeLine(status.error.slice(0, TEXT_LENGTH_MAX)),
   };
+}
+
+/** The paths become mounts of the task's service. */
+function isValidVolumeReport(paths: readonly string[]): boolean {
+  return paths.length <= IMAGE_VOLUMES_MAX && paths.every((path) => path === cleanPath(path) && isKeepablePath(path));
 }
 
 /** Far more than a cluster publishes. */

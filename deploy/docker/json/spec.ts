@@ -43,6 +43,7 @@ import { type Json, type JsonEntries, compact } from "./value.ts";
 import { modeJson } from "./mode.ts";
 import { apparmorJson, seccompJson } from "./swarm/profiles.ts";
 import { routeJson } from "./route.ts";
+import { declaredMounts } from "../../../proto/model/volume/anonymous.ts";
 
 /** HostIp is a tsswarm extension. */
 export function portJson(port: PortConfig): Json {
@@ -181,7 +182,7 @@ function testJson({ command, cron, timeZone, timeoutMs }: RestoreTestSpec): Json
 function containerJson(container: ContainerSpec): Json {
   const json = messageJson(CONTAINER, container, {
     image: { Image: imageWithDigest(container) },
-    mounts: { Mounts: container.mounts.map(mountJson) },
+    mounts: { Mounts: declaredMounts(container.mounts).map(mountJson) },
     secrets: { Secrets: referencesJson(container.secrets, "Secret"), SecretEnv: secretEnvJson(container) },
     configs: { Configs: referencesJson(container.configs, "Config") },
     healthcheck: { Healthcheck: healthcheckJson(container.healthcheck) },

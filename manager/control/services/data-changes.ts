@@ -12,6 +12,7 @@ import { directoryOfVolume, inFirstSlot, isKeptAnonymous } from "../../../proto/
 import { dataMountsOf, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import { deployedServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { hasKeptVolumes, isKeptVolume, withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 
 type Spec = NormalizedServiceSpec;
 
@@ -68,15 +69,24 @@ export function checkNotSwitched(
 /** What a stack's removal records of a service, for the next deploy. */
 export function dataRecordOf(spec: Spec): ServiceSpec {
   const { image, mounts: all } = spec.task.container;
-  const mounts = all.map(({ readOnly, source, target, type, volumeOptions: { device }, volumeSubpath }) =>
-    Mount.create({ readOnly, source, target, type, volumeSubpath, volumeOptions: device ? { device } : {} }),
-  );
+  const mounts = all.map((mount) => {
+    const {
+      readOnly,
+      source,
+      target,
+      type,
+      volumeOptions: { device },
+      volumeSubpath,
+    } = mount;
+    if (isKeptVolume(mount)) return mount;
+    return Mount.create({ readOnly, source, target, type, volumeSubpath, volumeOptions: device ? { device } : {} });
+  });
   const kept: readonly Mount[] = mounts.filter((mount) => storageKindOf(mount) !== "none");
   const container = { image, mounts: kept };
   return ServiceSpec.create({ name: spec.name, labels: isUp(spec) ? { [UP_LABEL]: "" } : {}, task: { container } });
 }
 
-function removedSpecs(view: ReadTx, stack: string): readonly Spec[] {
+export function removedSpecs(view: ReadTx, stack: string): readonly Spec[] {
   const all = view.deployments.byStack(stack).toSorted((a, b) => a.number - b.number);
   return all
     .slice(all.findLastIndex(({ isRemoval, state }) => !isRemoval && state === DeploymentState.COMPLETE) + 1)
@@ -85,8 +95,9 @@ function removedSpecs(view: ReadTx, stack: string): readonly Spec[] {
     .flatMap(({ specBefore }) => (specBefore === undefined ? [] : [normalizeServiceSpec(specBefore)]));
 }
 
-export function changedMounts({ before, spec }: Change): readonly string[] {
-  if (!isUp(before) && !isUp(spec)) return [];
+export function changedMounts({ before, spec: requested }: Change): readonly string[] {
+  const spec = withKeptVolumesOf(requested, before);
+  if (!isUp(before) && !isUp(spec) && !hasKeptVolumes(before)) return [];
   const isSwitch = isUp(before) !== isUp(spec);
   const targets = [before, spec].flatMap(({ task }) => task.container.mounts.map(({ target }) => cleanPath(target)));
   return [...new Set(targets)].flatMap((target) => {
@@ -96,7 +107,9 @@ export function changedMounts({ before, spec }: Change): readonly string[] {
     const isReplaced = now !== undefined && (storageKindOf(now) !== "none" || now.target === old.target);
     const isChosen = isReplaced && [old, now].some(({ source }) => isProjectVolume(source, spec));
     // An image's volume can go without any edit. A plan does not know the volumes of an image that it has not built.
-    const isDropped = isAnonymous(old.source, spec) && spec.task.container.imageDigest !== PLANNED_DIGEST;
+    const isDropped =
+      (isAnonymous(old.source, spec) && spec.task.container.imageDigest !== PLANNED_DIGEST) ||
+      (isKeptVolume(old) && spec.anonymousVolumes !== "discard");
     if (!isSwitch && !isChosen && !isDropped) return [];
     const [from, to] = [locationOf(old, target), locationOf(now, target)];
     return from === to

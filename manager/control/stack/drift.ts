@@ -23,6 +23,7 @@ import { withNetworkNames } from "../services/networks.ts";
 import { compareText } from "../text.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
+import { withoutKeptVolumes } from "../../../proto/model/volume/anonymous.ts";
 
 type Named = Pick<StackFingerprint, "kind" | "name">;
 
@@ -86,7 +87,11 @@ function serviceLines(view: ReadTx, { name, value }: StackFingerprint): readonly
 
 /** Leaves out what no file determines: IDs, restarts, the versions of secrets and the autoscaler's count. */
 function comparable(view: ReadTx, stored: NormalizedServiceSpec): NormalizedServiceSpec {
-  const spec = mapReferences(withNetworkNames(view, stored), (reference) => ({ ...reference, id: "", version: 0 }));
+  const spec = mapReferences(withNetworkNames(view, withoutKeptVolumes(stored)), (reference) => ({
+    ...reference,
+    id: "",
+    version: 0,
+  }));
   const { container, placement } = spec.task;
   const task = {
     ...spec.task,

@@ -24,6 +24,8 @@ import type { Draft } from "./draft.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import type { OrderedService } from "./order.ts";
 import type { StackObstacle } from "../../../proto/gen/stacks.ts";
+import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
+import { removedSpecs } from "../services/data-changes.ts";
 
 export interface ServiceChange extends OrderedService {
   readonly action: Action;
@@ -40,7 +42,13 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
   const [missing] = missingExternals(view, meant);
   if (missing !== undefined) throw notFound(missing.message);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
-  const spec = before === undefined ? meant : withoutCosmeticChanges(withSameImage(meant, before), before);
+  // Like its named volumes, those that were kept for a service outlive the removal of its stack.
+  const removed = (): NormalizedServiceSpec | undefined =>
+    removedSpecs(draft.real, stack).findLast(({ name }) => name === meant.name);
+  const spec =
+    before === undefined
+      ? withKeptVolumesOf(meant, removed())
+      : withoutCosmeticChanges(withSameImage(meant, before), before);
   const stored = resolveReferences(view, spec);
   const change = { ...requested, spec, before, differences: [] };
   if (before === undefined) return { ...change, action: Action.CREATE };

@@ -34,6 +34,7 @@ import { withEarlierSpec, withSpec } from "../services/update-service.ts";
 import { checkAgainstCluster } from "../services/prepare.ts";
 import { takeMaintenance } from "./take-maintenance.ts";
 import { yieldTo } from "./take-routes.ts";
+import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 
 export interface Writer {
   readonly tx: WriteTx;
@@ -70,7 +71,8 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
   const { tx } = writer;
   const spec = resolveReferences(tx, normalizeServiceSpec(step.specBefore));
   const now = step.action === Action.REMOVE_FIRST ? liveService(tx, step.objectId) : existing(tx, step);
-  if (now !== undefined && equalValues(now.spec, withScaledCount(spec, now.spec))) return now.id;
+  if (now !== undefined && equalValues(now.spec, withKeptVolumesOf(withScaledCount(spec, now.spec), now.spec)))
+    return now.id;
   // A rollback never runs a job, because an old migration must not run against the new schema.
   const service = halted(now === undefined ? created(writer, spec) : withEarlierSpec(tx, now, spec));
   takeClaims(writer, service, ({ state }) => state < StepState.UNDOING);

@@ -19,6 +19,7 @@ import { StackNames } from "./names.ts";
 import { dnsNamesOn } from "./network-rules.ts";
 import { stackOf } from "./review.ts";
 import { isReduction } from "./service-change.ts";
+import { declaredMounts } from "../../../proto/model/volume/anonymous.ts";
 
 export interface Confinement {
   readonly view: ReadTx;
@@ -39,7 +40,7 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
   const spec = normalizeServiceSpec(requested);
   if (isReduction({ before, after: withKeptSettings(spec, before) })) return { spec: requested, warnings: [] };
   const { container, placement } = spec.task;
-  const mounts = container.mounts.map((mount) => withVolumeStack(mount, spec.name, confinement));
+  const mounts = declaredMounts(container.mounts).map((mount) => withVolumeStack(mount, spec.name, confinement));
   // Validation reports a malformed constraint.
   const needsConstraint = user.spec.limits.excludeManagers && unlessInvalid(() => avoidsManagers(spec.task)) === false;
   const constraints = needsConstraint ? [...placement.constraints, NOT_ON_MANAGERS] : placement.constraints;

@@ -15,6 +15,7 @@ import { USERNS_HOST } from "../../../proto/model/task/userns.ts";
 import { checkMount, checkStackLabel } from "./mount-rules.ts";
 import { readsLabels } from "./names.ts";
 import { type Rules, type ServiceScope, applyRules, each, fields } from "./rules.ts";
+import { declaredMounts } from "../../../proto/model/volume/anonymous.ts";
 
 /** The others write to the host's journal or connect from the host. */
 const LOG_DRIVERS: readonly string[] = ["", "json-file", "local", "none", REDIS_DRIVER];
@@ -60,7 +61,8 @@ export const CONTAINER_RULES: Rules<ContainerSpec> = {
   groups: "any",
   tty: "any",
   readOnly: "any",
-  mounts: each(checkMount),
+  // Only the managers name anonymous volumes, whatever a request says.
+  mounts: (mounts, scope) => each(checkMount)(declaredMounts(mounts), scope),
   stopSignal: "any",
   stopGraceMs: "any",
   hosts: "any",

@@ -6,7 +6,7 @@ import type { NormalizedServiceSpec } from "../objects.ts";
 import { isJob, replicasOf } from "./mode.ts";
 import { sizedOptionsOf } from "../volume/sized.ts";
 import { type VolumePolicyName, exclusiveMounts, hasSingleCopy, volumePolicyOf } from "../volume/storage.ts";
-import { orderWord, updatePlanOf } from "./update-plan.ts";
+import { orderWord, startsFirst } from "./update-plan.ts";
 import { setsVolumePolicy } from "../volume/policy.ts";
 
 /** Orders are "start-first" or "stop-first". Jobs have none, and only replicated services have a drain order. */
@@ -23,7 +23,7 @@ export function effectivePolicy(spec: NormalizedServiceSpec, cluster: ClusterSpe
   // Fixed addresses force stop-first, because two tasks cannot share an address.
   const hasAddresses = spec.task.networks.some(({ addresses }) => addresses.length >= Math.max(1, replicas ?? 0));
   const orderOf = (config: UpdateConfig): string | undefined =>
-    isJob(spec) ? undefined : orderWord({ startFirst: updatePlanOf(config).startFirst && !hasAddresses });
+    isJob(spec) ? undefined : orderWord({ startFirst: startsFirst(spec, config) && !hasAddresses });
   const isKnown = cluster !== undefined || setsVolumePolicy(spec);
   const configured = isKnown ? volumePolicyOf(cluster && { spec: cluster }, spec) : undefined;
   const hasReplicas = exclusiveMounts(spec).some((mount) => (sizedOptionsOf(mount)?.replicas ?? 1) > 1);

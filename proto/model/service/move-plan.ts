@@ -6,7 +6,7 @@ import type { NormalizedServiceSpec, NormalizedTask } from "../objects.ts";
 import { isServing } from "../task/state.ts";
 import { replicasOf } from "./mode.ts";
 import { hasExclusiveData } from "../volume/storage.ts";
-import { updatePlanOf } from "./update-plan.ts";
+import { updatePlanOf, startsFirst } from "./update-plan.ts";
 
 /** The most nodes that one call plans or drains together. */
 export const DRAINED_NODES_MAX = 100;
@@ -34,7 +34,7 @@ export function drainsStopFirst(spec: NormalizedServiceSpec): boolean {
  * Whether a moved task stops only after its replacement is prepared, and the replacement starts only after that stop.
  */
 export function usesStandby(spec: NormalizedServiceSpec): boolean {
-  return hasExclusiveData(spec) && !updatePlanOf(spec.update).startFirst;
+  return hasExclusiveData(spec) && !startsFirst(spec, spec.update);
 }
 
 /** Whether the service forbids two tasks of a slot from running at once. */

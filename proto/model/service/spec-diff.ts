@@ -28,6 +28,7 @@ import { backupSchedulesOf, printBackupSchedule } from "../volume/backup-schedul
 import { modeOf } from "./mode.ts";
 import { normalizeServiceSpec } from "../objects.ts";
 import { FILES_ENTRY, PLANNED_DIGEST } from "../image/project-files.ts";
+import { declaredMounts } from "../volume/anonymous.ts";
 
 interface Pair {
   readonly before: unknown;
@@ -94,7 +95,7 @@ function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly
   const files = {
     secrets: describeFileReferences(container, "secret"),
     configs: describeFileReferences(container, "config"),
-    mounts: container.mounts.map(withReadableFiles),
+    mounts: declaredMounts(container.mounts).map(withReadableFiles),
   };
   const image = { ...container, ...files, image: nameOf(container), imageDigest: "", localImage: undefined };
   const task = { ...normalized.task, container: image, placement: { ...placement, imagePlatforms: [] } };

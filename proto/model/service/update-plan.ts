@@ -8,6 +8,7 @@ import type { NormalizedService } from "../objects.ts";
 import { routedDrainMs } from "../routes/drain.ts";
 import { isReason } from "../../base/reason.ts";
 import { type Note, noteOf } from "../note.ts";
+import { hasKeptVolumes } from "../volume/anonymous.ts";
 
 /** Docker's names. */
 const STATES: Readonly<Record<UpdateStatus_State, string>> = {
@@ -90,6 +91,11 @@ export function failureActionName(action: UpdateConfig_FailureAction): string {
 }
 
 /** "start-first" or "stop-first". */
+/** Nothing in a spec shows that its tasks share a kept anonymous volume, so no order lets two of them write to it. */
+export function startsFirst(spec: NormalizedService["spec"], config: UpdateConfig): boolean {
+  return updatePlanOf(config).startFirst && !hasKeptVolumes(spec);
+}
+
 export function orderWord({ startFirst }: Pick<UpdatePlan, "startFirst">): string {
   return startFirst ? "start-first" : "stop-first";
 }
@@ -128,7 +134,7 @@ export function updatePlanOf(config: UpdateConfig): UpdatePlan {
 export function currentPlan(service: NormalizedService): UpdatePlan {
   const { spec, updateStatus } = service;
   const config = isRollback(updateStatus) ? spec.rollback : spec.update;
-  const plan = updatePlanOf(config);
+  const plan = { ...updatePlanOf(config), startFirst: startsFirst(spec, config) };
   if (config.progressDeadlineMs !== undefined) return plan;
   return { ...plan, progressDeadlineMs: plan.progressDeadlineMs + routedDrainMs(service) };
 }

@@ -11,6 +11,7 @@ import { STACK_LABEL } from "../service/stack.ts";
 import { isRollback } from "../service/update-plan.ts";
 import { COLLECTOR_DRIVERS } from "./log-driver.ts";
 import { TaskState } from "./state.ts";
+import { declaredMounts } from "../volume/anonymous.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
@@ -65,7 +66,7 @@ export function sameButPlacement(a: NormalizedTaskSpec, b: NormalizedTaskSpec): 
 /** Leaves out the settings that do not affect a running task, which are no reason to replace it. */
 function comparable(spec: NormalizedTaskSpec): object {
   const networks = spec.networks.map((attachment) => ({ ...attachment, driverOptions: undefined }));
-  const mounts = spec.container.mounts.map((mount) => ({
+  const mounts = declaredMounts(spec.container.mounts).map((mount) => ({
     ...mount,
     volumeShared: undefined,
     volumeSingleCopy: undefined,

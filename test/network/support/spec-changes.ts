@@ -61,6 +61,7 @@ export function specChanges(facts: LabFacts): readonly Change[] {
   return [
     ...each("", { labels: { tier: "web" }, "mode.value.replicas": 3, minAvailable: 1, dockerForm: "{}" }),
     ...each("", { "mode.value.replicas": 2, onVolumeUnavailable: VolumePolicy.EMPTY, "task.forceUpdate": 1 }),
+    ...each("", { anonymousVolumes: "discard" }),
     ...routeChanges(),
     ...containerChanges(facts),
     ...fileChanges(facts),

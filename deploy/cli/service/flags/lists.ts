@@ -9,6 +9,7 @@ import { envOf } from "../../options.ts";
 import type { ListFlag } from "./types.ts";
 import { parseMount } from "./parse-mount.ts";
 import { parsePublish, parseTarget } from "./parse-port.ts";
+import { declaredMounts } from "../../../../proto/model/volume/anonymous.ts";
 
 export const ENV: ListFlag<string> = {
   name: "env",
@@ -28,7 +29,7 @@ export const MOUNTS: ListFlag<Mount> = {
   one: "a mount",
   removedBy: "its target path",
   parse: (text) => [parseMount(text)],
-  get: (spec) => spec.task.container.mounts,
+  get: (spec) => declaredMounts(spec.task.container.mounts),
   set: (spec, mounts) => CONTAINER.set(spec, { mounts }),
   key: (mount) => mount.target,
 };

@@ -13,7 +13,7 @@ import { anonymousKey, inFirstSlot, isKeptAnonymous } from "../../../../proto/mo
 import { isSingleReplica } from "../../../../proto/model/volume/storage.ts";
 import { sortedBy } from "../../../docker/compose/location.ts";
 import type { OnProgress } from "../../operation.ts";
-import { PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
+import { isKeptVolume } from "../../../../proto/model/volume/anonymous.ts";
 
 export function withKeptVolumes(
   service: StackService,
@@ -25,18 +25,16 @@ export function withKeptVolumes(
   onProgress: OnProgress,
 ): StackService {
   const spec = normalizeServiceSpec(service.spec);
-  const { image, imageDigest, localImage, mounts } = spec.task.container;
+  const { imageDigest, localImage, mounts } = spec.task.container;
   const before = deployed.find((each) => each.spec.name === spec.name)?.spec.task.container;
   const had = (before?.mounts ?? [])
     .filter(({ source: name }) => isKeptAnonymous({ name, stack }))
     .map(({ target }) => target);
+  if (!isShared && spec.anonymousVolumes === "discard") return service;
+  // The managers have named these, and another name would leave their data behind.
+  if (!isShared && had.length === 0 && before?.mounts.some(isKeptVolume) === true) return service;
   // A service that is scaled up keeps what it has.
   if (!isShared && (isJob(spec) || (!isSingleReplica(spec) && had.length === 0))) return service;
-  const isNewImage = image !== before?.image && imageDigest !== PLANNED_DIGEST;
-  if (isNewImage && service.imageVolumes === undefined && had.length === 0) {
-    const message = `service ${spec.name}: the VOLUME paths of its image are unknown, so data there is lost with the task: list them under volumes`;
-    onProgress({ kind: "warning", message });
-  }
   // In an application's own image, a volume often covers code. In a database's, this advice would be dangerous.
   const isRebuilt = localImage !== undefined && imageDigest !== before?.imageDigest;
   // A failed lookup of the image must not unmount its volumes.

@@ -4,6 +4,7 @@ import { anonymousKey, directoryOfKey } from "../../../../proto/model/volume/pro
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { Transports } from "../../transport/transports.ts";
 import { type StackSource, readProject } from "../stack/load.ts";
+import { keptVolumePrefix } from "../../../../proto/model/volume/anonymous.ts";
 
 const SLOT = /\{\{\s*\.Task\.Slot\s*\}\}/g;
 
@@ -20,9 +21,10 @@ export async function projectVolumes(
   const sources = Object.entries(declared)
     .filter(([key, { external }]) => external !== true && directoryOfKey(key) === undefined)
     .map(([key, { name }]) => name || `${stack}_${key}`);
-  const prefixes = Object.keys(services).map((service) =>
+  const prefixes = Object.keys(services).flatMap((service) => [
     `${stack}_${anonymousKey({ service, target: "" })}`.replace(SLOT, ""),
-  );
+    keptVolumePrefix(`${stack}_${service}`),
+  ]);
   const isDeleted = (name: string): boolean =>
     sources.some((source) => isNameOf({ name, source })) || prefixes.some((prefix) => name.startsWith(prefix));
   const pages = (await client.control()).listStackVolumes({ stack, name: "" }, { signal: client.signal });

@@ -131,6 +131,7 @@ function serviceSpec(
     }),
     // Always set, because an absent value would keep the service's current policy.
     onVolumeUnavailable: VolumePolicy.DEFAULT,
+    anonymousVolumes: "",
     endpoint: part((each) => endpointOf(each, scope)),
     autoscale: part(autoscaleOf),
     routes: part((each) => routeListOf(each, scope)),

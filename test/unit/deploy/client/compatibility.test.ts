@@ -79,6 +79,8 @@ const REQUESTS: Record<string, Call[]> = {
   "the redis log driver": container({ logDriver: "redis" }),
   "rotating the root CA": [["updateCluster", { rotateRoot: {} }]],
   "--on-volume-unavailable": [...service({ onVolumeUnavailable: 1 }), ...cluster({ onVolumeUnavailable: 1 })],
+  "--anonymous-volumes": service({ anonymousVolumes: "keep" }),
+  "a volume for a project's writable file": mount({ volumeLabels: { "tsswarm-file": "./a" } }),
   "a volume plugin": mount({ volumeDriver: "rclone" }),
   "a volume for a project's directory": [...mount({ volumeSeed: {} }), ...mount({ volumeCreateSubpath: true })],
   "an expiring stack": [

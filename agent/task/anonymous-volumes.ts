@@ -1,0 +1,39 @@
+// The node's part in keeping a task's anonymous volumes (proto/model/volume/anonymous.ts).
+
+import { containerIdOf } from "../../proto/base/container-id.ts";
+import { unlessInvalid } from "../../proto/base/errors.ts";
+import { cleanPath } from "../../proto/base/path.ts";
+import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { isKeepable, isKeptVolume } from "../../proto/model/volume/anonymous.ts";
+import { imageVolumes } from "../container/volumes.ts";
+import { anonymousVolumeName } from "../volume/request.ts";
+import type { TaskDeps } from "./deps.ts";
+import { expandTask } from "./templates.ts";
+
+/** The paths at which the task's container has an anonymous volume. `declared` are the VOLUME paths of its image. */
+export function anonymousPathsOf({ volumes }: TaskDeps, task: NormalizedTask, declared: readonly string[]): string[] {
+  const { mounts } = task.spec.container;
+  return [...mounts, ...imageVolumes(mounts, declared)]
+    .filter(isKeepable)
+    .filter(({ target }) => volumes.optionsOf(anonymousVolumeName(containerIdOf(task.id), target)) !== undefined)
+    .map(({ target }) => cleanPath(target))
+    .slice(0, IMAGE_VOLUMES_MAX);
+}
+
+/** Renames those that the leader has named. It takes their locks at once, so a successor cannot come first. */
+export async function keepAnonymousVolumes(
+  { node, volumes }: TaskDeps,
+  task: NormalizedTask,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!task.spec.container.mounts.some(isKeptVolume)) return;
+  const containerId = containerIdOf(task.id);
+  // A task with an invalid template is rejected before it has volumes.
+  const kept = unlessInvalid(() => expandTask(task, node).spec.container.mounts.filter(isKeptVolume)) ?? [];
+  await Promise.all(
+    kept.map(({ source: name, target, volumeLabels: labels }) =>
+      volumes.keepAnonymous({ containerId, target, name, labels }, signal),
+    ),
+  );
+}

@@ -1,0 +1,81 @@
+// Keeps a service's anonymous volumes, including its image's, for the next task of their slot. Only a node is sure to
+// know an image, so it reports them. The leader then names each in a labeled mount of the service and its task, and the
+// node renames the volume. From then on it is an ordinary volume with a home.
+// Invariant: these mounts are not part of what the user wrote, so gaining or losing one replaces no task.
+
+import { cleanPath } from "../../base/path.ts";
+import { type Mount, Mount_Type, type ServiceSpec } from "../../gen/specs.ts";
+import { uncoveredPaths } from "../image/volumes.ts";
+import { isTemplate } from "../task/template.ts";
+import { isPlugin } from "./drivers.ts";
+
+/** Its value is "image" for a VOLUME, or "mount" for a mount without a source. */
+export const KEPT_LABEL = "tsswarm.anonymous";
+
+/** A task's status has to hold the paths of all its volumes. */
+const PATH_LENGTH_MAX = 512;
+
+/** How the names of a service's kept volumes start. */
+export function keptVolumePrefix(service: string): string {
+  return `${service}_anon.`;
+}
+
+export function isKeptVolume({ volumeLabels }: Mount): boolean {
+  return KEPT_LABEL in volumeLabels;
+}
+
+/** Whether the mount is an anonymous volume in a plain directory, which can be renamed while it is in use. */
+export function isKeepable({ source, target, type, volumeDriver, volumeOptions }: Mount): boolean {
+  const isPlain = !isPlugin(volumeDriver) && Object.keys(volumeOptions).length === 0;
+  return type === Mount_Type.VOLUME && source === "" && isPlain && isKeepablePath(target);
+}
+
+export function isKeepablePath(path: string): boolean {
+  return cleanPath(path) !== "/" && path.length <= PATH_LENGTH_MAX && !path.includes("\0") && !isTemplate(path);
+}
+
+/** The mounts as the user wrote them. */
+export function declaredMounts(mounts: readonly Mount[]): readonly Mount[] {
+  return mounts.flatMap((mount) => {
+    const { [KEPT_LABEL]: origin, ...volumeLabels } = mount.volumeLabels;
+    if (origin === undefined) return [mount];
+    return origin === "mount" ? [{ ...mount, source: "", volumeLabels }] : [];
+  });
+}
+
+/** Adds each of `kept` whose path would otherwise get an anonymous volume. The first one for a path counts. */
+export function withKeptMounts(mounts: readonly Mount[], kept: readonly Mount[]): readonly Mount[] {
+  const declared = declaredMounts(mounts);
+  const keptAt = (path: string): Mount | undefined => kept.find(({ target }) => cleanPath(target) === cleanPath(path));
+  const labeled = (mount: Mount, origin: string): Mount => ({
+    ...mount,
+    volumeLabels: { ...mount.volumeLabels, [KEPT_LABEL]: origin },
+  });
+  const named = declared.map((mount) => {
+    const source = isKeepable(mount) ? keptAt(mount.target)?.source : undefined;
+    return source === undefined ? mount : labeled({ ...mount, source }, "mount");
+  });
+  const ofImage = kept.filter(({ volumeLabels }) => volumeLabels[KEPT_LABEL] === "image").map(({ target }) => target);
+  const added = uncoveredPaths(declared, ofImage)
+    .toSorted()
+    .flatMap((path) => keptAt(path) ?? []);
+  return [...named, ...added.map((mount) => labeled(mount, "image"))];
+}
+
+export function hasKeptVolumes({ task }: Pick<ServiceSpec, "task">): boolean {
+  return task?.container?.mounts.some(isKeptVolume) === true;
+}
+
+export function withoutKeptVolumes<Spec extends ServiceSpec>(spec: Spec): Spec {
+  return withKeptVolumesOf(spec, undefined);
+}
+
+/** Gives a spec the kept volumes of the one that it replaces, and no others. */
+export function withKeptVolumesOf<Spec extends ServiceSpec>(spec: Spec, before: ServiceSpec | undefined): Spec {
+  const { task } = spec;
+  const earlier = spec.anonymousVolumes === "discard" ? [] : (before?.task?.container?.mounts ?? []);
+  const kept = earlier.filter(isKeptVolume);
+  if (task?.container === undefined || (kept.length === 0 && !hasKeptVolumes(spec))) return spec;
+  const container = { ...task.container, mounts: withKeptMounts(task.container.mounts, kept) };
+  return { ...spec, task: { ...task, container } };
+}
