@@ -9,7 +9,7 @@ import { decodeBackup } from "../../../manager/backup/format.ts";
 import { Manager } from "../../../manager/index.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { FileKind } from "../../../proto/gen/files.ts";
-import { PortConfig_PublishMode, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { PortConfig_PublishMode, NodeSpec_Availability, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { DeploymentState } from "../../../proto/model/service/stack.ts";
 import { levelOfStored, stripLevelStamp } from "../../../proto/model/stored-changes.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
@@ -18,6 +18,7 @@ import { LEVEL_4_SERVICES, PASSPHRASE, backupOf, managerDiskOf, stateOf } from "
 import { RELEASES } from "../../releases/releases.ts";
 import { LOCAL, type Machine, ManagerGroup, never } from "../../support/manager/manager-group.ts";
 import type { SimDisk } from "../../support/sim-disk.ts";
+import { LEVEL } from "../../../proto/model/levels.ts";
 
 async function checkContents(group: ManagerGroup, level: number): Promise<void> {
   const { control } = group.leader();
@@ -165,6 +166,9 @@ for (const { commit: release, level } of RELEASES) {
     assert.equal(manager.clusterId, identity.info.clusterId);
     await group.until("it leads", () => manager.status().role === "leader");
     await checkContents(group, level);
+    const { migratedLevel, spec } = await group.settle(group.leader().control.getCluster({}, LOCAL));
+    assert.equal(spec?.onVolumeUnavailable, VolumePolicy.WAIT);
+    assert.equal(migratedLevel, LEVEL);
     if (level >= 2) {
       await checkLevel2(group, { hasSecrets: true });
       await checkHistory(group);

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { migrateState } from "../../../../manager/migrations/run.ts";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
@@ -48,6 +49,25 @@ for (const [name, setWait] of Object.entries(SETTING_WAIT))
     assert.deepEqual([cluster.first("db").id, cluster.copies("data")], [task.id, ["a: db"]]);
     assert.match(cluster.reasonOf("db"), /^volume data is on host-a, which is drained/);
   });
+
+test("migrating to the policy wait replaces no task that started empty, and keeps it with its new data", async () => {
+  const cluster = new VolumeCluster("upgraded");
+  cluster.start("db", [DATA]);
+  drainAndActivate(cluster, "a");
+  const { id, nodeId } = cluster.first("db");
+  assert.notEqual(nodeId, "a");
+  cluster.commit((tx) => {
+    for (const each of tx.clusters.all()) tx.clusters.update({ ...each, migratedLevel: undefined });
+  });
+  await migrateState(cluster.store);
+  cluster.newLeader();
+  cluster.settle();
+  assert.equal(cluster.first("db").id, id);
+  cluster.setAvailability(nodeId, DRAIN);
+  cluster.settle();
+  assert.equal(cluster.first("db").id, id);
+  assert.match(cluster.reasonOf("db"), /^volume data is on host-., which is drained/);
+});
 
 const RESTARTS: Readonly<Record<string, Change>> = {
   "an update": (cluster) => cluster.forceUpdate("db"),
