@@ -12,6 +12,7 @@ import { Notifier } from "../proto/base/notifier.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import type { NodeTrust } from "../proto/gen/ca-rotation.ts";
+import type { NodeCaService } from "../proto/gen/ca.ts";
 import type { DispatcherService, SessionMessage } from "../proto/gen/dispatcher.ts";
 import type { NetworksService } from "../proto/gen/networks.ts";
 import type { RoutersService } from "../proto/gen/routes.ts";
@@ -21,6 +22,7 @@ import { type NormalizedNode, type NormalizedTask, normalizeNode } from "../prot
 import { isTerminal } from "../proto/model/task/state.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 import type { Executor } from "./exec/executor.ts";
+import { checkManagerRelease } from "./identity/manager-release.ts";
 import { notifyLeave } from "./leave.ts";
 import type { ClusterCredentials } from "./cluster-credentials.ts";
 import { Journal } from "./journal.ts";
@@ -60,6 +62,8 @@ export interface ManagerLink {
   readonly routers?: Client<typeof RoutersService>;
   /** If absent, the agent does not report its images. */
   readonly images?: Client<typeof ImageSourcesService>;
+  /** If absent, the agent does not check the manager's release. */
+  readonly ca?: Pick<Client<typeof NodeCaService>, "getRootCaCertificate">;
   /** Whether the manager has completed the TLS handshake. */
   isConnected?(): boolean;
   close(): void;
@@ -357,6 +361,8 @@ export class Agent {
       link.client.taskFiles({ taskId }, { signal: AbortSignal.any([until, streams.signal]) }),
     );
     try {
+      const root = await link.ca?.getRootCaCertificate({}, { signal: child.signal, timeoutMs: registerTimeoutMs });
+      if (root !== undefined) checkManagerRelease(address, root);
       let sessionId = "";
       for (;;) {
         const end = await runSession(

@@ -19,6 +19,7 @@ import {
 } from "../../proto/rpc/tls.ts";
 import type { KeyAndRequest } from "./csr.ts";
 import { type IdentityOptions, type IssuedIdentity, type Issuer, NodeIdentity } from "./identity.ts";
+import { checkManagerRelease } from "./manager-release.ts";
 import type { Reporter } from "./trust.ts";
 
 /** Opens a channel to host:port. In production this is `tlsChannel`. */
@@ -137,6 +138,7 @@ async function fetchRoots(
     // The digest covers only one certificate, so no other may be trusted with it.
     const [caPem = ""] = splitCertificates(Buffer.from(answer.certificatePem).toString());
     checkRoot(caPem, { caDigest: from.caDigest, peer: from.address });
+    checkManagerRelease(from.address, answer);
     const { endorsement: signature, nextCertificatePem: pem } = answer;
     const hasNext = pem !== undefined && signature !== undefined && isEndorsed({ pem, signature }, caPem);
     return hasNext ? `${caPem}\n${Buffer.from(pem).toString()}` : caPem;

@@ -6,6 +6,7 @@ import { SwarmError, invalid } from "../../proto/base/errors.ts";
 import { type Selection, type Target, localHost, select, socketPathOf } from "./contexts/selection.ts";
 import type { Connection } from "./transport/grpc.ts";
 import { type DaemonClient, createDaemonClient } from "./client.ts";
+import { ofSupportedDaemon } from "./transport/supported-daemon.ts";
 import type { Transports } from "./transport/transports.ts";
 
 export type { Target };
@@ -56,7 +57,7 @@ export function openClient(
     return typeof remote === "string" ? onSocket(remote) : remote;
   };
   let chosen: Promise<Transports> | undefined;
-  const transports = (): Promise<Transports> => (chosen ??= choose());
+  const transports = (): Promise<Transports> => (chosen ??= choose().then(ofSupportedDaemon));
   const client = createDaemonClient({
     local: async () => (await transports()).local(),
     control: async () => (await transports()).control(),

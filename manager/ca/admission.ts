@@ -7,8 +7,6 @@ import type { RejoinNodeRequest } from "../../proto/gen/ca.ts";
 import type { JoinTokenUse } from "../../proto/gen/join-tokens.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import { JOIN_TOKEN_LENGTH_MAX } from "../../proto/model/join-token.ts";
-import { firstReleaseOfLevel } from "../../proto/model/levels.ts";
-import { ENCRYPTION } from "../../proto/model/network/features.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
 import { type NormalizedJoinToken, joinTokenState } from "../../proto/model/stored-join-token.ts";
@@ -51,14 +49,6 @@ export function admit(view: ReadTx, request: JoinRequest, nowMs: number): Admiss
   throw new SwarmError(
     "PermissionDenied",
     `join token ${stored.id} ${problem}; run \`tsswarm swarm join-token ${role} --expires 1h\` on a manager to get a new one`,
-  );
-}
-
-/** Throws FailedPrecondition for a release that the dispatcher would not let register. */
-export function checkJoinLevel(view: ReadTx, level = 1): void {
-  if (view.clusters.all()[0]?.spec.encryptDataPath !== true || level >= ENCRYPTION.level) return;
-  throw preconditionError(
-    `the cluster has --encrypt-data-path, which needs tsswarm ${firstReleaseOfLevel(ENCRYPTION.level)} or later: upgrade this node, then join again`,
   );
 }
 

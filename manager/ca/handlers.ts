@@ -3,14 +3,7 @@
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { equalValues } from "../../proto/base/equal.ts";
-import {
-  SwarmError,
-  exhausted,
-  invalid,
-  isSwarmError,
-  preconditionError,
-  unavailable,
-} from "../../proto/base/errors.ts";
+import { SwarmError, exhausted, invalid, isSwarmError, unavailable } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type {
@@ -23,24 +16,19 @@ import type {
 } from "../../proto/gen/ca.ts";
 import { Node, type RootCa } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec, NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import {
-  CA_ROTATION,
-  type StoredRoot,
-  firstCertificate,
-  nodeTrust,
-  signingRoot,
-} from "../../proto/model/ca-rotation.ts";
+import { type StoredRoot, firstCertificate, nodeTrust, signingRoot } from "../../proto/model/ca-rotation.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { firstReleaseOfLevel } from "../../proto/model/levels.ts";
+import { VERSION } from "../../proto/model/levels.ts";
 import { type NormalizedCluster, type NormalizedNode, normalizeNode } from "../../proto/model/objects.ts";
+import { checkSupported } from "../../proto/model/supported.ts";
 import type { Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { NodeRoleName } from "../../proto/rpc/tls.ts";
 import { notAppliedError } from "../store/not-applied.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { admit, checkJoinLevel, rejoining, storeAdmitted, storeRejoined } from "./admission.ts";
+import { admit, rejoining, storeAdmitted, storeRejoined } from "./admission.ts";
 import { Authority, CSR_LENGTH_MAX, certifiedNode } from "./authority.ts";
 import { rejectionLog } from "./join-limits.ts";
 import { checkKey, withIssuedKey, withUsedKey } from "./node-keys.ts";
@@ -79,7 +67,7 @@ function rootResponse({ caCertPem, rotation }: RootCa): GetRootCaCertificateResp
 export function nodeCaHandlers(options: NodeCaOptions): Handlers<typeof NodeCaService> {
   const ca = new NodeCa(options);
   return {
-    getRootCaCertificate: () => Promise.resolve(rootResponse(ca.cluster().rootCa)),
+    getRootCaCertificate: () => Promise.resolve({ ...rootResponse(ca.cluster().rootCa), hasLeader: true }),
     issueNodeCertificate: (request, { caller }) =>
       ca.limited(request, () => (request.token === "" ? ca.renew(request, caller) : ca.join(request, caller))),
     rejoinNode: (request) => ca.limited(request, () => ca.rejoin(request)),
@@ -121,13 +109,16 @@ class NodeCa {
     const { clock, store, random, logger } = this.#options;
     const from = "addr" in caller ? caller.addr : "this machine";
     // Without a cluster, no token is known to be invalid.
-    const { rootCa } = this.cluster();
+    this.cluster();
     try {
       const admitted = admit(store.view(), request, clock.now());
-      checkJoinLevel(store.view(), request.level);
+      checkSupported(
+        "this node",
+        { level: request.level ?? 0, version: "" },
+        `install ${VERSION} on it, then join again`,
+      );
       const { role, stored } = admitted;
       const nodeId = admitted.node?.id ?? newId(random);
-      if (rootCa.rotation !== undefined && (request.level ?? 0) < CA_ROTATION.level) throw tooOld();
       const signed = await this.#sign(request, { nodeId, role });
       const { certExpiresAtMs, response } = signed;
       const certificate = firstCertificate(signed.rootCa, signed.keyHash);
@@ -246,12 +237,6 @@ class NodeCa {
 function checkSameRoots(view: ReadTx, { rootCa }: Signed): void {
   if (view.clusters.all().some((cluster) => !equalValues(nodeTrust(cluster.rootCa), nodeTrust(rootCa))))
     throw notAppliedError("the root CA has changed; try again");
-}
-
-function tooOld(): SwarmError {
-  return preconditionError(
-    `the root CA is being rotated: upgrade this node to tsswarm ${firstReleaseOfLevel(CA_ROTATION.level)} or later, or join it afterwards`,
-  );
 }
 
 /**

@@ -1,17 +1,13 @@
 // Validates a node's description. It ends up in every node's network table, so invalid values are rejected here, where
 // they affect only the sender.
 
-import { type SwarmError, invalid, preconditionError } from "../../proto/base/errors.ts";
+import { type SwarmError, invalid } from "../../proto/base/errors.ts";
 import { parseAddress, parseCidr, printAddress } from "../../proto/base/ip.ts";
 import { isPublicKey } from "../../proto/base/x25519.ts";
 import { type DataPath, NodeDescription } from "../../proto/gen/objects.ts";
 import type { Resources } from "../../proto/gen/specs.ts";
 import type { TunnelSupport } from "../../proto/gen/tunnel.ts";
-import { firstReleaseOfLevel } from "../../proto/model/levels.ts";
-import { knowsEncryption } from "../../proto/model/network/encryption.ts";
-import { ENCRYPTION } from "../../proto/model/network/features.ts";
 import { parseNodeResources } from "../../proto/model/service/generic-resource.ts";
-import type { ReadTx } from "../store/tx.ts";
 
 const BYTES_MAX = 65_536;
 const TEXT = /^[\x20-\x7e]{0,256}$/;
@@ -76,14 +72,6 @@ function checkTunnel({ localAddr, nextPublicKey, ownAddrs, publicKey }: TunnelSu
   if (localAddr !== "" && !isHost(localAddr)) throw wrong("local address", localAddr);
   const bad = ownAddrs.find((addr) => parseAddress(addr) === undefined);
   if (bad !== undefined) throw wrong("own address", bad);
-}
-
-/** Throws FailedPrecondition for a node that would send the cluster's traffic in clear. */
-export function checkAdmissible(view: ReadTx, { engineVersion, hostname }: NodeDescription): void {
-  if (view.clusters.all()[0]?.spec.encryptDataPath !== true || knowsEncryption({ engineVersion })) return;
-  throw preconditionError(
-    `the cluster has --encrypt-data-path, which needs tsswarm ${firstReleaseOfLevel(ENCRYPTION.level)} or later, and ${hostname} runs ${engineVersion || "an older version"}: upgrade it`,
-  );
 }
 
 /** Whether the address is unicast, that is, neither unspecified nor multicast. */

@@ -44,7 +44,7 @@ import { Routers } from "./network/routers.ts";
 import { keyOwner, keysOf } from "./network/tunnel-keys.ts";
 import { type HostsOptions, NodeLiveness } from "./liveness/node-liveness.ts";
 import { RegistrationQueue } from "./registration-queue.ts";
-import { checkAdmissible, checkDescription } from "./check-description.ts";
+import { checkDescription } from "./check-description.ts";
 import { checkUpdates } from "./status-reports.ts";
 import { SessionRegistry, type SessionRegistryOptions, nodeOf, removed } from "./session-registry.ts";
 import type { StreamBroker } from "./stream-broker.ts";
@@ -216,7 +216,6 @@ export class Dispatcher {
     const { logger, store, streams } = this.#options;
     const isResumed = this.#sessions.get(nodeId)?.id === request.sessionId;
     if (!isResumed) await this.#arrivals.turn(nodeId, signal);
-    checkAdmissible(store.view(), description);
     const session = this.#sessions.register(nodeId, request.sessionId);
     const owner = keyOwner(store.view(), nodeId, keysOf(description.tunnel))?.id;
     if (owner !== undefined) logger.warn("ignoring a WireGuard key that another node has", { node: nodeId, owner });
@@ -237,7 +236,6 @@ export class Dispatcher {
       let announced = new Set<string>();
       for (;;) {
         stream.signal.throwIfAborted();
-        checkAdmissible(store.view(), description);
         // At a new format level, the store may accept description fields that it had to omit before.
         if (level !== this.#storedLevel()) {
           level = this.#storedLevel();

@@ -14,11 +14,10 @@ import {
 import type { Logger } from "../../proto/base/log.ts";
 import type { RaftJoinRequest, RaftJoinResponse, RaftMembershipService } from "../../proto/gen/raft.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
-import { RESTORE_HOLD } from "../../proto/model/features.ts";
 import { releaseInfoOrFirst } from "../../proto/model/levels.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { hasRegistered } from "../../proto/model/registered.ts";
-import { APPLY_COMMAND, restoreHoldOf } from "../../proto/model/restore.ts";
+import { checkSupported } from "../../proto/model/supported.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import { confirmUnlockKey } from "../control/unlock-key.ts";
@@ -70,12 +69,9 @@ async function join(
   const nodeId = managerOf(caller);
   checkAddr(request.addr);
   const { level, version } = releaseInfoOrFirst(request.program);
+  checkSupported("this manager", { level, version });
   const { needsLevel } = store;
   if (level < needsLevel) throw preconditionError(tooOldMessage({ needsLevel, version }));
-  if (level < RESTORE_HOLD.level && restoreHoldOf(store.view()) !== undefined)
-    throw preconditionError(
-      `a restore is on hold, which a manager running ${version} does not support: upgrade this node, or run ${APPLY_COMMAND} first`,
-    );
   const node = nodeOf(store, nodeId);
   if (node.spec.role !== NodeRole.MANAGER || node.role !== NodeRole.MANAGER)
     throw preconditionError(`node ${nodeId} has the worker role; promote it with \`tsswarm node promote\``);

@@ -3,8 +3,16 @@
 // managers followed would never commit and never step down.
 
 import type { Message, RaftId, Term } from "raft-ts";
-import { LEVEL, type ReleaseInfo, VERSION, releaseInfoOrFirst, firstReleaseOfLevel } from "../../proto/model/levels.ts";
+import {
+  LEVEL,
+  type ReleaseInfo,
+  VERSION,
+  releaseInfoOrFirst,
+  firstReleaseOfLevel,
+  OLDEST_LEVEL,
+} from "../../proto/model/levels.ts";
 import { levelOfStored } from "../../proto/model/stored-changes.ts";
+import { whyTooOld } from "../../proto/model/supported.ts";
 
 /** Message types that only a leader sends, and those that are sent to a leader. */
 const OF_LEADERS: ReadonlySet<Message["type"]> = new Set<Message["type"]>(["app", "heartbeat", "snap", "timeoutNow"]);
@@ -13,7 +21,7 @@ const TO_LEADERS: ReadonlySet<Message["type"]> = new Set<Message["type"]>(["appR
 export class LevelGuard {
   readonly #reportedBy: (id: RaftId) => ReleaseInfo | undefined;
   /** The format level that the applied state needs. */
-  #needed = 1;
+  #needed = OLDEST_LEVEL;
   /** By peer: the term in which a not yet applied entry was first withheld from it. */
   readonly #withheld = new Map<RaftId, Term>();
 
@@ -46,7 +54,7 @@ export class LevelGuard {
   rejection(reported: ReleaseInfo | undefined): string | undefined {
     const { level, version } = releaseInfoOrFirst(reported);
     if (level >= this.#needed) return undefined;
-    return tooOldMessage({ needsLevel: this.#needed, version });
+    return whyTooOld("this manager", { level, version }) ?? tooOldMessage({ needsLevel: this.#needed, version });
   }
 
   #levelOf(id: RaftId): number {

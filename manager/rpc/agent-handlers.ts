@@ -6,6 +6,8 @@ import type { ImageSourcesService } from "../../proto/gen/blobs.ts";
 import { type DispatcherService, SessionMessage } from "../../proto/gen/dispatcher.ts";
 import type { NetworksService } from "../../proto/gen/networks.ts";
 import type { RoutersService } from "../../proto/gen/routes.ts";
+import { releaseOfVersion } from "../../proto/model/levels.ts";
+import { checkSupported } from "../../proto/model/supported.ts";
 import type { CallContext } from "../../proto/rpc/caller.ts";
 import { rejectForwarded } from "../../proto/rpc/forwarded.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
@@ -28,6 +30,7 @@ export function dispatcherHandlers({ leadership, managers }: AgentHandlersOption
   return {
     async *session(request, context) {
       rejectForwarded(context);
+      checkSupported("this node", releaseOfVersion(request.description?.engineVersion ?? ""));
       await leadership.whileUnreachable(context.signal);
       const found = await leadership.leaderWait().find(context.signal);
       if (found.kind === "here") yield* found.leading.dispatcher.handlers.session(request, context);

@@ -11,6 +11,9 @@ const FIRST_RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"] as const;
 /** The level of this binary. */
 export const LEVEL: number = FIRST_RELEASES.length;
 
+/** The level of the preceding release. No older program may run beside this one (supported.ts). */
+export const OLDEST_LEVEL: number = LEVEL - 1;
+
 export interface ReleaseInfo {
   readonly level: number;
   /** Empty if unknown. */
@@ -28,6 +31,10 @@ export function firstReleaseOfLevel(level: number): string {
 export function levelOfVersion(version: string): number {
   const parts = versionParts(version);
   return Math.max(1, FIRST_RELEASES.findLastIndex((first) => !isBefore(parts, versionParts(first))) + 1);
+}
+
+export function releaseOfVersion(version: string): ReleaseInfo {
+  return { level: levelOfVersion(version), version };
 }
 
 /** A peer that reports no level is the first release. */

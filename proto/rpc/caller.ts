@@ -50,5 +50,8 @@ export interface CallContext {
   readonly user?: NormalizedUser;
 }
 
+/** The header in which a caller sends its format level. */
+export const LEVEL_HEADER = "tsswarm-level";
+
 /** The header in which a local root caller names its user. */
 export const USER_HEADER = "tsswarm-user-bin";

@@ -4,7 +4,8 @@
 
 import { Metadata } from "@grpc/grpc-js";
 import { SwarmError, invalid } from "../base/errors.ts";
-import { type CallContext, type Caller, USER_HEADER, sanitizeUserName } from "./caller.ts";
+import { LEVEL } from "../model/levels.ts";
+import { type CallContext, type Caller, USER_HEADER, sanitizeUserName, LEVEL_HEADER } from "./caller.ts";
 
 const HEADER = "tsswarm-forwarded-from";
 /** Large enough for a certificate. */
@@ -13,6 +14,7 @@ const LENGTH_MAX = 8_192;
 /** Builds a call's headers, on behalf of `caller` if given. */
 export function callerHeaders(caller: Caller | undefined, user?: string): Metadata {
   const headers = new Metadata();
+  headers.set(LEVEL_HEADER, String(LEVEL));
   if (caller !== undefined) headers.set(HEADER, encodeURIComponent(JSON.stringify(caller)));
   if (user !== undefined) headers.set(USER_HEADER, Buffer.from(sanitizeUserName(user)));
   return headers;

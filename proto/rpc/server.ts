@@ -24,6 +24,7 @@ import { SwarmError, causedBy, errorText, isSwarmError, preconditionError } from
 import type { Logger } from "../base/log.ts";
 import { Notifier } from "../base/notifier.ts";
 import { because } from "../base/reason.ts";
+import { checkCallerRelease } from "./caller-release.ts";
 import { type CallContext, type Caller, type CallerKind, callerKind } from "./caller.ts";
 import { MESSAGE_BYTES_MAX } from "./limits.ts";
 import { originalCaller } from "./forwarded.ts";
@@ -269,11 +270,15 @@ export class RpcServer {
       }
       return toWire(error);
     };
+    const serve = (call: AnyCall, input: unknown, context: CallContext): unknown => {
+      checkCallerRelease(call.metadata, { path: method.path, request: input });
+      return handler(input, context);
+    };
     if (!method.requestStream && !method.responseStream) {
       return (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>) => {
         const live = this.#begin(call);
         const context = contextOf(call, live);
-        void around(context, () => Promise.try(() => handler(call.request, context)))
+        void around(context, () => Promise.try(() => serve(call, call.request, context)))
           .finally(live.release)
           .then(
             (response) => callback(null, response),
@@ -288,7 +293,7 @@ export class RpcServer {
       void around(context, async () => {
         const input =
           "read" in call ? untilEndMarker(call.iterator({ destroyOnReturn: false }), live.controller) : call.request;
-        const output = handler(input, context) as AsyncIterable<unknown>;
+        const output = serve(call, input, context) as AsyncIterable<unknown>;
         await writeAll(call, output, context.signal);
         if (call.cancelled) return;
         call.end();

@@ -18,6 +18,7 @@ import {
 import { unavailable } from "../../../proto/base/errors.ts";
 import { Group } from "../../../proto/base/task-group.ts";
 import { ImageSourcesService } from "../../../proto/gen/blobs.ts";
+import { NodeCaService } from "../../../proto/gen/ca.ts";
 import { DispatcherService } from "../../../proto/gen/dispatcher.ts";
 import type { PackageInfo } from "../../../proto/gen/maintenance.ts";
 import { NetworksService } from "../../../proto/gen/networks.ts";
@@ -99,6 +100,7 @@ export class NodeAgent {
           networks: createClient(NetworksService, channel),
           routers: createClient(RoutersService, channel),
           images: createClient(ImageSourcesService, channel),
+          ca: createClient(NodeCaService, channel),
           isConnected: () => isConnected(channel),
           close: () => channel.close(),
         };

@@ -52,6 +52,18 @@ check_no_downgrade() {
   exit 1
 }
 
+# Exits if the installation in the directory $1 is running and too old to work beside this package. Its cluster would
+# reject the upgraded daemon, and replace the node's tasks.
+check_no_skipped_release() {
+  has_systemd && [ -x "$1/deploy/bin/tsswarm" ] && systemctl --quiet is-active tsswarmd || return 0
+  installed=$("$1/deploy/bin/tsswarm" --version | sed -n 's/^tsswarm version \([0-9.]*\).*/\1/p')
+  [ -n "$installed" ] || return 0
+  ! printf '%s\n' "@OLDEST@" "$installed" | sort --version-sort --check=quiet || return 0
+  echo "tsswarm: $installed is running, and @VERSION@ works only with @OLDEST@ or later." >&2
+  echo "Upgrade every node to @OLDEST@ first, or run 'systemctl stop tsswarmd' on all nodes and upgrade them together." >&2
+  exit 1
+}
+
 # No check fails the installation of a package, which would block other package operations.
 print_failed_checks() {
   /usr/lib/tsswarm/deploy/bin/tsswarm --context default doctor | sed '/^ok /d; s/^without /WARNING /; s/^/tsswarm: /' >&2

@@ -80,6 +80,7 @@ install_all() {
   # An earlier run may have been interrupted between its two renames.
   [ -d "$programs" ] || [ ! -d "$programs.old" ] || mv "$programs.old" "$programs"
   check_no_downgrade "$programs"
+  check_no_skipped_release "$programs"
   check_kernel
   is_new=true
   [ ! -d "$programs" ] || is_new=false

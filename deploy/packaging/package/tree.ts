@@ -3,6 +3,7 @@
 
 import { cpSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
+import { OLDEST_LEVEL, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
 import { SHELLS } from "../../cli/completion/scripts.ts";
 import { VERSION } from "../../version.ts";
 import { formatLicenses } from "../demo-image/debian-licenses.ts";
@@ -107,12 +108,11 @@ export function filesIn(dir: string): readonly string[] {
     .sort();
 }
 
-/** Reads a script, and fills in the version and the file of each line `. ./FILE`. Paths are relative to this directory. */
+/** Reads a script, and fills in the versions and the file of each line `. ./FILE`. Paths are relative to this directory. */
 export function readScript(path: string, revision: string): string {
-  const script = readFileSync(join(import.meta.dirname, path), "utf8").replaceAll(
-    "@VERSION@",
-    `${VERSION}-${revision}`,
-  );
+  const script = readFileSync(join(import.meta.dirname, path), "utf8")
+    .replaceAll("@VERSION@", `${VERSION}-${revision}`)
+    .replaceAll("@OLDEST@", firstReleaseOfLevel(OLDEST_LEVEL));
   return script.replaceAll(/^\. \.\/(\S+)\n/gm, (_, sourced: string) => readScript(sourced, revision));
 }
 

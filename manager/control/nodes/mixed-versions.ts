@@ -2,7 +2,7 @@
 
 import { plural, shortList } from "../../../proto/base/text.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
-import { levelOfVersion, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
+import { levelOfVersion, firstReleaseOfLevel, OLDEST_LEVEL } from "../../../proto/model/levels.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 
@@ -22,6 +22,11 @@ export function mixedVersionWarnings(nodes: readonly NormalizedNode[], needsLeve
   const older = managers.filter((node) => levelOf(node) < newest);
   const out = managers.filter((node) => levelOf(node) < needsLevel);
   const message = `the nodes run different versions of tsswarm: ${parts.join(", ")}`;
+  const unsupported = known.filter((node) => levelOf(node) < OLDEST_LEVEL);
+  if (unsupported.length > 0)
+    return [
+      `${message}; nodes before ${firstReleaseOfLevel(OLDEST_LEVEL)} cannot connect until they are upgraded: ${named(unsupported)}`,
+    ];
   if (out.length > 0)
     return [
       `${message}; the cluster state requires ${firstReleaseOfLevel(needsLevel)}, so older managers cannot participate until they are upgraded: ${named(out)}`,

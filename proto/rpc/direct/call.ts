@@ -3,7 +3,8 @@
 import { systemClock } from "../../base/clock.ts";
 import { type SwarmError, errorText, isSwarmError } from "../../base/errors.ts";
 import { decodeFrames, framed } from "../../buildkit/messages.ts";
-import { USER_HEADER, sanitizeUserName } from "../caller.ts";
+import { LEVEL } from "../../model/levels.ts";
+import { USER_HEADER, sanitizeUserName, LEVEL_HEADER } from "../caller.ts";
 import { MESSAGE_BYTES_MAX, UNARY_TIMEOUT_MS } from "../limits.ts";
 import type { CallOptions, Method } from "../methods.ts";
 import { STATUS, cancelled, fromWire, statusFromHeaders } from "../status.ts";
@@ -84,6 +85,7 @@ function headersOf(call: Call): Headers {
     ":path": call.method.path,
     "content-type": "application/grpc",
     te: "trailers",
+    [LEVEL_HEADER]: String(LEVEL),
     // With this, the daemon also stops if the client is suspended.
     ...(timeoutMs !== undefined && { "grpc-timeout": `${timeoutMs}m` }),
     ...(user !== undefined && { [USER_HEADER]: Buffer.from(sanitizeUserName(user)).toString("base64") }),

@@ -11,6 +11,7 @@ import { DispatcherService } from "../../../proto/gen/dispatcher.ts";
 import { Figures } from "../../../proto/gen/figures.ts";
 import { NodeDescription, TaskStatus } from "../../../proto/gen/objects.ts";
 import { StreamExit, type StreamFrame } from "../../../proto/gen/streams.ts";
+import { LEVEL, VERSION } from "../../../proto/model/levels.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { tlsChannel } from "../../../proto/rpc/channel.ts";
 import { createClient } from "../../../proto/rpc/client.ts";
@@ -26,7 +27,7 @@ const options = { signal: new AbortController().signal };
 
 async function join(): Promise<Dispatcher> {
   const { csrPem, keyPem } = await newKeyAndRequest();
-  const request = IssueNodeCertificateRequest.create({ csrPem: Buffer.from(csrPem), token });
+  const request = IssueNodeCertificateRequest.create({ csrPem: Buffer.from(csrPem), token, level: LEVEL });
   const channel = tlsChannel(address, uncheckedCredentials());
   const issued = await createClient(NodeCaService, channel).issueNodeCertificate(request, options);
   channel.close();
@@ -60,6 +61,7 @@ async function runTasks(client: Dispatcher, sessionId: string): Promise<void> {
 /** Any failure ends the process, and with it the benchmark. */
 async function run(client: Dispatcher, hostname: string): Promise<void> {
   const description = NodeDescription.create({
+    engineVersion: VERSION,
     hostname,
     platform: { os: "linux", architecture: "x86_64" },
     resources: { nanoCpus: 16e9, memoryBytes: 64 * GIB },

@@ -16,6 +16,7 @@ import type { Node } from "../../../proto/gen/objects.ts";
 import { NodeCaService } from "../../../proto/gen/ca.ts";
 import { DispatcherService } from "../../../proto/gen/dispatcher.ts";
 import { NodeRole, NodeSpec, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { LEVEL } from "../../../proto/model/levels.ts";
 import { type CallContext, type Caller, callerKind } from "../../../proto/rpc/caller.ts";
 import type { CallOptions, Client, Handlers, Service } from "../../../proto/rpc/methods.ts";
 import { ManualClock } from "../time/manual-clock.ts";
@@ -131,7 +132,7 @@ export class ManagerGroup {
   /** Obtains an identity for the node with a join token. */
   async certify(machine: Machine, token: string): Promise<NodeRole> {
     const { csrPem } = await newKeyAndRequest();
-    const asked = { csrPem: Buffer.from(csrPem), token, availability: NodeSpec_Availability.ACTIVE };
+    const asked = { csrPem: Buffer.from(csrPem), token, availability: NodeSpec_Availability.ACTIVE, level: LEVEL };
     const anybody = this.machines.find((each) => each.manager !== undefined && each !== machine);
     assert.ok(anybody !== undefined);
     const nobody: CallContext = { caller: { kind: "anonymous", addr: "10.0.0.99:1" }, signal: never };

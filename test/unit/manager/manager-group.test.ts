@@ -8,6 +8,7 @@ import { Manager } from "../../../manager/index.ts";
 import type { StoreChange } from "../../../proto/gen/control.ts";
 import { NodeDescription, NodeStatus_State, type Task, TaskStatus } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { VERSION } from "../../../proto/model/levels.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/manager/cluster-state.ts";
@@ -264,7 +265,9 @@ test("a follower's agents learn where the leader is", async () => {
   const group = await ManagerGroup.of(3, { seed: 12 });
   const follower = group.machine("m2");
   const context = group.asNode(group.machine("m3"));
-  const session = group.dispatcher(follower).session({ description: undefined, sessionId: "" }, context);
+  const session = group
+    .dispatcher(follower)
+    .session({ description: NodeDescription.create({ engineVersion: VERSION }), sessionId: "" }, context);
   const messages = await group.settle(collect(session));
   assert.deepEqual(
     messages.map(({ leaderAddr, managers, sessionId }) => [leaderAddr, [...managers].sort(), sessionId]),
@@ -279,7 +282,7 @@ test("a follower's agents learn where the leader is", async () => {
 test("a follower does not send agents to a leader that has just exited", async () => {
   const group = await ManagerGroup.of(3, { seed: 12 });
   group.kill(group.machine("m1"));
-  const request = { description: NodeDescription.create({ hostname: "m3" }), sessionId: "" };
+  const request = { description: NodeDescription.create({ hostname: "m3", engineVersion: VERSION }), sessionId: "" };
   const stop = new AbortController();
   const context = { ...group.asNode(group.machine("m3")), signal: stop.signal };
   const answers = ["m2", "m3"].map(async (name) => {
@@ -325,6 +328,7 @@ test("a new leader leaves tasks alone and gives nodes time, then marks missing o
     const machine = group.machine(name);
     const description = {
       ...NodeDescription.create(),
+      engineVersion: VERSION,
       hostname: name,
       platform: { architecture: "amd64", os: "linux" },
       resources: { nanoCpus: 4e9, memoryBytes: 2 ** 32, pids: 0, generic: [] },

@@ -10,6 +10,7 @@ import { ControlService } from "../../../proto/gen/control.ts";
 import type { AssignmentsMessage } from "../../../proto/gen/dispatcher.ts";
 import { NodeDescription, NodeStatus_State, TaskStatus } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { VERSION } from "../../../proto/model/levels.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { webSpec } from "../../support/manager/cluster-state.ts";
@@ -51,6 +52,7 @@ test("a service gets tasks on the registered node, and is running when its agent
   assert.equal(machine.served.get(ControlService)?.handlers, manager.control);
   const description = {
     ...NodeDescription.create(),
+    engineVersion: VERSION,
     hostname: "m1",
     platform: { architecture: "amd64", os: "linux" },
     resources: { nanoCpus: 4e9, memoryBytes: 2 ** 32, pids: 0, generic: [] },

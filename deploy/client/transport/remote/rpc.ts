@@ -8,6 +8,8 @@ import { systemClock } from "../../../../proto/base/clock.ts";
 import { type SwarmError, unavailable } from "../../../../proto/base/errors.ts";
 import { type ClientCall, GrpcClient } from "../../../../proto/buildkit/client.ts";
 import { singleMessage } from "../../../../proto/buildkit/messages.ts";
+import { LEVEL } from "../../../../proto/model/levels.ts";
+import { LEVEL_HEADER } from "../../../../proto/rpc/caller.ts";
 import { UNARY_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import type { CallOptions, Client, Method, Service } from "../../../../proto/rpc/methods.ts";
 import { END_OF_INPUT, requestEncoder } from "../../../../proto/rpc/request-stream.ts";
@@ -92,7 +94,8 @@ async function* exchange(client: GrpcClient, method: Method, request: unknown, p
     call.end();
   };
   try {
-    using call = client.open({ path: method.path, request: codec, response: codec }, { signal: over.signal });
+    const metadata = { [LEVEL_HEADER]: [String(LEVEL)] };
+    using call = client.open({ path: method.path, request: codec, response: codec }, { signal: over.signal, metadata });
     send(call).catch((error: unknown) => over.abort(error));
     yield* call;
   } finally {

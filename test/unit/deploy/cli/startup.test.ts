@@ -13,7 +13,8 @@ import { CACHE_FILE, SCRIPTS_FILE } from "../../../../deploy/cli/bundled.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { linkSockets } from "../../../../proto/base/socket-links.ts";
 import { ControlService, ListNodesResponse, ListServicesResponse } from "../../../../proto/gen/control.ts";
-import { InfoResponse, LocalService } from "../../../../proto/gen/local.ts";
+import { InfoResponse, LocalService, VersionResponse } from "../../../../proto/gen/local.ts";
+import { VERSION } from "../../../../proto/model/levels.ts";
 import type { Handlers } from "../../../../proto/rpc/methods.ts";
 import { RpcServer, localCaller, sameAccess } from "../../../../proto/rpc/server.ts";
 import { ROOT } from "../../../support/source-tree.ts";
@@ -51,11 +52,12 @@ function temporaryDir(t: TestContext): string {
 async function fakeDaemon(t: TestContext, dir: string): Promise<string> {
   const sockets = { rpc: join(dir, "rpc"), api: join(dir, "api") };
   const { listNodes, listServices } = ControlService;
-  const service = { listNodes, listServices, info: LocalService.info };
+  const service = { listNodes, listServices, info: LocalService.info, version: LocalService.version };
   const handlers: Handlers<typeof service> = {
     listNodes: () => ReadableStream.from([ListNodesResponse.create({ nodes: [{ id: "n1" }] })]),
     listServices: () =>
       ReadableStream.from([ListServicesResponse.create({ services: [{ service: { spec: { name: "web" } } }] })]),
+    version: () => Promise.resolve(VersionResponse.create({ version: VERSION })),
     info: () => Promise.resolve(InfoResponse.create({ nodeId: "n1" })),
   };
   const rpc = new RpcServer({ logger: silentLogger, callerOf: localCaller });

@@ -14,7 +14,8 @@ import { openClient } from "../../../../deploy/client/open.ts";
 import { addShutdown } from "../../../../deploy/cli/system/shutdown.ts";
 import { isStillRunning, readDaemonArguments, saveDaemonArguments } from "../../../../proto/base/daemon-arguments.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
-import { LocalService } from "../../../../proto/gen/local.ts";
+import { LocalService, VersionResponse } from "../../../../proto/gen/local.ts";
+import { VERSION } from "../../../../proto/model/levels.ts";
 import { RpcServer, localCaller } from "../../../../proto/rpc/server.ts";
 import { ROOT } from "../../../support/source-tree.ts";
 
@@ -32,7 +33,9 @@ async function listen(t: TestContext, socket: string) {
   const requests: unknown[] = [];
   const server = new RpcServer({ logger: silentLogger, callerOf: localCaller });
   const shutdown = (request) => Promise.resolve(requests.push(request) && {});
-  server.add({ shutdown: LocalService.shutdown }, { shutdown }, { shutdown: ["local"] });
+  const version = () => Promise.resolve(VersionResponse.create({ version: VERSION }));
+  const service = { shutdown: LocalService.shutdown, version: LocalService.version };
+  server.add(service, { shutdown, version }, { shutdown: ["local"], version: ["local"] });
   await server.listenUnix(socket);
   t.after(() => server.close(0));
   return requests;

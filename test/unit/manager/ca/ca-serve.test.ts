@@ -9,6 +9,7 @@ import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { nodeCaHandlers } from "../../../../manager/ca/handlers.ts";
 import { isNotApplied } from "../../../../manager/store/not-applied.ts";
+import { LEVEL } from "../../../../proto/model/levels.ts";
 import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 
@@ -19,7 +20,7 @@ test("a node demoted while its certificate is being signed gets no manager certi
   const clock = new ManualClock(Date.now());
   const handlers = nodeCaHandlers({ store: ca.store, clock, random: seededRandom(5), logger: silentLogger });
   const { csrPem } = await newKeyAndRequest();
-  const request = { csrPem: Buffer.from(csrPem), token: "", availability: 0 as const };
+  const request = { csrPem: Buffer.from(csrPem), token: "", availability: 0 as const, level: LEVEL };
   const stranger = { kind: "anonymous", addr: "10.0.0.9:1" } as const;
   const { nodeId } = await handlers.issueNodeCertificate(
     { ...request, token: ca.managerToken },
@@ -43,7 +44,7 @@ test("a manager being demoted gets no certificate until it is a worker", async (
   const clock = new ManualClock(Date.now());
   const handlers = nodeCaHandlers({ store: ca.store, clock, random: seededRandom(6), logger: silentLogger });
   const { csrPem } = await newKeyAndRequest();
-  const request = { csrPem: Buffer.from(csrPem), token: "", availability: 0 as const };
+  const request = { csrPem: Buffer.from(csrPem), token: "", availability: 0 as const, level: LEVEL };
   const stranger = { kind: "anonymous", addr: "10.0.0.9:1" } as const;
   const joining = { ...request, token: ca.managerToken };
   const { nodeId } = await handlers.issueNodeCertificate(joining, { caller: stranger, signal });

@@ -8,6 +8,7 @@ import { createLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { Node } from "../../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
+import { LEVEL } from "../../../../proto/model/levels.ts";
 import { normalizeNode } from "../../../../proto/model/objects.ts";
 import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
@@ -20,7 +21,8 @@ async function cluster() {
   const logger = createLogger({ component: "ca", level: "warn", now: () => 0, write: (line) => lines.push(line) });
   const handlers = nodeCaHandlers({ store: ca.store, clock, random: seededRandom(2), logger });
   const csrPem = Buffer.from((await newKeyAndRequest()).csrPem);
-  const join = (token: string) => handlers.issueNodeCertificate({ token, csrPem, availability: 0 }, LOCAL);
+  const join = (token: string) =>
+    handlers.issueNodeCertificate({ token, csrPem, availability: 0, level: LEVEL }, LOCAL);
   const addWorkers = async (count: number, hostname: string): Promise<void> => {
     for (let done = 0; done < count; done += 111)
       await ca.store.update(({ nodes }) => {

@@ -14,6 +14,7 @@ import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import { NodeDescription } from "../../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { parseJoinToken } from "../../../../proto/model/join-token.ts";
+import { VERSION } from "../../../../proto/model/levels.ts";
 import { LOCAL, ManagerGroup, never } from "../../../support/manager/manager-group.ts";
 import { ANONYMOUS, type Held, RotatingGroup } from "../../../support/manager/rotating-group.ts";
 
@@ -73,7 +74,6 @@ test("each phase waits for every node, and survives a new leader, a join and a p
     const joined = await nodes.join();
     assert.equal(joined.issuerDigest, phase === Phase.TRUST ? before.caDigest : started.rotation.caDigest);
     for (const role of [NodeRole.MANAGER, NodeRole.WORKER]) await group.setRole(group.leader(), { ...joined, role });
-    await assert.rejects(nodes.join({ level: 2 }), /upgrade this node to tsswarm 0.3.0/);
     await group.clock.advance(1_000);
     assert.equal((await nodes.rootCa()).rotation?.phase, phase);
     await nodes.follow();
@@ -82,7 +82,7 @@ test("each phase waits for every node, and survives a new leader, a join and a p
   assert.deepEqual([after.rotation, after.caDigest], [undefined, started.rotation.caDigest]);
   assert.equal(parseJoinToken(after.joinTokenManager).caDigest, after.caDigest);
   await assert.rejects(nodes.join({ token: started.joinTokenWorker }), /invalid join token/);
-  await nodes.join({ level: 2 });
+  await nodes.join();
 });
 
 test("removing an absent node lets the rotation go on, and asking again starts no other", async (t) => {
@@ -98,13 +98,6 @@ test("removing an absent node lets the rotation go on, and asking again starts n
   await group.settle(group.leader().control.removeNode({ ref: worker.nodeId, force: true }, LOCAL));
   await group.clock.advance(100);
   assert.equal((await nodes.rootCa()).rotation?.phase, Phase.ISSUE);
-});
-
-test("a rotation is rejected while a worker is older, and names it", async (t) => {
-  const { group, nodes, worker } = await open(t);
-  await register(group, nodes, worker, "0.2.0");
-  await assert.rejects(nodes.start(), /rotating the root CA needs every node upgraded: upgrade w1 first/);
-  assert.equal((await nodes.rootCa()).rotation, undefined);
 });
 
 test("an expired certificate renews into the new root, but not once its root is dropped", async (t) => {
@@ -202,7 +195,7 @@ test("a token and its secret get a node its own ID only between a restore and it
     clusterId: group.clusterId,
     secret: "secret",
   };
-  await register(group, nodes, worker, "0.3.0");
+  await register(group, nodes, worker, VERSION);
   const rejoin = (changed = {}): Promise<{ readonly nodeId: string; readonly role: NodeRole }> =>
     group.settle(nodes.ca.rejoinNode({ ...request, ...changed }, ANONYMOUS));
   await assert.rejects(rejoin(), /only a node that has not connected since a restore/);
@@ -220,7 +213,7 @@ test("a token and its secret get a node its own ID only between a restore and it
   // The backup has no hash for the lost manager, which never registered.
   assert.equal((await rejoin({ nodeId: group.machine("m1").nodeId, secret: "" })).role, NodeRole.WORKER);
   for (const _ of ["lost", "received"]) assert.equal((await rejoin()).nodeId, worker.nodeId);
-  await register(group, nodes, worker, "0.3.0");
+  await register(group, nodes, worker, VERSION);
   await assert.rejects(rejoin(), /only a node that has not connected since a restore/);
 });
 

@@ -15,6 +15,7 @@ import { seededRandom } from "../../../../proto/base/random.ts";
 import { InfoResponse, SwarmJoinResponse, VersionResponse } from "../../../../proto/gen/local.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { parseJoinToken } from "../../../../proto/model/join-token.ts";
+import { LEVEL } from "../../../../proto/model/levels.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { makeClusterCa } from "../../../support/manager/cluster-ca.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
@@ -52,7 +53,7 @@ async function cluster() {
   const join = async (token: string, attempt: { readonly csrPem?: string; readonly store?: typeof store } = {}) => {
     const csrPem = Buffer.from(attempt.csrPem ?? (await newKeyAndRequest()).csrPem);
     const handlers = nodeCaHandlers({ store: attempt.store ?? store, clock, random, logger: silentLogger });
-    return handlers.issueNodeCertificate({ token, csrPem, availability: 0 }, LOCAL);
+    return handlers.issueNodeCertificate({ token, csrPem, availability: 0, level: LEVEL }, LOCAL);
   };
   return { ...ca, clock, random, control, swarm, create, join };
 }

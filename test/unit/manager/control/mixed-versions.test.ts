@@ -16,19 +16,22 @@ function node(hostname: string, engineVersion: string, role: NodeRole = NodeRole
 }
 
 test("a mixed cluster reports each node's version, the blocked features and the excluded nodes", () => {
-  const same = [node("m1", "0.2.0"), node("m2", "0.2.0"), node("new", "")];
+  const same = [node("m1", "0.5.0"), node("m2", "0.5.0"), node("new", "")];
   assert.deepEqual(mixedVersionWarnings(same, 0), []);
-  const mixed = [...same, node("m3", "0.1.0"), node("w1", "0.1.0", NodeRole.WORKER)];
-  const begin = "the nodes run different versions of tsswarm: 0.1.0 on m3 and w1, 0.2.0 on m1 and m2";
+  const mixed = [...same, node("m3", "0.4.0"), node("w1", "0.4.0", NodeRole.WORKER)];
+  const begin = "the nodes run different versions of tsswarm: 0.4.0 on m3 and w1, 0.5.0 on m1 and m2";
   assert.deepEqual(mixedVersionWarnings(mixed, 0), [
-    `${begin}; the new features of 0.2.0 can be used once m3 is upgraded`,
+    `${begin}; the new features of 0.5.0 can be used once m3 is upgraded`,
   ]);
-  assert.deepEqual(mixedVersionWarnings(mixed, 2), [
-    `${begin}; the cluster state requires 0.2.0, so older managers cannot participate until they are upgraded: m3`,
+  assert.deepEqual(mixedVersionWarnings(mixed, 5), [
+    `${begin}; the cluster state requires 0.5.0, so older managers cannot participate until they are upgraded: m3`,
   ]);
-  const workers = Array.from({ length: 9 }, (_, at) => node(`w${at}`, "0.1.0", NodeRole.WORKER));
+  assert.deepEqual(mixedVersionWarnings([...same, node("w1", "0.3.0", NodeRole.WORKER)], 5), [
+    "the nodes run different versions of tsswarm: 0.3.0 on w1, 0.5.0 on m1 and m2; nodes before 0.4.0 cannot connect until they are upgraded: w1",
+  ]);
+  const workers = Array.from({ length: 9 }, (_, at) => node(`w${at}`, "0.4.0", NodeRole.WORKER));
   assert.deepEqual(mixedVersionWarnings([...same, ...workers], 0), [
-    "the nodes run different versions of tsswarm: 0.1.0 on w0, w1, w2, w3, w4 and 4 more, 0.2.0 on m1 and m2",
+    "the nodes run different versions of tsswarm: 0.4.0 on w0, w1, w2, w3, w4 and 4 more, 0.5.0 on m1 and m2",
   ]);
 });
 

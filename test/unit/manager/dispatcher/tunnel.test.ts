@@ -75,26 +75,6 @@ test("the setting covers ingress, and a node has applied it once it acknowledges
   assert.deepEqual(await status(), [[false, ""]]);
 });
 
-test("a downgraded node gets no encrypted network, cannot attach to one, and cannot register with the setting", async (t) => {
-  const cluster = await TunnelCluster.open(t);
-  await cluster.register(withWireGuard("a"));
-  const id = await make(cluster.control, "secret", { ...ENCRYPTED, attachable: true });
-  await attach(cluster, "a", id);
-  const { context, sessionId, table } = await cluster.register(olderNode("a"));
-  assert.deepEqual([table.networks.has(id), table.endpoints.size, table.networks.size], [false, 0, 1]);
-  const { attachContainer, findAttachable } = cluster.dispatcher.networkHandlers;
-  const message = /^network secret is encrypted, but node a runs 0\.2\.0: upgrade node a to tsswarm 0\.3\.0/;
-  await assert.rejects(async () => findAttachable({ sessionId, ref: "secret" }, context), { message });
-  const request = { sessionId, id: "a".repeat(64), networkId: id, names: ["x"], asked: [] };
-  await assert.rejects(attachContainer(request, context), { message });
-  assert.ok((await cluster.register(withWireGuard("a"))).table.networks.has(id));
-  await cluster.update({ encryptDataPath: true });
-  await assert.rejects(cluster.register(olderNode("a")), {
-    code: "FailedPrecondition",
-    message: /^the cluster has --encrypt-data-path, .* a runs 0\.2\.0: upgrade it$/,
-  });
-});
-
 test("malformed keys and addresses are rejected", () => {
   const key = newKey();
   const lowOrder = [Buffer.alloc(32), Buffer.from([1, ...Buffer.alloc(31)])].map((bytes) => bytes.toString("base64"));

@@ -5,10 +5,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { StoreChanges } from "../../../../proto/gen/control.ts";
-import { Cluster, Node, RegistryCredential, RestoreHold, Service } from "../../../../proto/gen/objects.ts";
+import { Cluster, Node, RegistryCredential, Service } from "../../../../proto/gen/objects.ts";
 import type { Feature } from "../../../../proto/model/feature-finder.ts";
-import { REGISTRY_CREDENTIALS, RESTORE_HOLD } from "../../../../proto/model/features.ts";
-import { LEVEL, VERSION, releaseInfoOrFirst } from "../../../../proto/model/levels.ts";
+import {
+  LEVEL,
+  VERSION,
+  OLDEST_LEVEL,
+  type ReleaseInfo,
+  firstReleaseOfLevel,
+  releaseOfVersion,
+} from "../../../../proto/model/levels.ts";
 import {
   normalizeCluster,
   normalizeNode,
@@ -21,20 +27,26 @@ import type { Store } from "../../../../manager/store/store.ts";
 import { type GroupMember, LogGroup } from "../../../support/raft/log-group.ts";
 
 const EMPTY = RegistryCredential.create();
-/** The first release reports no version information. */
-const OLD = releaseInfoOrFirst(undefined);
+const OLD = releaseOfVersion(firstReleaseOfLevel(OLDEST_LEVEL));
+const NEEDS = `needs every manager at tsswarm ${firstReleaseOfLevel(LEVEL)} or later`;
 
-/** A stand-in for a field added at this level. The first release does know it, but no code here depends on that. */
+/** A stand-in for a field added at this level. The preceding release does know it, but no code here depends on that. */
 const HOSTNAME: Feature = {
-  level: 2,
+  level: LEVEL,
   what: "service create --hostname",
   otherwise: "refuse",
   fields: ["TaskSpec.container.hostname"],
 };
-const REASON: Feature = { level: 2, what: "a node's reason", otherwise: "leave out", fields: ["Node.status.message"] };
+const REASON: Feature = {
+  level: LEVEL,
+  what: "a node's reason",
+  otherwise: "leave out",
+  fields: ["Node.status.message"],
+};
+const CREDENTIALS: Feature = { level: LEVEL, what: "a login", otherwise: "refuse", fields: ["RegistryCredential"] };
 /** A feature that every service in these tests uses. */
 const IMAGE: Feature = {
-  level: 2,
+  level: LEVEL,
   what: "an image",
   otherwise: "leave out at first",
   fields: ["TaskSpec.container.image"],
@@ -62,37 +74,33 @@ function add(store: Store, id: string, hostname: string): Promise<void> {
   return store.update((tx) => tx.services.create(service(id, hostname)));
 }
 
-/** Sends the leader a join request as the first release would. */
-async function refusesToJoin(group: LogGroup, { self }: GroupMember): Promise<void> {
+function join(group: LogGroup, { self }: GroupMember, program: ReleaseInfo | undefined): Promise<unknown> {
   const { clock } = group;
   const { log, store } = group.lead();
   const probe = (): never => assert.fail("it is refused before that");
   const members = membershipHandlers({ store, log, clock, logger: silentLogger, probe, joining: new Set() });
   const { addr, nodeId } = self;
   const caller = { kind: "node", nodeId, role: "manager", clusterId: "c", addr } as const;
-  await assert.rejects(members.join({ addr, raftId: 0, program: undefined }, { caller, signal: group.never }), {
-    code: "FailedPrecondition",
-    message: `this cluster's state requires tsswarm 0.2.0 or later, but this manager runs 0.1.0: install ${VERSION} on it`,
-  });
+  return members.join({ addr, raftId: 0, program }, { caller, signal: group.never });
 }
 
 test("a feature that an older manager lacks is rejected by name until it is upgraded, and everything else works", async () => {
   const { group, lead, old } = await mixedGroup(1);
   const node = normalizeNode(
-    Node.create({ id: old.self.nodeId, description: { hostname: "m2", engineVersion: "0.1.0" } }),
+    Node.create({ id: old.self.nodeId, description: { hostname: "m2", engineVersion: OLD.version } }),
   );
   await group.settle(lead.store.update((tx) => tx.nodes.create({ ...node, status: { ...node.status, message: "x" } })));
   assert.equal(lead.store.view().nodes.get(node.id)?.status.message, "", "an improvement is left out");
   await group.settle(add(lead.store, "plain", ""));
   await assert.rejects(group.settle(add(lead.store, "new", "h")), {
     code: "FailedPrecondition",
-    message: "service create --hostname needs every manager at tsswarm 0.2.0 or later; m2 runs 0.1.0: upgrade it first",
+    message: `service create --hostname ${NEEDS}; m2 runs ${OLD.version}: upgrade it first`,
   });
   assert.equal(lead.store.needsLevel, 0);
   await group.until("the older one follows", () => old.store.version === lead.store.version);
   const upgraded = await group.restart(group.kill(old.self.raftId));
   await group.settle(add(group.lead().store, "new", "h"));
-  assert.equal(group.lead().store.needsLevel, 2);
+  assert.equal(group.lead().store.needsLevel, LEVEL);
   await group.until("all have it", () => upgraded.store.view().services.get("new") !== undefined);
   await group.close();
 });
@@ -112,53 +120,39 @@ test("initially omitted data is stored, and prevents a downgrade, once every man
   assert.equal(lead.store.needsLevel, 0);
   await group.restart(group.kill(old.self.raftId));
   assert.equal(await imageOf(group.lead().store, "after"), "web");
-  assert.equal(group.lead().store.needsLevel, 2);
+  assert.equal(group.lead().store.needsLevel, LEVEL);
   await group.close();
 });
 
-test("no older manager can join while a restore is held, although a downgrade stays possible", async () => {
-  const { group, lead, old } = await mixedGroup(7, [RESTORE_HOLD]);
-  const { log, store } = lead;
-  const held = store
-    .view()
-    .clusters.all()
-    .map((cluster) => ({ ...cluster, restore: RestoreHold.create() }));
-  await group.settle(
-    store.update((tx) => {
-      for (const cluster of held) tx.clusters.update(cluster);
-    }),
-  );
-  assert.equal(store.needsLevel, 0);
-  const probe = (): never => assert.fail("it is refused before that");
-  const members = membershipHandlers({
-    store,
-    log,
-    clock: group.clock,
-    logger: silentLogger,
-    probe,
-    joining: new Set(),
+test("a manager before the preceding release can neither follow nor join", async () => {
+  const { group, old } = await mixedGroup(7);
+  const program = releaseOfVersion(firstReleaseOfLevel(OLDEST_LEVEL - 1));
+  const outcast = await group.restart(group.kill(old.self.raftId), program);
+  const before = outcast.store.version;
+  await group.clock.advance(5_000);
+  assert.equal(await group.write(group.lead()), "committed");
+  assert.equal(outcast.store.version, before);
+  await assert.rejects(join(group, outcast, program), {
+    code: "FailedPrecondition",
+    message: /upgrade them together$/,
   });
-  const { addr, nodeId } = old.self;
-  const caller = { kind: "node", nodeId, role: "manager", clusterId: "c", addr } as const;
-  await assert.rejects(members.join({ addr, raftId: 0, program: undefined }, { caller, signal: group.never }), {
-    message: /^a restore is on hold, which a manager running 0\.1\.0 does not support/,
-  });
+  await assert.rejects(join(group, outcast, undefined), { message: /^this manager runs tsswarm 0\.1\.0, and / });
   await group.close();
 });
 
 test("an object kind that an older manager does not know is rejected until that manager is upgraded", async () => {
-  const { group, lead, old } = await mixedGroup(6, [REGISTRY_CREDENTIALS]);
+  const { group, lead, old } = await mixedGroup(6, [CREDENTIALS]);
   const keep = (store: Store): Promise<void> =>
     group.settle(
       store.update((tx) => tx.registryCredentials.create(normalizeRegistryCredential({ ...EMPTY, id: "r" }))),
     );
   await assert.rejects(keep(lead.store), {
     code: "FailedPrecondition",
-    message: /^storing registry credentials in the cluster needs every manager at tsswarm 0\.2\.0 or later; /,
+    message: new RegExp(`^a login ${NEEDS}; `),
   });
   await group.restart(group.kill(old.self.raftId));
   await keep(group.lead().store);
-  assert.equal(group.lead().store.needsLevel, 2);
+  assert.equal(group.lead().store.needsLevel, LEVEL);
   await group.close();
 });
 
@@ -169,7 +163,7 @@ test("a new leader uses an absent manager's stored version, and assumes the firs
   await group.until("another one leads", () => group.leader !== undefined && group.leader !== lead);
   const { store } = group.lead();
   await assert.rejects(group.settle(add(store, "new", "h")), { message: /10\.0\.0\.\d:2377 runs an older version/ });
-  const stored = { id: old.self.nodeId, description: { hostname: "m2", engineVersion: "0.2.1" } };
+  const stored = { id: old.self.nodeId, description: { hostname: "m2", engineVersion: VERSION } };
   await group.settle(store.update((tx) => tx.nodes.create(normalizeNode(Node.create(stored)))));
   await group.settle(add(store, "new", "h"));
   await group.close();
@@ -181,7 +175,10 @@ test("a manager downgraded after new data was stored follows no leader until it 
   await group.settle(add(group.lead().store, "new", "h"));
   // Compact the log, so that the manager would have to catch up from a snapshot.
   for (let count = 0; count < 120; count += 1) assert.equal(await group.write(group.lead()), "committed");
-  await refusesToJoin(group, absent);
+  await assert.rejects(join(group, absent, OLD), {
+    code: "FailedPrecondition",
+    message: `this cluster's state requires tsswarm ${firstReleaseOfLevel(LEVEL)} or later, but this manager runs ${OLD.version}: install ${VERSION} on it`,
+  });
   const back = await group.restart(absent, OLD);
   const before = back.store.version;
   await group.clock.advance(5_000);

@@ -7,7 +7,7 @@ import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { type Node, NodeDescription } from "../../../../proto/gen/objects.ts";
 import { RaftMembershipService } from "../../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
-import { THIS_RELEASE } from "../../../../proto/model/levels.ts";
+import { THIS_RELEASE, VERSION } from "../../../../proto/model/levels.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { LOCAL, type Machine, ManagerGroup } from "../../../support/manager/manager-group.ts";
 import { SimDisk } from "../../../support/sim-disk.ts";
@@ -75,7 +75,7 @@ test("a prospective manager that gave up leaves nothing behind, or stays a worke
   const membership = group.handlers(group.machine("m1"), RaftMembershipService);
   const [wrong, known] = [group.addMachine(), group.addMachine()];
   for (const machine of [wrong, known]) await group.certify(machine, cluster.rootCa?.joinTokenManager ?? "");
-  const description = { ...NodeDescription.create(), hostname: "known" };
+  const description = { ...NodeDescription.create(), hostname: "known", engineVersion: VERSION };
   const session = group.dispatcher(group.machine("m1")).session({ description, sessionId: "" }, group.asNode(known));
   await group.settle(session[Symbol.asyncIterator]().next());
   for (const machine of [wrong, known]) {

@@ -234,7 +234,7 @@ test("a peer that reads nothing uses limited memory, and the overflow is reporte
       // Sends its hello and then stops reading.
       messages: async function* (frames, { signal }) {
         await frames[Symbol.asyncIterator]().next();
-        yield { program: undefined };
+        yield { program: THIS_RELEASE };
         await abortable(new Promise<never>(() => undefined), signal);
       },
     });
@@ -336,7 +336,7 @@ test("an empty append is superseded only by a later one with at least as much in
     assert.deepEqual(kept(other), [bare, other]);
 });
 
-test("each end learns the other's version, and assumes the first release if none is sent", async () => {
+test("each end learns the other's version, and sends nothing to a release that is too old", async () => {
   await withPair(async ({ a, b }) => {
     a.transport?.setPeers([b.member]);
     while (!(await sendIsAccepted(a, heartbeat(0)))) await turn();
@@ -350,6 +350,7 @@ test("each end learns the other's version, and assumes the first release if none
       },
     });
     await spinUntil(() => a.transport?.programOf(2)?.level === 1);
+    assert.equal(await sendIsAccepted(a, heartbeat(1)), false);
   });
 });
 

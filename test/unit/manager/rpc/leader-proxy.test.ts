@@ -15,8 +15,10 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { ControlService } from "../../../../proto/gen/control.ts";
 import { NodeCaService } from "../../../../proto/gen/ca.ts";
+import { NodeDescription } from "../../../../proto/gen/objects.ts";
 import type { RaftFrame } from "../../../../proto/gen/raft.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
+import { VERSION } from "../../../../proto/model/levels.ts";
 import type { CallOptions, Handlers } from "../../../../proto/rpc/methods.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { addNode, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
@@ -100,7 +102,7 @@ test("Raft and dispatcher calls cannot be forwarded in a node's name", async () 
   await assert.rejects(group.settle(dispatcher.heartbeat({ sessionId }, context)), refused);
   await assert.rejects(group.settle(dispatcher.updateTaskStatus({ sessionId, updates: [] }, context)), refused);
   const streams: readonly AsyncIterable<unknown>[] = [
-    dispatcher.session({ sessionId: "", description: undefined }, context),
+    dispatcher.session({ sessionId: "", description: NodeDescription.create({ engineVersion: VERSION }) }, context),
     dispatcher.assignments({ sessionId }, context),
     dispatcher.stream(nothing(), context),
   ];

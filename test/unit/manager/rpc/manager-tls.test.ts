@@ -15,8 +15,10 @@ import { systemRandom } from "../../../../proto/base/random.ts";
 import { NodeCaService } from "../../../../proto/gen/ca.ts";
 import { ControlService } from "../../../../proto/gen/control.ts";
 import { DispatcherService } from "../../../../proto/gen/dispatcher.ts";
+import { NodeDescription } from "../../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { newId } from "../../../../proto/model/ids.ts";
+import { LEVEL, VERSION } from "../../../../proto/model/levels.ts";
 import { createClient } from "../../../../proto/rpc/client.ts";
 import { type RpcChannel, tlsChannel } from "../../../../proto/rpc/channel.ts";
 import { RpcServer } from "../../../../proto/rpc/server.ts";
@@ -95,7 +97,7 @@ test("a second manager joins over TLS, forwards calls, and rejects unauthorized 
 
     const nobody = open(addr, anonymousCredentials({ caPem: made.caCertificatePem }));
     const key = await newKeyAndRequest();
-    const asked = { csrPem: Buffer.from(key.csrPem), token, availability };
+    const asked = { csrPem: Buffer.from(key.csrPem), token, availability, level: LEVEL };
     const issued = await createClient(NodeCaService, nobody).issueNodeCertificate(asked, { signal: never });
     assert.equal(issued.role, NodeRole.MANAGER);
     const certPem = Buffer.from(issued.certificatePem).toString();
@@ -132,7 +134,10 @@ test("a second manager joins over TLS, forwards calls, and rejects unauthorized 
       message: /invalid join token/,
     });
     const dispatcher = createClient(DispatcherService, open(secondAddr, clientCredentials(own)));
-    const session = dispatcher.session({ description: undefined, sessionId: "" }, { signal: never });
+    const session = dispatcher.session(
+      { description: NodeDescription.create({ engineVersion: VERSION }), sessionId: "" },
+      { signal: never },
+    );
     for await (const { leaderAddr, managers } of session)
       assert.deepEqual([leaderAddr, [...managers].sort()], [addr, [addr, secondAddr].sort()]);
   } finally {

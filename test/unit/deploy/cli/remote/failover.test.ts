@@ -13,6 +13,7 @@ import { GrpcClient } from "../../../../../proto/buildkit/client.ts";
 import { Cluster } from "../../../../../proto/gen/objects.ts";
 import { ImageProgress, ImageUpload, VersionResponse } from "../../../../../proto/gen/local.ts";
 import { silentLogger } from "../../../../../proto/base/log.ts";
+import { VERSION } from "../../../../../proto/model/levels.ts";
 import { probeLock } from "../../../../../proto/rpc/lock-probe.ts";
 import { freePort } from "../../../../http/support/ports.ts";
 import { ManualClock } from "../../../../support/time/manual-clock.ts";
@@ -20,7 +21,7 @@ import { OTHER_ROOT, TLS, clientFor, credentials, scratch, serveManager, withDat
 
 const named = (name: string) => ({
   rpc: {
-    version: () => Promise.resolve(VersionResponse.create({ version: name })),
+    version: () => Promise.resolve(VersionResponse.create({ version: `${VERSION}-${name}` })),
     getCluster: () => Promise.resolve(Cluster.create({ id: name })),
   },
 });
@@ -31,7 +32,7 @@ test("managers that are down, unavailable, demoted or silent are skipped, with a
   managers[0]?.stop();
   const urls = managers.map(({ url }) => url);
   const { version, warnings } = await clientFor(t, withData(urls));
-  assert.equal(await version(), "good");
+  assert.equal(await version(), `${VERSION}-good`);
   assert.match(warnings.join(), new RegExp(`^WARNING: using ${urls[4]}.*${urls[0]}: connection refused$`));
   assert.equal(managers[4]?.sockets.size, 1, "the probe's connection is reused");
   const none = await clientFor(t, withData([urls[0], urls[2]]));
@@ -49,7 +50,7 @@ test("locked managers are skipped, and named with the remedy", async (t) => {
   assert.equal(await probeLock(addr, t.signal), true);
   const [locked, good] = [await serveManager(t, { role: "locked" }), await serveManager(t, named("good"))];
   assert.equal(await probeLock(new URL(good.url).host, t.signal), false);
-  assert.equal(await (await clientFor(t, withData([`tcp://${addr}`, good.url]))).version(), "good");
+  assert.equal(await (await clientFor(t, withData([`tcp://${addr}`, good.url]))).version(), `${VERSION}-good`);
   const none = await clientFor(t, withData([`tcp://${addr}`, locked.url]));
   await assert.rejects(none.version(), /no manager is available:\n.*swarm unlock.*\n.*swarm unlock/);
 });
@@ -58,7 +59,7 @@ test("a command waits for an election", async (t) => {
   const setup = { ...named("m1"), status: 503 };
   const { url } = await serveManager(t, setup);
   setTimeout(() => (setup.status = 200), 300);
-  assert.equal(await (await clientFor(t, withData([url]))).version(), "m1");
+  assert.equal(await (await clientFor(t, withData([url]))).version(), `${VERSION}-m1`);
 });
 
 test("a lost write is not repeated; later cluster calls move on, and node-level calls do not", async (t) => {
@@ -85,6 +86,7 @@ test("a lost write is not repeated; later cluster calls move on, and node-level 
 test("calls keep the daemon's error codes, time limits, and the end of an upload", async (t) => {
   const uploads: string[] = [];
   const rpc = {
+    ...named("m1").rpc,
     getService: () => Promise.reject(new SwarmError("OutOfSequence", "größer als 100%")),
     getCluster: () => new Promise(() => undefined),
     async *loadImage(requests: AsyncIterable<ImageUpload>) {
@@ -131,7 +133,7 @@ test("a command stays with its manager although the name resolves to others too"
     done(null, [{ address: `127.0.0.${++answers}`, family: 4 }]),
   );
   const { client, version } = await clientFor(t, withData([url.replace("127.0.0.1", "managers.test")]));
-  assert.equal(await version(), "m1");
+  assert.equal(await version(), `${VERSION}-m1`);
   (await client.dial()).input.destroy();
   assert.equal(answers, 1);
 });
@@ -141,7 +143,7 @@ test("Docker's TLS flags reach a port whose certificate names the host, and are 
   const dir = scratch(t);
   for (const [name, pem] of Object.entries(TLS)) writeFileSync(join(dir, `${name}.pem`), pem);
   const env = { DOCKER_CERT_PATH: dir };
-  assert.equal(await (await clientFor(t, { host, tlsverify: true, env })).version(), "w1");
+  assert.equal(await (await clientFor(t, { host, tlsverify: true, env })).version(), `${VERSION}-w1`);
   await assert.rejects((await clientFor(t, { host, env })).version(), /needs a client certificate/);
   await assert.rejects((await clientFor(t, { host, tlskey: join(dir, "ca.pem"), env })).version(), /private key/);
 });
@@ -173,7 +175,7 @@ test("commands that affect one node never reach a node that the user did not exp
   await writeContext(env, "box", { version: 1, endpoints: [second.url], tls: TLS });
   await useContext(env, "box");
   await assert.rejects(attempt({ env }, "swarm leave"), /repeat it with --context box/);
-  assert.equal(await attempt({ env, context: "box" }, "swarm leave"), "m2");
+  assert.equal(await attempt({ env, context: "box" }, "swarm leave"), `${VERSION}-m2`);
   assert.equal(await (await clientFor(t, { env }, "info")).client.isRemote(), true);
   assert.equal(await (await clientFor(t, { env }, "system dial-stdio")).client.isRemote(), false);
 });

@@ -1,0 +1,137 @@
+// Checks that programs older than the preceding release are rejected on each kind of connection, and that they cannot
+// open state that this release has written. Raft is in ../manager/leader/levels.test.ts.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { Metadata } from "@grpc/grpc-js";
+import { newKeyAndRequest } from "../../../agent/identity/csr.ts";
+import { checkManagerRelease } from "../../../agent/identity/manager-release.ts";
+import { openClient } from "../../../deploy/client/open.ts";
+import { silentLogger } from "../../../proto/base/log.ts";
+import { linkSockets } from "../../../proto/base/socket-links.ts";
+import { NodeCaService } from "../../../proto/gen/ca.ts";
+import { ControlService, UpdateServiceRequest, UpdateServiceResponse } from "../../../proto/gen/control.ts";
+import { LocalService, VersionResponse } from "../../../proto/gen/local.ts";
+import { NodeDescription } from "../../../proto/gen/objects.ts";
+import { OLDEST_LEVEL, VERSION, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
+import { LEVEL_HEADER } from "../../../proto/rpc/caller.ts";
+import { unixChannel } from "../../../proto/rpc/channel.ts";
+import type { Handlers } from "../../../proto/rpc/methods.ts";
+import { collectPages } from "../../../proto/rpc/pages.ts";
+import { RpcServer, localCaller, sameAccess } from "../../../proto/rpc/server.ts";
+import { RELEASES } from "../../releases/releases.ts";
+import { LOCAL, ManagerGroup, never } from "../../support/manager/manager-group.ts";
+
+const OLDEST = firstReleaseOfLevel(OLDEST_LEVEL);
+const TOO_OLD = RELEASES.filter(({ level }) => level < OLDEST_LEVEL);
+const REJECTED = {
+  code: "FailedPrecondition",
+  message: /upgrade every node to .* first, or stop all daemons and upgrade them together$/,
+};
+const UPDATE = UpdateServiceRequest.create({ id: "s", spec: { name: "web" } });
+
+/** Serves both APIs with this version, and lists the calls that would have had an effect. */
+async function daemon(t: TestContext, version: string) {
+  const dir = mkdtempSync(join(tmpdir(), "tsswarm-unsupported-"));
+  const sockets = { rpc: join(dir, "rpc"), api: join(dir, "api") };
+  const calls: string[] = [];
+  const { listNodes, updateService } = ControlService;
+  const service = { listNodes, updateService, version: LocalService.version };
+  const handlers: Handlers<typeof service> = {
+    version: () => Promise.resolve(VersionResponse.create({ version })),
+    listNodes: () => (calls.push("listNodes"), ReadableStream.from([])),
+    updateService: () => (calls.push("updateService"), Promise.resolve(UpdateServiceResponse.create())),
+  };
+  const rpc = new RpcServer({ logger: silentLogger, callerOf: localCaller });
+  rpc.add(service, handlers, sameAccess(service, ["local"]));
+  await rpc.listenUnix(sockets.rpc);
+  const api = createServer((_request, response) => response.setHeader("Server", `tsswarm/${version} (linux)`).end());
+  await once(api.listen(sockets.api), "listening");
+  linkSockets(sockets);
+  const { client, close } = openClient({ host: `unix://${sockets.rpc}`, env: {} }, never);
+  t.after(async () => {
+    close();
+    api.close();
+    await rpc.close(0);
+    rmSync(dir, { recursive: true });
+  });
+  return { calls, client, socket: sockets.rpc };
+}
+
+for (const { version } of TOO_OLD)
+  test(`the client sends a daemon of ${version} nothing but the request for its version`, async (t) => {
+    const { calls, client } = await daemon(t, version);
+    const control = await client.control();
+    await assert.rejects(control.updateService(UPDATE, { signal: never }), REJECTED);
+    await assert.rejects(Array.fromAsync(control.listNodes({ filters: [] }, { signal: never })), REJECTED);
+    await assert.rejects(client.containers(), REJECTED);
+    assert.equal((await (await client.local()).version({}, { signal: never })).version, version);
+    assert.deepEqual(calls, []);
+  });
+
+test("the client works with a daemon of the preceding release", async (t) => {
+  const { calls, client } = await daemon(t, OLDEST);
+  const control = await client.control();
+  await Array.fromAsync(control.listNodes({ filters: [] }, { signal: never }));
+  await control.updateService(UPDATE, { signal: never });
+  await client.containers();
+  assert.deepEqual(calls, ["listNodes", "updateService"]);
+});
+
+test("the daemon rejects a client that is too old, by its header or by its request", async (t) => {
+  const { calls, socket } = await daemon(t, VERSION);
+  const channel = unixChannel(socket);
+  t.after(() => channel.close());
+  const { path, requestSerialize, responseDeserialize } = ControlService.updateService;
+  const errorOf = (request: UpdateServiceRequest, headers: Record<string, string> = {}) =>
+    new Promise<string | undefined>((resolve) => {
+      const metadata = Metadata.fromHttp2Headers(headers);
+      channel.client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, metadata, (error) =>
+        resolve(error?.details),
+      );
+    });
+  const message = `this client runs a tsswarm before ${OLDEST}, and ${VERSION} works only with ${OLDEST} or later: install ${VERSION} where it runs`;
+  assert.equal(await errorOf(UPDATE), message);
+  for (const level of [String(OLDEST_LEVEL - 1), "nonsense"])
+    assert.equal(await errorOf({ ...UPDATE, knowsApparmor: true }, { [LEVEL_HEADER]: level }), message);
+  assert.deepEqual(calls, []);
+  assert.equal(await errorOf({ ...UPDATE, knowsApparmor: true }), undefined);
+  assert.equal(await errorOf({ ...UPDATE, spec: undefined, rollbackTo: 0 }), undefined);
+});
+
+test("a node that is too old can neither join nor register, and a node accepts no such manager", async () => {
+  const group = await ManagerGroup.of(1, { seed: 1 });
+  const machine = group.machine("m1");
+  const { control } = group.leader();
+  const ca = group.handlers(machine, NodeCaService);
+  const nobody = { caller: { kind: "anonymous", addr: "10.0.0.99:1" }, signal: never } as const;
+  const token = (await group.settle(control.getCluster({}, LOCAL))).rootCa?.joinTokenWorker ?? "";
+  const request = { csrPem: Buffer.from((await newKeyAndRequest()).csrPem), token, availability: 0 as const };
+  for (const level of [undefined, OLDEST_LEVEL - 1])
+    await assert.rejects(group.settle(ca.issueNodeCertificate({ ...request, level }, nobody)), {
+      code: "FailedPrecondition",
+      message: /on it, then join again$/,
+    });
+  assert.equal((await group.settle(collectPages(control.listNodes({ filters: [] }, LOCAL)))).nodes.length, 1);
+  await group.settle(ca.issueNodeCertificate({ ...request, level: OLDEST_LEVEL }, nobody));
+
+  const register = async (engineVersion: string): Promise<void> => {
+    const description = NodeDescription.create({ hostname: "m1", engineVersion });
+    const session = group.dispatcher(machine).session({ description, sessionId: "" }, group.asNode(machine));
+    const messages = session[Symbol.asyncIterator]();
+    await group.settle(messages.next());
+    await messages.return?.();
+  };
+  for (const version of ["", ...TOO_OLD.map((each) => each.version)]) await assert.rejects(register(version), REJECTED);
+  await register(OLDEST);
+
+  const root = await group.settle(ca.getRootCaCertificate({}, nobody));
+  checkManagerRelease("m1", root);
+  assert.throws(() => checkManagerRelease("m1", { certificatePem: root.certificatePem }), REJECTED);
+  await group.close();
+});
