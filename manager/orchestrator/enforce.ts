@@ -29,6 +29,7 @@ import { isMisplaced, writesToRetiredCopy } from "../volumes/misplaced.ts";
 import { isHeldByVolume, waitsForVolumes } from "../volumes/obstacle.ts";
 import { staysForReboot } from "../volumes/reboot-hold.ts";
 import { hasStarted } from "../volumes/uses.ts";
+import { isLostWriter } from "../volumes/writers.ts";
 import { staysInDrain } from "./drain.ts";
 import { hasStaticAddress, replaceTask, stopTask } from "./new-task.ts";
 import { slotOf, tasksOnNode, wasAssigned } from "./slots.ts";
@@ -139,7 +140,8 @@ function isHeldByData(tx: ReadTx, service: NormalizedService, task: NormalizedTa
   // A database that is still recovering is drained normally once it is running.
   const isRecovering = hasStarted(task) && usesStandby(service.spec) && meetsPlacement(node, task.spec.placement);
   if (!isDown(node)) return isRecovering || isHeldByVolume(tx, service, task);
-  return isServing(task) && hasExclusiveData(service.spec) && waitsForVolumes(tx, service);
+  const waits = hasExclusiveData(service.spec) && waitsForVolumes(tx, service);
+  return isServing(task) && (waits || isLostWriter(tx, service, task));
 }
 
 /** Returns false if the transaction is full. */

@@ -71,7 +71,8 @@ export class HandoverPass implements Pass {
     const due = delayedUntil(standby, run.now);
     this.#open.set(key, due > run.now ? due : null);
     const writer = earlierWriters(tx, service, standby).find(({ task }) => task.id === outgoing.id);
-    if (writer === undefined ? stopsBefore(tx, service, standby) === undefined : writer.isUnattended) return 1;
+    if (writer === undefined ? stopsBefore(tx, service, standby) === undefined : writer.lostMount !== undefined)
+      return 1;
     if (standby.desiredState !== TaskState.READY && !wasAssigned(standby)) {
       // It was created when the two could overlap. A desired state never decreases, so it is replaced with a standby.
       const { restarts, restartedAtMs } = standby;

@@ -67,9 +67,9 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
     return nowhere({ reason: waitingForMove(move) });
   // A task with desired state READY can be prepared meanwhile. One with RUNNING would start as soon as it has a node.
   const writer = earlierWriters(tx, service, task).find(
-    ({ isUnattended }) => isUnattended || task.desiredState !== TaskState.READY,
+    ({ lostMount }) => lostMount !== undefined || task.desiredState !== TaskState.READY,
   );
-  if (writer !== undefined) return nowhere(waitingFor(tx, writer));
+  if (writer !== undefined) return nowhere(waitingFor(writer));
   const restoring = awaitedRestore(tx, task);
   if (restoring !== undefined) return nowhere({ reason: restoring });
   const unreported = awaitedReports(tx);

@@ -18,7 +18,7 @@ import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyId, copyOn, isHome, putCopies, withHome } from "./copies.ts";
 import { isReplacedSince } from "./epochs/blocked.ts";
 import { followRejoined } from "./rejoined.ts";
-import { storedHomeOf } from "./requirements.ts";
+import { missesSingleCopy, storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf, writtenBy } from "./uses.ts";
 
 /** Poll interval for the upgrade of the last manager, for which the store has no event. */
@@ -107,6 +107,7 @@ function changesOf(
   const home = storedHomeOf(tx, service, name);
   if (copy.shared) return [];
   if (home?.id === copy.id) return !copy.hasData && hasStarted(task) ? [{ ...copy, hasData: true }] : [];
+  if (home === undefined && missesSingleCopy(tx, { service, task }, name)) return [];
   const isWanted = wantsToRun(task.desiredState) && !service.pendingDelete && replicasOf(service.spec) !== 0;
   const becomesHome =
     task.volumes?.movesHome === true

@@ -2,7 +2,7 @@
 
 import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
-import { hasSingleCopy, isSingleCopy, volumePolicyOf } from "../../proto/model/volume/storage.ts";
+import { hasSingleCopy, isSingleCopy, isSingleReplica, volumePolicyOf } from "../../proto/model/volume/storage.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome, isHomeInUse } from "./copies.ts";
@@ -120,6 +120,17 @@ function anyOf({ name }: VolumeUse, copies: readonly NormalizedVolumeCopy[]): Re
 /** Whether the node has a usable copy for each requirement. */
 export function satisfies(requirements: readonly Requirement[], nodeId: string): boolean {
   return requirements.every(({ copies }) => copies.some((copy) => copy.nodeId === nodeId && !copy.missing));
+}
+
+/** Replicas that ran before their mount became single-copy may be on other nodes than the volume's data. */
+export function missesSingleCopy(
+  tx: ReadTx,
+  { service, task }: { readonly service: NormalizedService; readonly task: VolumeTask & { readonly nodeId: string } },
+  name: string,
+): boolean {
+  if (!usesSingleCopy(service, name) || isSingleReplica(service.spec)) return false;
+  const requirements = requirementsOf(tx, service, task).filter((each) => each.name === name);
+  return !satisfies(requirements, task.nodeId);
 }
 
 /** Whether the task is on the home of one of its volumes. */

@@ -1,22 +1,25 @@
 // Enforces a single writer: finds earlier tasks that may still write to a task's data and so block its start, without a
 // time limit. A down node cannot report that its tasks have exited, so they count as exited only for a task that starts
-// elsewhere.
+// elsewhere on another copy, and never on shared storage.
 
 import { cleanPath } from "../../proto/base/path.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { isBehindNat } from "../../proto/model/network/nat.ts";
 import { isDown, nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isGlobal } from "../../proto/model/service/mode.ts";
+import { isGlobal, isJob, maxConcurrentOf } from "../../proto/model/service/mode.ts";
 import {
   type SlotOfService,
   dataMountsOf,
+  declaredMount,
   exclusiveMounts,
+  isPerSlot,
   isSingleReplica,
+  isSystemPath,
   mountSourceForSlot,
   storageKindOf,
 } from "../../proto/model/volume/storage.ts";
-import { singleWriterMounts } from "../../proto/model/volume/sharing.ts";
+import { isShareable, singleWriterMounts } from "../../proto/model/volume/sharing.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan, updatePlanOf } from "../../proto/model/service/update-plan.ts";
@@ -32,66 +35,95 @@ import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 export interface Writer {
   readonly task: NormalizedTask;
   readonly node: NormalizedNode;
-  /** The node is down but its host responds, so the daemon has stopped and the container is probably still running. */
-  readonly isUnattended: boolean;
+  /** Set if the node is down, and the task may still write to this shared storage. */
+  readonly lostMount?: Mount | undefined;
 }
 
 export function earlierWriters(tx: ReadTx, service: NormalizedService, task: NormalizedTask): readonly Writer[] {
-  const mounts = singleWriterMounts(service.spec, task.spec.container.mounts);
+  const mounts = guardedMounts(service, task);
   const candidates = mounts.length === 0 ? [] : candidatesOf(tx, { service, task, mounts });
-  return [...candidates, ...oneOffRivalsOf(tx, task)].flatMap((other) => {
+  const rivals = oneOffRivalsOf(tx, task);
+  return [...candidates, ...rivals].flatMap((other) => {
     const node = tx.nodes.get(other.nodeId);
     if (node === undefined || other.id === task.id || !mayRun(other)) return [];
     if (isGlobal(service.spec) && other.nodeId !== task.nodeId) return [];
+    const lostMount = lostMountOf(tx, other, service);
+    if (lostMount !== undefined) return [{ task: other, node, lostMount }];
+    // A job is meant to work beside other tasks, so only a lost one holds it back.
+    if (isJob(service.spec) && !rivals.includes(other)) return [];
+    if (!isDown(node)) return other.id === task.replaces && startsFirst(service, task) ? [] : [{ task: other, node }];
     const isReplaced = other.id === task.replaces && wantsToRun(other.desiredState);
-    if (!isDown(node))
-      return other.id === task.replaces && startsFirst(service, task)
-        ? []
-        : [{ task: other, node, isUnattended: false }];
-    const isUnattended = isAwaitedHost(tx, service, node) && sharedMountOf(tx, other) !== undefined;
-    return isUnattended || isReplaced || other.nodeId === task.nodeId ? [{ task: other, node, isUnattended }] : [];
+    return isReplaced || other.nodeId === task.nodeId ? [{ task: other, node }] : [];
   });
 }
 
+/** Whether the task is the only writer of shared storage, and its node is down without anyone knowing that it stopped. */
+export function isLostWriter(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
+  const isAlone = (task.spec.oneOff?.claims ?? []).length + guardedMounts(service, task).length > 0;
+  return isAlone && !isGlobal(service.spec) && mayRun(task) && lostMountOf(tx, task, service) !== undefined;
+}
+
 /**
- * Whether a task on a down node must never be orphaned, which would let a successor start beside it. This applies with
- * policy `wait` while the task should run or its host responds.
+ * Whether a task on a down node must never be orphaned, which would let a successor start beside it. This applies to a
+ * lost writer, and with policy `wait` while the task should run or its host responds.
  */
 export function isAwaitedWriter(tx: ReadTx, task: NormalizedTask): boolean {
   const service = tx.services.get(task.serviceId);
   const node = tx.nodes.get(task.nodeId);
   if (service === undefined || node === undefined || isGlobal(service.spec) || !mayRun(task)) return false;
+  if (isLostWriter(tx, service, task)) return true;
   const exclusive = task.spec.oneOff?.claims ?? exclusiveMounts(service.spec, task.spec.container.mounts);
-  if (exclusive.length === 0) return false;
-  return isAwaitedHost(tx, service, node) || (wantsToRun(task.desiredState) && waitsForVolumes(tx, service));
+  const isAwaited = wantsToRun(task.desiredState) || (node.status.hostAnswers === true && !isForceDrained(node));
+  return exclusive.length > 0 && isAwaited && waitsForVolumes(tx, service);
 }
 
 /** Explains why a task is waiting for this writer. */
-export function waitingFor(tx: ReadTx, { isUnattended, node, task }: Writer): Obstacle {
+export function waitingFor({ lostMount: mount, node, task }: Writer): Obstacle {
   const host = nodeName(node);
-  const mount = sharedMountOf(tx, task);
-  if (!isUnattended || mount === undefined)
+  if (mount === undefined)
     return {
       reason: `it is waiting for task ${taskName(task)} (${task.id}) to stop on ${host}: only one task at a time may write to its data`,
     };
   const source = mountSourceForSlot(mount, task) || mount.target;
   const what = mount.type === Mount_Type.BIND ? `bind mount ${source}` : `volume ${source}`;
+  const reason = `${what} may still be in use on ${host}, ${stateOf(node)}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
+  return { reason, isLasting: true };
+}
+
+function stateOf(node: NormalizedNode): string {
+  const host = nodeName(node);
+  if (node.status.hostAnswers !== true) return `which is down or cut off from the managers: bring ${host} back`;
   const state = isBehindNat(node)
     ? "may be up behind NAT although its daemon does not respond"
     : "responds although its daemon does not";
-  const remedy = node.status.locked === true ? unlockAdvice(host) : `start tsswarmd on ${host}`;
-  const reason = `${what} may still be in use on ${host}, whose host ${state}: ${remedy}, or make sure that the container has stopped and run "tsswarm node drain --force ${host}"`;
-  return { reason, isLasting: true };
+  return `whose host ${state}: ${node.status.locked === true ? unlockAdvice(host) : `start tsswarmd on ${host}`}`;
+}
+
+/** The mounts that only one of the service's tasks at a time may write to. */
+function guardedMounts({ spec }: NormalizedService, task: NormalizedTask): readonly Mount[] {
+  const { mounts } = task.spec.container;
+  const concurrent = maxConcurrentOf(spec);
+  if (concurrent === undefined) return singleWriterMounts(spec, mounts);
+  return dataMountsOf(mounts).filter(
+    (mount) => (concurrent <= 1 || isPerSlot(mount)) && !isShareable(declaredMount(spec, mount)),
+  );
+}
+
+/**
+ * A node that is cut off from the managers looks like a dead one, and may still reach the storage. With `drain
+ * --force`, the operator confirms that its tasks have stopped. `waiting` is the service that wants to write next.
+ */
+function lostMountOf(tx: ReadTx, task: NormalizedTask, waiting: NormalizedService): Mount | undefined {
+  const node = tx.nodes.get(task.nodeId);
+  if (node === undefined || !isDown(node) || isForceDrained(node)) return undefined;
+  return dataMountsOf(task.spec.container.mounts)
+    .filter((mount) => task.serviceId !== waiting.id || !isShareable(declaredMount(waiting.spec, mount)))
+    .find((mount) => isOnSharedStorage(tx, mount, task));
 }
 
 /** Two tasks may overlap only if the service explicitly sets start-first. */
 function startsFirst(service: NormalizedService, { cause }: NormalizedTask): boolean {
   return (cause === UPDATE_CAUSE ? currentPlan(service) : updatePlanOf(service.spec.update)).startFirst;
-}
-
-/** With `drain --force`, the operator confirms that the node's tasks have stopped. */
-function isAwaitedHost(tx: ReadTx, service: NormalizedService, node: NormalizedNode): boolean {
-  return node.status.hostAnswers === true && !isForceDrained(node) && waitsForVolumes(tx, service);
 }
 
 /** A task with desired state READY has never been allowed to start. */
@@ -107,8 +139,9 @@ function candidatesOf(
   info: { readonly service: NormalizedService; readonly task: NormalizedTask; readonly mounts: readonly Mount[] },
 ): readonly NormalizedTask[] {
   const { service, task, mounts } = info;
-  // A single replica may have had another slot before it was scaled to 0.
-  const own = isSingleReplica(service.spec) ? tx.tasks.byService(service.id) : tx.tasks.bySlot(task);
+  // A single replica may have had another slot before it was scaled to 0, and each completion of a job has its own.
+  const isAlone = isSingleReplica(service.spec) || maxConcurrentOf(service.spec) === 1;
+  const own = isAlone ? tx.tasks.byService(service.id) : tx.tasks.bySlot(task);
   const removed = tx.services
     .byState("removing")
     .flatMap(({ id }) => (id === service.id ? [] : tx.tasks.byService(id)));
@@ -145,10 +178,7 @@ export function keysOf(mount: Mount, task: SlotOfService): readonly string[] {
 }
 
 /** A volume is also shared storage if it was created with a `device` on the node and the service only names it. */
-function sharedMountOf(tx: ReadTx, task: NormalizedTask): Mount | undefined {
-  return dataMountsOf(task.spec.container.mounts).find(
-    (mount) =>
-      storageKindOf(mount) === "shared" ||
-      tx.volumes.get(copyId({ name: mountSourceForSlot(mount, task), nodeId: task.nodeId }))?.shared === true,
-  );
+function isOnSharedStorage(tx: ReadTx, mount: Mount, task: NormalizedTask): boolean {
+  if (storageKindOf(mount) === "shared") return !isSystemPath(mount.source) || mount.type !== Mount_Type.BIND;
+  return tx.volumes.get(copyId({ name: mountSourceForSlot(mount, task), nodeId: task.nodeId }))?.shared === true;
 }

@@ -423,6 +423,13 @@ const NEWER_VALUE_FEATURES: readonly Feature[] = Object.entries(NEWER_VALUES).ma
 
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
+  // If an older manager drops it, scaling up again only needs the mount option per-node.
+  {
+    level: 5,
+    what: "the volumes that replicas had on each node",
+    fields: ["Service.spreadVolumes"],
+    otherwise: "store",
+  },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

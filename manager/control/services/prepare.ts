@@ -32,6 +32,8 @@ import { checkConflicts, networkWarnings } from "./networks.ts";
 import { noEffectWarnings } from "./no-effect.ts";
 import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
 import { checkSidecars } from "./sidecars.ts";
+import { checkNotSplit } from "./split-data.ts";
+import { checkNoCopyDropped } from "./dropped-copies.ts";
 
 type SpecRequest = Pick<CreateServiceRequest, "spec" | "imageVolumes">;
 
@@ -74,6 +76,8 @@ export function checkAgainstCluster(
   checkHostSysctls(view, spec, before?.spec);
   checkVolumeSizes(view, spec, before);
   checkFailover(view, spec, before?.spec);
+  checkNotSplit(view, { before, spec });
+  if (before !== undefined) checkNoCopyDropped(view, before, spec);
 }
 
 /** Returns warnings about settings that are valid but may be unexpected. */

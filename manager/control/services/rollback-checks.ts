@@ -9,6 +9,8 @@ import { checkConflicts } from "./networks.ts";
 import { resolveReferences } from "./references.ts";
 import { checkScalable } from "../validate/autoscale.ts";
 import { checkSidecars } from "./sidecars.ts";
+import { checkNotSplit } from "./split-data.ts";
+import { checkNoCopyDropped } from "./dropped-copies.ts";
 
 interface Rollback {
   readonly service: NormalizedService;
@@ -16,14 +18,16 @@ interface Rollback {
 }
 
 /**
- * Returns the spec to store. Throws if a network, secret, config or image is gone, or another service has taken a port
- * or name.
+ * Returns the spec to store. Throws if a network, secret, config or image is gone, another service has taken a port or
+ * name, or a task would start without its data.
  */
 export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): NormalizedServiceSpec {
   const spec = resolveReferences(tx, to, service.spec);
   checkConflicts(tx, service.id, spec);
   checkScalable(spec);
   checkSidecars(tx, spec, service.spec);
+  checkNotSplit(tx, { before: service, spec });
+  checkNoCopyDropped(tx, service, spec);
   checkRollbackImage(deps, { from: service.spec, to: spec });
   return spec;
 }

@@ -38,6 +38,7 @@ import { checkedScaling } from "./autoscale.ts";
 import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 import { resolveReferences } from "./references.ts";
 import { checkUnlistedSidecars, sidecarsOf } from "./sidecars.ts";
+import { spreadWarnings } from "./split-data.ts";
 import { checkNotSwitched } from "./data-changes.ts";
 import { renewForService } from "../stack/expiry.ts";
 import { halted } from "./halted.ts";
@@ -93,7 +94,11 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
     tx.services.create(addRevision(tx, request.halted === true ? halted(created) : created, revision));
     const service = findService(tx, id);
     addServiceCredentials(tx, service, logins);
-    const warnings = [...warningsOf(tx, service.spec, request.imageVolumes), ...renameWarnings(tx, service)];
+    const warnings = [
+      ...warningsOf(tx, service.spec, request.imageVolumes),
+      ...spreadWarnings(service),
+      ...renameWarnings(tx, service),
+    ];
     return { service, warnings: [...warnings, ...aliasWarnings(tx, service), ...omittedLogWarnings(request, service)] };
   };
 }

@@ -3,22 +3,16 @@
 
 import { shortList } from "../../../proto/base/text.ts";
 import { type ImageVolumes, type Mount, Mount_Type, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
-import { type Constraint, meetsConstraints, parseConstraint } from "../../../proto/model/service/constraint.ts";
+import { meetsConstraints, parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX, anonymousPaths } from "../../../proto/model/image/volumes.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { shortImageName } from "../../../proto/model/image/service-image.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
 import { UP_LABEL } from "../../../proto/model/service/stack.ts";
-import {
-  isOnFileServer,
-  isSystemPath,
-  storageKindOf,
-  isPerSlot,
-  isSingleCopy,
-  isSingleReplica,
-} from "../../../proto/model/volume/storage.ts";
-import { isShareable, singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
+import { isOnFileServer, isSystemPath, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { isPinnedByName } from "../../volumes/spread.ts";
 import { checkList, checkText } from "../validate/fields.ts";
 
 /** Maximum mounts or paths listed in a warning. The rest are counted. */
@@ -30,12 +24,7 @@ export function storageWarnings(
   spec: NormalizedServiceSpec,
   imageVolumes: ImageVolumes | undefined,
 ): string[] {
-  return [
-    ...twoWriterWarnings(spec),
-    ...sharedStorageWarnings(view, spec),
-    ...separateCopyWarnings(view, spec),
-    ...anonymousWarnings(spec, imageVolumes),
-  ];
+  return [...twoWriterWarnings(spec), ...sharedStorageWarnings(view, spec), ...anonymousWarnings(spec, imageVolumes)];
 }
 
 /** Throws InvalidArgument if the list or a path is too long. */
@@ -73,30 +62,11 @@ function sharedStorageWarnings(view: ReadTx, spec: NormalizedServiceSpec): strin
   ];
 }
 
-/** `volume-shared` permits several writers, but does not make a local volume reachable from other nodes. */
-function separateCopyWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
-  const mounts = spec.task.container.mounts.filter(
-    (mount) =>
-      isShareable(mount) && storageKindOf(mount) === "local" && !isPerSlot(mount) && !isSingleCopy(spec, mount),
-  );
-  if (mounts.length === 0 || isGlobal(spec) || isSingleReplica(spec) || isPinned(view, spec)) return [];
-  return [
-    `tasks on different nodes get separate copies of ${listed(mounts.map(mountTitle))}, despite volume-shared: ` +
-      "to share the data, use a volume on a file server, or pin the service with --constraint node.hostname==NODE",
-  ];
-}
-
 /** The constraints name one node, or only one node meets them. */
-function isPinned(view: ReadTx, { task }: NormalizedServiceSpec): boolean {
-  const constraints = task.placement.constraints.map(parseConstraint);
+function isPinned(view: ReadTx, spec: NormalizedServiceSpec): boolean {
+  const constraints = spec.task.placement.constraints.map(parseConstraint);
   if (constraints.length === 0) return false;
-  return (
-    constraints.some(namesNode) || view.nodes.all().filter((node) => meetsConstraints(node, constraints)).length === 1
-  );
-}
-
-function namesNode({ equal, subject }: Constraint): boolean {
-  return equal && subject.kind === "attribute" && (subject.name === "node.id" || subject.name === "node.hostname");
+  return isPinnedByName(spec) || view.nodes.all().filter((node) => meetsConstraints(node, constraints)).length === 1;
 }
 
 /** Jobs often run the client tools of a database image, and are not expected to keep anything. */

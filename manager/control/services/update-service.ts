@@ -18,11 +18,14 @@ import { isPaused, isRollback, isUpdateInProgress } from "../../../proto/model/s
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { sameButPlacement } from "../../../proto/model/task/version.ts";
 import { sameRouteTargets } from "../../../proto/model/routes/targets.ts";
+import { withSharingOf } from "../../../proto/model/volume/sharing.ts";
+import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import { asMessage } from "../../../proto/model/note.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { withKeptNetworking } from "../../../proto/model/network/kept-settings.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { spreadVolumesAfter, withGatheredReplicas } from "../../volumes/spread.ts";
 import { authorOf } from "../author.ts";
 import { backupWarnings, rollbackWarnings, withScheduleSettingsOf } from "../backups/schedule.ts";
 import { withExistingFiles } from "../secrets/references.ts";
@@ -42,6 +45,7 @@ import { checkImageVolumes } from "./storage-warnings.ts";
 import { endedCanaryWarnings, withRequestedCanary } from "./traffic-canary.ts";
 import { checkAgainstAutoscaler, checkedScaling, trialStatus, withTrialTask } from "./autoscale.ts";
 import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
+import { spreadWarnings, withDeclaredSharing } from "./split-data.ts";
 import { checkUnlistedSidecars } from "./sidecars.ts";
 import { changedMounts, checkNotSwitched } from "./data-changes.ts";
 import { renewForService } from "../stack/expiry.ts";
@@ -86,7 +90,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     const change = requested === undefined ? rollbackChange(tx, before, request) : forward(requested);
     checkImmutable(before, change.spec, request);
     const resolved = change.isRollback
-      ? checkedRollback(deps, tx, { service: before, to: change.spec })
+      ? checkedRollback(deps, tx, { service: before, to: withDeclaredSharing(before, change.spec) })
       : resolveReferences(
           tx,
           request.knowsFiles === true ? change.spec : withExistingFiles(change.spec, before.spec),
@@ -114,6 +118,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
       ...checkUnlistedSidecars(tx, { before: before.spec, spec: service.spec }),
       ...backupWarnings(before.spec, service.spec),
       ...(service.specVersion === before.specVersion ? [] : rollbackWarnings(service)),
+      ...spreadWarnings({ before, spec: service.spec }),
       ...warningsOf(tx, service.spec, imageVolumes),
       ...aliasWarnings(tx, { before: before.spec, spec: service.spec }),
       ...omittedLogWarnings(request, service),
@@ -223,7 +228,7 @@ function changedService(
     splitsTraffic,
   }: Change & { readonly canary: number; readonly splitsTraffic?: boolean },
 ): NormalizedService {
-  const spec = checkedScaling(requested, service.spec);
+  const spec = withGatheredReplicas(service, checkedScaling(requested, service.spec));
   const { task } = service.spec;
   const { updateStatus: status } = service;
   if (!isRollback && hasSameSettings(spec, service.spec)) {
@@ -246,6 +251,7 @@ function changedService(
     // Reusing the unchanged task spec object lets existing tasks be compared by identity.
     spec: sameTasks ? { ...spec, task } : withTrialTask(spec),
     previousSpec,
+    spreadVolumes: spreadVolumesAfter(service, spec),
     workingSpec: working === undefined || makesSameTasks(working, previousSpec) ? undefined : working,
     specVersion: sameTasks ? service.specVersion : service.specVersion + 1,
     updateStatus: isRollback
@@ -279,7 +285,11 @@ function withTasksOf(
 ): NormalizedServiceSpec | undefined {
   if (earlier === undefined) return undefined;
   const routes = sameRouteTargets(spec, earlier) ? {} : { routes: earlier.routes };
-  return { ...spec, task: earlier.task, endpoint: earlier.endpoint, ...routes };
+  const target = { ...spec, task: earlier.task, endpoint: earlier.endpoint, ...routes };
+  // The current number of replicas may depend on what the mounts declare.
+  const { mounts } = earlier.task.container;
+  const declared = mounts.map((mount) => withSharingOf(mount, spec.task.container.mounts));
+  return equalValues(declared, mounts) ? target : withMounts(target, declared);
 }
 
 /** Jobs have no rollback status, because their next run simply uses the other spec. */

@@ -27,7 +27,7 @@ import { hasCompleted, withReruns } from "./plan-reruns.ts";
 import { addedWrites, checkOtherWriters, withHandovers } from "./plan-writers.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
 import { checkUnlistedSidecars } from "../services/sidecars.ts";
-import { checkSingleCopies } from "./plan-copies.ts";
+import { checkNotSplit, spreadWarnings } from "../services/split-data.ts";
 import { checkGroup } from "./plan-groups.ts";
 
 const kind = StepKind.SERVICE;
@@ -83,11 +83,13 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
   await draft.map(services, titleOf, (requested) => {
     const service = liveServiceNamed(draft.view, requested.spec?.name ?? "");
     if (service === undefined) return;
-    checkSingleCopies(draft, service);
+    const change = { before: draft.real.services.get(service.id), spec: service.spec };
+    if (change.before === undefined) checkNotSplit(draft.view, change, { isStackComplete: true });
     checkGroup(draft, service, checked);
-    const before = draft.real.services.get(service.id)?.spec;
+    const before = change.before?.spec;
     const warnings = [
       ...warningsOf(draft.view, service.spec, requested.imageVolumes),
+      ...spreadWarnings(change),
       ...aliasWarnings(draft.real, { before, spec: service.spec }),
       ...omittedLogWarnings(requested, service),
       ...backupWarnings(before, service.spec),

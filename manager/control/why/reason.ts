@@ -56,7 +56,7 @@ function waitsFor(view: ReadTx, task: NormalizedTask, now: UnixMs): string {
   const move = service === undefined || !isPlaceholder(task) ? undefined : moveAwaitedBy(view, service, task);
   if (move !== undefined) return `${waitingForMove(move)}; it only fetches the image and reserves resources there`;
   const [writer] = service === undefined ? [] : earlierWriters(view, service, task);
-  if (writer !== undefined) return waitingFor(view, writer).reason;
+  if (writer !== undefined) return waitingFor(writer).reason;
   const predecessor = predecessorOf(view, task);
   if (predecessor !== undefined && task.status.state === TaskState.READY)
     return `it is prepared, and the previous task ${predecessor.id} stops when the update reaches it`;

@@ -4,6 +4,7 @@ import { count, plural } from "../../../proto/base/text.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import { DisconnectPolicy_Action } from "../../../proto/gen/specs.ts";
 import { Impact, Impact_Outcome } from "../../../proto/gen/whatif.ts";
+import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isGlobal, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
@@ -13,6 +14,7 @@ import { LoadBook } from "../../placement/load-book.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { awaitedData } from "../../volumes/per-node.ts";
 import { plannedTask } from "../../volumes/placement/slots.ts";
+import { earlierWriters } from "../../volumes/writers.ts";
 import { type Outage, replacementOf, runningTasks } from "./outage.ts";
 import { emptiedVolumes } from "./volumes.ts";
 import { frozenVolumeOf } from "./failover.ts";
@@ -100,6 +102,12 @@ function whyPending({ after, failedIds }: Outage, service: NormalizedService, ta
   );
   if (data !== undefined)
     return { detail: `it waits for volume ${data.name}`, remedy: `after the failure, recover volume ${data.name}` };
+  const { lostMount, node } = earlierWriters(after, service, task).find((each) => each.lostMount !== undefined) ?? {};
+  if (lostMount !== undefined && node !== undefined)
+    return {
+      detail: `its task on ${nodeName(node)} may still write to the shared storage at ${lostMount.target}`,
+      remedy: `after the failure, make sure that it has stopped and run "tsswarm node drain --force ${nodeName(node)}"; if several tasks may write at once, run "tsswarm service update --mount-update dst=${lostMount.target},multi-writer ${service.spec.name}"`,
+    };
   const reservations = { ...task.spec.reservations, nanoCpus: 0, memoryBytes: 0 };
   const lacksRoom = !fits(after, task) && fits(after, { ...task, spec: { ...task.spec, reservations } });
   return {

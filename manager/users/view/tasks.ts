@@ -14,7 +14,7 @@ import { progressText, taskError, reasonMask } from "./text.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 
 export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
-  ["id", "specVersion", "pendingDelete", "revision", "movesLeft", "movedAtMs"],
+  ["id", "specVersion", "pendingDelete", "revision", "movesLeft", "movedAtMs", "spreadVolumes"],
   {
     meta,
     spec: serviceSpec,

@@ -44,5 +44,5 @@ export function singleWriterMounts(spec: NormalizedServiceSpec, mounts?: readonl
 export function unshareableVolumeError(spec: Pick<NormalizedServiceSpec, "task">, setting: string): string | undefined {
   const source = unshareableVolumes(spec)[0]?.source;
   if (source === undefined) return undefined;
-  return `${setting} runs several tasks that would all write to volume ${source}: mount it read-only, give each task its own volume with {{.Task.Slot}} in the name, or declare that this is safe with the mount option volume-shared (in a stack file, x-tsswarm.shared_volumes)`;
+  return `${setting} runs several tasks that would all write to volume ${source}: mount it read-only, give each task its own volume with {{.Task.Slot}} in the name, or declare that this is safe with the mount option multi-writer (in a stack file, x-tsswarm.shared_volumes)`;
 }

@@ -6,7 +6,9 @@ import {
   NETWORK_ADDRESSES,
   AUTOSCALE,
   SECRET_ENV,
+  PER_NODE_VOLUMES,
   SHARED_VOLUMES,
+  SINGLE_COPY_VOLUMES,
 } from "../../../deploy/docker/compose/schema/x-tsswarm.ts";
 import type { TypedRow } from "../../../proto/fields/table.ts";
 import { type TypeName, rangeOf, typeOf } from "../../../proto/fields/values.ts";
@@ -177,7 +179,16 @@ export function xTsswarmSchema(): object {
       additionalProperties: false,
     },
     [SHARED_VOLUMES]: {
-      description: "Volumes that several tasks may write to at once. The same as volume-shared in --mount.",
+      description:
+        "Volumes or mount paths that several tasks may write to at once. The same as multi-writer in --mount.",
+      ...oneOrList([{ type: "string" }]),
+    },
+    [SINGLE_COPY_VOLUMES]: {
+      description: "Volumes or mount paths of which all replicas use one copy. The same as single-copy in --mount.",
+      ...oneOrList([{ type: "string" }]),
+    },
+    [PER_NODE_VOLUMES]: {
+      description: "Volumes or mount paths of which each node has its own copy. The same as per-node in --mount.",
       ...oneOrList([{ type: "string" }]),
     },
     [SECRET_ENV]: {

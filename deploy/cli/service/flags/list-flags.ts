@@ -1,6 +1,9 @@
 // Adds and applies the repeatable flags: `--env` at create, `--env-add` and `--env-rm` at update. flags.ts lists them.
 
 import { type Command, Option } from "commander";
+import { invalid } from "../../../../proto/base/errors.ts";
+import { cleanPath } from "../../../../proto/base/path.ts";
+import type { Mount } from "../../../../proto/gen/specs.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { checkServiceEntries } from "../../../../proto/base/size-limits.ts";
@@ -8,6 +11,7 @@ import { collect, envFile } from "../../options.ts";
 import type { FlagValues, ListFlag, ShellEnv, FlagCommand } from "./types.ts";
 import { addCapabilityFlags, changedCapabilities } from "./capability.ts";
 import { ENV } from "./lists.ts";
+import { parseMountUpdate } from "./parse-mount.ts";
 import { LIST_FLAGS } from "./flags.ts";
 
 interface ListChange {
@@ -51,6 +55,12 @@ export function addListFlags(command: Command, subcommand: FlagCommand): Command
     }
   }
   if (subcommand === "create") command.option("--env-file <list>", "Read in a file of environment variables", collect);
+  else
+    command.option(
+      "--mount-update <mount>",
+      "Set single-copy, per-node or multi-writer on the mount at a path (dst=PATH,OPTION)",
+      collectChecked((value) => void parseMountUpdate(value)),
+    );
   return addCapabilityFlags(command);
 }
 
@@ -77,7 +87,24 @@ export function applyListFlags(spec: NormalizedServiceSpec, given: FlagValues, s
   }, start);
   const { container: before } = changed.task;
   const capabilities = changedCapabilities(before, { add: strings(given["capAdd"]), drop: strings(given["capDrop"]) });
-  return CONTAINER.set(changed, capabilities);
+  return strings(given["mountUpdate"]).reduce(withMountUpdate, CONTAINER.set(changed, capabilities));
+}
+
+function withMountUpdate(spec: NormalizedServiceSpec, text: string): NormalizedServiceSpec {
+  const { target, volumePerNode, volumeShared, volumeSingleCopy } = parseMountUpdate(text);
+  const { mounts } = spec.task.container;
+  const mount = mounts.find((each) => cleanPath(each.target) === cleanPath(target));
+  if (mount === undefined) throw invalid(`--mount-update ${text}: service ${spec.name} has no mount at ${target}`);
+  // The options describe the data, so they apply to every mount of it.
+  const isSame = (each: Mount): boolean =>
+    each === mount || (each.source !== "" && each.source === mount.source && each.type === mount.type);
+  const updated = (each: Mount): Mount => ({
+    ...each,
+    volumeShared: volumeShared ?? each.volumeShared,
+    volumeSingleCopy: volumeSingleCopy ?? (volumePerNode === true ? undefined : each.volumeSingleCopy),
+    volumePerNode: volumePerNode ?? (volumeSingleCopy === true ? undefined : each.volumePerNode),
+  });
+  return CONTAINER.set(spec, { mounts: mounts.map((each) => (isSame(each) ? updated(each) : each)) });
 }
 
 /** Returns a warning for each value of a -rm flag that matches nothing in the spec. */

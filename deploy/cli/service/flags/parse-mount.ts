@@ -83,6 +83,16 @@ export function parseMount(text: string): Mount {
   return draft;
 }
 
+const SHARING_KEYS: readonly string[] = ["single-copy", "per-node", "multi-writer"];
+
+/** Parses `dst=PATH,OPTION...` for --mount-update. The result has only the target and the sharing options. */
+export function parseMountUpdate(text: string): Mount {
+  const fields = parseCsvFields(text).filter(({ key }) => FIELDS[key] !== target);
+  if (fields.length === 0 || !fields.every(({ key }) => SHARING_KEYS.includes(key)))
+    throw invalidMount(text, `it must be dst=PATH and any of ${SHARING_KEYS.join(", ")}`);
+  return parseMount(text);
+}
+
 function mountType(value: string): Mount_Type {
   const name = value.toLowerCase();
   const type = Object.hasOwn(TYPES, name) ? TYPES[name] : undefined;

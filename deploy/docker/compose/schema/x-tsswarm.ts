@@ -19,8 +19,10 @@ export const NETWORK_ADDRESSES = "network_addresses";
 
 /** A mapping with the keys of --autoscale. */
 export const AUTOSCALE = "autoscale";
-/** The volumes that get the `volume-shared` option of --mount. */
+/** The mounts that get the options `multi-writer`, `single-copy` and `per-node` of --mount. */
 export const SHARED_VOLUMES = "shared_volumes";
+export const SINGLE_COPY_VOLUMES = "single_copy_volumes";
+export const PER_NODE_VOLUMES = "per_node_volumes";
 
 /** Maps variables to secrets: the `env=` option of --secret. */
 export const SECRET_ENV = "secret_env";
@@ -76,6 +78,8 @@ const KEYS: Readonly<Record<string, Reader<Extension[string]>>> = {
     ),
   ),
   [SHARED_VOLUMES]: oneOrList(text),
+  [SINGLE_COPY_VOLUMES]: oneOrList(text),
+  [PER_NODE_VOLUMES]: oneOrList(text),
   [NETWORK_ADDRESSES]: named(oneOrList(scalar(checkAddress))),
   [SECRET_ENV]: named(text),
   routes,

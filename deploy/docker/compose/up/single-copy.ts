@@ -18,7 +18,9 @@ export function withSingleCopies(
   scope: StackScope,
 ): NormalizedServiceSpec {
   const { mounts } = spec.task.container;
-  const local = mounts.filter((mount) => storageKindOf(mount) === "local" && !isTemplate(mount.source));
+  const local = mounts
+    .filter(({ volumePerNode, volumeSingleCopy }) => volumePerNode !== true && volumeSingleCopy !== true)
+    .filter((mount) => storageKindOf(mount) === "local" && !isTemplate(mount.source));
   const spreads = whySpreads(spec);
   const note = ({ source }: Mount, advice: string): void =>
     scope.notes.add(locationOf(service, "volumes"), `each node has its own copy of volume ${source}, ${advice}`);

@@ -50,7 +50,7 @@ test("policies that cannot work are rejected with the fix", async () => {
     ["max=3,requests=5", [], /only routers count requests: add a route/],
     ["min=0,max=1", [], /add a route, or set min=1/],
     ["max=3,cpu=1", ["--mode", "global"], /only be used with replicated mode/],
-    ["max=2,cpu=1", ["--mount", DATA], /all write to volume data: .* volume-shared/],
+    ["max=2,cpu=1", ["--mount", DATA], /all write to volume data: .* multi-writer/],
     ["max=2,cpu=1", ["--mount", DATA, "--plan"], /all write to volume data/],
   ];
   for (const [policy, flags, message] of cases)

@@ -32,7 +32,7 @@ const REJECTIONS: Readonly<Record<string, Rejection>> = {
   "global mode": { created: [routed, globally], message: /its mode is global.*use --canary N/ },
   "no replicas": { created: [routed, replicas(0)], message: /no task of the old version would be running/ },
   "no running task": { created: [routed, image("stuck:1")], message: /no task of the old version/ },
-  "a named volume": { created: [routed, mounting({ source: "data" })], message: /volume data: .*volume-shared/ },
+  "a named volume": { created: [routed, mounting({ source: "data" })], message: /volume data: .*multi-writer/ },
   "a volume that only the new version shares": {
     created: [routed, mounting({ source: "data" })],
     changes: [next, mounting({ source: "data", volumeShared: true })],

@@ -210,10 +210,11 @@ test("a replica is offered only if it survives", async () => {
   await check(cluster, "b", [/^lost volume data: .*already unavailable/]);
 });
 
-test("shared storage follows the task, unless it is a host path or its server fails", async () => {
+test("shared storage follows the task, unless it has one writer, is a host path or its server fails", async () => {
   for (const [mount, down, expected] of [
-    [NFS, "a", [/^recovers/]],
-    [local("/srv/db", { type: Mount_Type.BIND }), "a", [/^degraded volume \/srv\/db/, /^recovers/]],
+    [NFS, "a", [/^lost service db .*may still write to the shared storage.*drain --force host-a.*multi-writer db"$/]],
+    [{ ...NFS, volumeShared: true }, "a", [/^recovers/]],
+    [local("/srv/db", { type: Mount_Type.BIND, volumeShared: true }), "a", [/^degraded volume \/srv\/db/, /^recovers/]],
     [{ ...NFS, volumeOptions: { ...NFS.volumeOptions, o: "rw,addr=host-c" } }, "c", [/^lost volume share/]],
   ] as const) {
     const cluster = new VolumeCluster(VolumePolicy.EMPTY);

@@ -10,7 +10,6 @@ import {
   NodeSpec_Availability,
   UpdateConfig,
   UpdateConfig_Order,
-  VolumePolicy,
 } from "../../../../proto/gen/specs.ts";
 import { hasExclusiveData } from "../../../../proto/model/volume/storage.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
@@ -181,24 +180,17 @@ test("a task that was told to stop while its home was down ends before the next 
   assert.equal(cluster.first("db").nodeId, nodeId);
 });
 
-const RELEASES: Readonly<Record<string, (cluster: VolumeCluster, nodeId: string) => void>> = {
-  "the host falls silent": (cluster, id) => cluster.lose(id),
-  "the operator forces a drain": (cluster, id) => cluster.setAvailability(id, DRAIN, { force: true }),
-};
-
-for (const [name, release] of Object.entries(RELEASES))
-  test(`under wait a task on shared storage whose host answers is replaced only when ${name}`, () => {
-    const cluster = new VolumeCluster();
-    const task = cluster.start("db", [NFS]);
-    cluster.lose(task.nodeId, true);
-    cluster.settle();
-    assert.equal(cluster.first("db").id, task.id);
-    assert.match(cluster.reasonOf("db"), /^volume share may still be in use on host-., whose host responds/);
-    cluster.exempt.add("db");
-    release(cluster, task.nodeId);
-    cluster.settle();
-    assert.notEqual(cluster.first("db").nodeId, task.nodeId);
-  });
+test("a task on shared storage whose host answers is not replaced when the host falls silent", () => {
+  const cluster = new VolumeCluster();
+  const task = cluster.start("db", [NFS]);
+  cluster.lose(task.nodeId, true);
+  cluster.settle();
+  assert.match(cluster.reasonOf("db"), /^volume share may still be in use on host-., whose host responds/);
+  cluster.lose(task.nodeId);
+  cluster.settle();
+  assert.equal(cluster.first("db").id, task.id);
+  assert.match(cluster.reasonOf("db"), /^volume share may still be in use on host-., which is down or cut off/);
+});
 
 test("the reason for waiting does not claim that a host behind NAT responds", () => {
   const cluster = new VolumeCluster();
@@ -209,7 +201,7 @@ test("the reason for waiting does not claim that a host behind NAT responds", ()
   assert.match(cluster.reasonOf("db"), /whose host may be up behind NAT .*"tsswarm node drain --force host-."/);
 });
 
-test("a task on shared storage is kept when its daemon returns, and under empty it is not waited for", () => {
+test("a task on shared storage is kept when its daemon returns", () => {
   const cluster = new VolumeCluster();
   const task = cluster.start("db", [NFS]);
   cluster.lose(task.nodeId, true);
@@ -220,9 +212,4 @@ test("a task on shared storage is kept when its daemon returns, and under empty 
     cluster.wanted("db").map(({ id }) => id),
     [task.id],
   );
-  cluster.exempt.add("db");
-  cluster.updateService("db", (spec) => ({ ...spec, onVolumeUnavailable: VolumePolicy.EMPTY }));
-  cluster.lose(task.nodeId, true);
-  cluster.settle();
-  assert.notEqual(cluster.first("db").nodeId, task.nodeId);
 });

@@ -1,0 +1,59 @@
+// Rejects a change from a copy on each node to one copy, if it would leave data behind that nobody chose to give up.
+
+import { preconditionError } from "../../../proto/base/errors.ts";
+import type { Mount } from "../../../proto/gen/specs.ts";
+import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { replicasOf } from "../../../proto/model/service/mode.ts";
+import { wantsToRun } from "../../../proto/model/task/state.ts";
+import { isSingleCopy, isSingleReplica } from "../../../proto/model/volume/storage.ts";
+import { isOnDownNode } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { isAdmitted } from "../../volumes/admission.ts";
+import { isHome, isHomeInUse } from "../../volumes/copies.ts";
+import { whyBlocked } from "../../volumes/epochs/blocked.ts";
+import { nodesOf } from "../../volumes/obstacle.ts";
+import { copiesWithData } from "../../volumes/per-node.ts";
+import { spreadsOf } from "../../volumes/spread.ts";
+import { hasStarted, homedMounts, nextTaskOf } from "../../volumes/uses.ts";
+
+/** Throws FailedPrecondition. */
+export function checkNoCopyDropped(view: ReadTx, before: NormalizedService, spec: NormalizedServiceSpec): void {
+  const { mounts } = spec.task.container;
+  for (const earlier of before.spec.task.container.mounts) {
+    const mount = mounts.find(({ source }) => source === earlier.source);
+    if (mount === undefined || earlier.readOnly || isSingleCopy(before.spec, earlier)) continue;
+    if (isSingleCopy(spec, mount)) checkOneCopy(view, before, earlier);
+  }
+  if (!isSingleReplica(spec) || replicasOf(spec) !== 1) return;
+  for (const { mount, name } of spreadsOf(before))
+    if (!mount.readOnly && mounts.some(({ source }) => source === mount.source)) checkReplicaAtData(view, before, name);
+}
+
+function checkOneCopy(view: ReadTx, before: NormalizedService, mount: Mount): void {
+  const name = spreadsOf(before).find((each) => each.mount === mount)?.name ?? mount.source;
+  const hadHome = homedMounts(before).includes(mount);
+  const copies = view.volumes
+    .byName(name)
+    .filter((copy) => copy.hasData && !copy.stale && !copy.shared && whyBlocked(view, copy) === undefined)
+    .filter((copy) => isAdmitted(view, before, copy) && (!hadHome || isHomeInUse(view, copy)));
+  if (copies.length > 1)
+    throw preconditionError(
+      `volume ${name} has separate copies on ${nodesOf(view, copies)}, and service ${before.spec.name} would use only one: choose it first with "tsswarm service scale ${before.spec.name}=1" and "tsswarm volume use ${name} NODE", or keep them with the mount option per-node (in a stack file, x-tsswarm.per_node_volumes)`,
+    );
+}
+
+/** The last replica's copy becomes the home. If there is a home already, the replica moves there. */
+function checkReplicaAtData(view: ReadTx, before: NormalizedService, name: string): void {
+  const copies = copiesWithData(view, before, nextTaskOf(before, 1)).filter((copy) => copy.name === name);
+  const tasks = view.tasks.byService(before.id);
+  if (copies.length === 0 || copies.some(isHome) || !tasks.some(hasStarted)) return;
+  const isUsed = tasks.some(
+    (task) =>
+      wantsToRun(task.desiredState) && !isOnDownNode(view, task) && copies.some(({ nodeId }) => nodeId === task.nodeId),
+  );
+  const service = before.spec.name;
+  if (!isUsed)
+    throw preconditionError(
+      `volume ${name} has its data on ${nodesOf(view, copies)}, where no replica of service ${service} runs, so the last one would continue without it: run "tsswarm service scale ${service}=0" first, and the next replica starts on the data`,
+    );
+}

@@ -1,0 +1,123 @@
+// Rejects a change that would give a task another copy of a volume with a home, until the mount says what is meant.
+// A service that is created with several replicas has a copy on each node, as in Docker, and keeps that meaning.
+
+import { preconditionError } from "../../../proto/base/errors.ts";
+import { Service } from "../../../proto/gen/objects.ts";
+import { type Mount, Mount_Type, VolumePolicy } from "../../../proto/gen/specs.ts";
+import { withMounts } from "../../../proto/model/image/mounted-images.ts";
+import {
+  type NormalizedService,
+  type NormalizedServiceSpec,
+  type NormalizedVolumeCopy,
+  normalizeService,
+} from "../../../proto/model/objects.ts";
+import { isGlobal } from "../../../proto/model/service/mode.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { withSharingOf } from "../../../proto/model/volume/sharing.ts";
+import { isSingleReplica, rejectsMount } from "../../../proto/model/volume/storage.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { isHome, isHomeInUse } from "../../volumes/copies.ts";
+import { nodesOf } from "../../volumes/obstacle.ts";
+import { type Spread, isPinnedByName, spreadsOf } from "../../volumes/spread.ts";
+
+export interface SpecChange {
+  readonly before?: NormalizedService | undefined;
+  readonly spec: NormalizedServiceSpec;
+}
+
+type Copies = readonly NormalizedVolumeCopy[];
+
+/**
+ * Throws FailedPrecondition. A stack's services are created one by one, so a home looks abandoned until its own service
+ * exists again. `isStackComplete` says that none is still to come.
+ */
+export function checkNotSplit(
+  view: ReadTx,
+  change: SpecChange,
+  { isStackComplete = false }: { readonly isStackComplete?: boolean } = {},
+): void {
+  const { before, spec } = change;
+  const inherits = (mount: Mount, home: NormalizedVolumeCopy): boolean =>
+    home.homeOf.includes(spec.name) ||
+    (!mount.readOnly &&
+      !isGlobal(spec) &&
+      (isStackComplete || !(STACK_LABEL in spec.labels)) &&
+      !isHomeInUse(view, home));
+  for (const spread of undeclaredSpreads(change)) {
+    const { mount, name } = spread;
+    const homes = view.volumes
+      .byName(name)
+      .filter((copy) => isHome(copy) && !copy.shared && !rejectsMount(copy, mount))
+      .filter((home) => before !== undefined || inherits(mount, home));
+    if (before === undefined && mount.volumeSingleCopy === true && !allowsSingleCopy(spec))
+      throw preconditionError(
+        `${titleOf(spread)} cannot have a single copy in a global service or with --on-volume-unavailable empty`,
+      );
+    if (homes.length === 0 || staysOn(view, spec, homes)) continue;
+    if (before !== undefined && hasSpread(before, mount) && !staysOn(view, before.spec, homes)) continue;
+    throw preconditionError(
+      `${titleOf(spread)} has its data on ${nodesOf(view, homes)}, and tasks of service ${spec.name} on other nodes would start without it: ${choicesFor(change, mount)}`,
+    );
+  }
+}
+
+/** Says which mounts get Docker's meaning with this change. */
+export function spreadWarnings(change: SpecChange): readonly string[] {
+  const { before, spec } = change;
+  if (isGlobal(spec) || isPinnedByName(spec)) return [];
+  return undeclaredSpreads(change)
+    .filter(({ mount }) => !mount.readOnly && (before === undefined || !hasSpread(before, mount)))
+    .map(
+      (spread) =>
+        `replicas on different nodes get separate copies of ${titleOf(spread)}, as in Docker: for one copy, use a file server or the mount option single-copy (in a stack file, x-tsswarm.single_copy_volumes)`,
+    );
+}
+
+/** An earlier spec with several replicas takes what the user has declared for the single one, or it could never return. */
+export function withDeclaredSharing(before: NormalizedService, to: NormalizedServiceSpec): NormalizedServiceSpec {
+  const undeclared = isSingleReplica(before.spec) ? undeclaredSpreads({ before, spec: to }) : [];
+  if (undeclared.length === 0) return to;
+  const declared = (mount: Mount): Mount =>
+    undeclared.some((each) => each.mount === mount) ? withSharingOf(mount, before.spec.task.container.mounts) : mount;
+  return withMounts(to, to.task.container.mounts.map(declared));
+}
+
+function undeclaredSpreads({ before, spec }: SpecChange): readonly Spread[] {
+  if (spec.task.container.mounts.length === 0) return [];
+  const service = { ...(before ?? normalizeService(Service.create())), spec };
+  return spreadsOf(service).filter(({ mount }) => mount.volumePerNode !== true);
+}
+
+function hasSpread(service: NormalizedService, { source }: Mount): boolean {
+  return service.spreadVolumes.includes(source) || spreadsOf(service).some(({ mount }) => mount.source === source);
+}
+
+function staysOn(view: ReadTx, spec: NormalizedServiceSpec, homes: Copies): boolean {
+  const nodes = homes.flatMap(({ nodeId }) => view.nodes.get(nodeId) ?? []);
+  return isPinnedByName(spec) && nodes.some((node) => meetsPlacement(node, spec.task.placement));
+}
+
+function allowsSingleCopy(spec: NormalizedServiceSpec): boolean {
+  return !isGlobal(spec) && spec.onVolumeUnavailable !== VolumePolicy.EMPTY;
+}
+
+function titleOf({ mount, name }: Spread): string {
+  return `${mount.type === Mount_Type.BIND ? "host path" : "volume"} ${name}`;
+}
+
+function choicesFor({ before, spec }: SpecChange, { source, target }: Mount): string {
+  const isMounted = before?.spec.task.container.mounts.some((each) => each.source === source && each.target === target);
+  const how = (option: string, key: string): string => {
+    const byFlag =
+      isMounted === true
+        ? `run "tsswarm service update --mount-update dst=${target},${option} ${spec.name}"`
+        : `add ${option} to the mount's options`;
+    return STACK_LABEL in spec.labels ? `list ${target} under x-tsswarm.${key} in the file, or ${byFlag}` : byFlag;
+  };
+  const perNode = `to give each node its own copy, ${how("per-node", "per_node_volumes")}`;
+  if (isGlobal(spec)) return perNode;
+  const perSlot = "to give each replica a new, empty one, put {{.Task.Slot}} in its name";
+  const single = `to run all replicas on that one copy, ${how("single-copy", "single_copy_volumes")}`;
+  return [...(allowsSingleCopy(spec) ? [single] : []), perNode, perSlot].join("; ");
+}

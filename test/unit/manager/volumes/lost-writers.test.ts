@@ -1,0 +1,100 @@
+// Tests that a task on shared storage whose node is cut off gets no successor until it is known to have stopped.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { isAwaitedWriter } from "../../../../manager/volumes/writers.ts";
+import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
+import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
+import type { NormalizedTask } from "../../../../proto/model/objects.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
+import { JOB, NFS, type SpecOptions, VolumeCluster, specOf } from "../../../support/clusters/volume-cluster.ts";
+
+const WAITS = /^volume share(-\d)? may still be in use on host-., which is down or cut off .*drain --force host-."$/;
+
+function cutOff(options: SpecOptions = {}, mount = NFS): readonly [VolumeCluster, NormalizedTask] {
+  const cluster = new VolumeCluster();
+  cluster.jobEnd = () => undefined;
+  const task = cluster.start("db", [mount], options);
+  cluster.lose(task.nodeId);
+  cluster.settle();
+  return [cluster, task];
+}
+
+function startedElsewhere(cluster: VolumeCluster, { nodeId, slot }: NormalizedTask): number {
+  const isNew = (task: NormalizedTask): boolean => task.nodeId !== nodeId && task.slot === slot;
+  return cluster.view.tasks.all().filter((task) => isNew(task) && task.status.state === TaskState.RUNNING).length;
+}
+
+const KINDS: Readonly<Record<string, Parameters<typeof cutOff>>> = {
+  "a single replica": [],
+  "the policy empty": [{ onVolumeUnavailable: VolumePolicy.EMPTY }],
+  "a volume per slot": [{ replicas: 2 }, { ...NFS, source: "share-{{.Task.Slot}}" }],
+  "a job": [JOB],
+};
+
+for (const [name, kind] of Object.entries(KINDS))
+  test(`with ${name}, the successor waits, and the task is never orphaned`, () => {
+    const [cluster, task] = cutOff(...kind);
+    cluster.nowMs += 7 * 86_400_000;
+    cluster.newLeader();
+    cluster.settle();
+    assert.match(cluster.reasonOf("db"), WAITS);
+    assert.equal(startedElsewhere(cluster, task), 0);
+    assert.ok(isAwaitedWriter(cluster.view, cluster.view.tasks.get(task.id) ?? task));
+    cluster.setAvailability(task.nodeId, NodeSpec_Availability.DRAIN, { force: true });
+    cluster.settle();
+    assert.equal(startedElsewhere(cluster, task), 1);
+  });
+
+const CHANGES: Readonly<Record<string, (cluster: VolumeCluster, task: NormalizedTask) => unknown>> = {
+  "an update": (cluster) => cluster.forceUpdate("db"),
+  "a drain": (cluster, { nodeId }) => cluster.setAvailability(nodeId, NodeSpec_Availability.DRAIN),
+  "scaling to 0 and back": (cluster) => {
+    cluster.scale("db", 0);
+    cluster.settle();
+    cluster.scale("db", 1);
+  },
+  "removing and recreating the service": (cluster) => {
+    cluster.removeService("db");
+    cluster.settle();
+    cluster.createService("again", specOf("db", [NFS]));
+  },
+};
+
+for (const [name, change] of Object.entries(CHANGES))
+  test(`${name} does not end the wait`, () => {
+    const [cluster, task] = cutOff();
+    change(cluster, task);
+    cluster.settle();
+    assert.equal(startedElsewhere(cluster, task), 0);
+    assert.ok(isAwaitedWriter(cluster.view, cluster.view.tasks.get(task.id) ?? task));
+  });
+
+const RELEASES: typeof CHANGES = {
+  "the node is removed": (cluster, { nodeId }) => cluster.commit((tx) => tx.nodes.remove(nodeId)),
+  "the node reports that it has stopped": (cluster, task) => {
+    cluster.bringBack(task.nodeId);
+    cluster.setAvailability(task.nodeId, NodeSpec_Availability.PAUSE);
+    cluster.report(task, TaskState.FAILED);
+  },
+  "the mount allows several writers": (cluster) =>
+    cluster.updateService("db", (spec) => withMounts(spec, [{ ...NFS, volumeShared: true }])),
+};
+
+for (const [name, release] of Object.entries(RELEASES))
+  test(`the successor starts once ${name}`, () => {
+    const [cluster, task] = cutOff();
+    cluster.exempt.add("db");
+    release(cluster, task);
+    cluster.settle();
+    assert.equal(startedElsewhere(cluster, task), 1);
+  });
+
+test("replicas that write to one shared volume anyway are replaced", () => {
+  const cluster = new VolumeCluster();
+  cluster.exempt.add("web");
+  const task = cluster.start("web", [NFS], { replicas: 2 });
+  cluster.lose(task.nodeId);
+  cluster.settle();
+  assert.equal(startedElsewhere(cluster, task), 1);
+});
