@@ -1,11 +1,11 @@
-// The source decides by codes and reasons, not by the text of messages. Older releases and Docker's clients do match
+// The source decides by codes and reasons, not by the text of messages. Docker's clients do match
 // some of our messages, so those must not change.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readSources } from "./support/source-tree.ts";
 
-const OLDER_REASONS = "proto/model/older-reasons.ts";
+const MIGRATION = "manager/migrations/status-reasons.ts";
 
 /** The files that match the messages of another program or a library. */
 const FOREIGN: Readonly<Record<string, string>> = {
@@ -49,40 +49,21 @@ const MATCHES = new RegExp(
 
 /** Each text with the number of places that write it. */
 const RELEASED: Readonly<Record<string, number>> = {
-  "does not know this call": 1,
   '"page not found"': 2,
-  "`the cluster has no leader": 3,
-  "`this manager has no leader": 1,
-  '"this manager is no longer the leader; try again"': 1,
-  '"this manager was removed from the cluster\'s managers"': 2,
   "This node is not a swarm manager. Worker nodes": 1,
   "This node is not a swarm manager. Use": 1,
-  "this node is not a swarm manager yet": 1,
   "`No such image: ": 2,
-  '"(until its update is complete)"': 1,
   '"context canceled"': 5,
-  "history reaches back to ": 2,
-  "only go back to ": 1,
   "executable file not found": 2,
   // `redactReason` finds a command line by it.
   '"exec: \\"%s\\"': 5,
-  "`cancelled by ${": 1,
-  "} is removing the stack`": 1,
-  "` except for ${": 1,
-  "`unhealthy: ${": 1,
-  '"the task ended after the restored backup was made"': 1,
-  "`not enough disk space for ": 1,
-  "}; free some space there": 1,
-  ": it is in use by ${running": 1,
-  ": volume is in use by ": 1,
-  "its outdated copy is in use by ": 1,
 };
 
 /** Viewers get the messages of these files through `withoutCause`. */
 const SUMMARIZED =
   /^(agent\/(router\/|task\/secrets\/source)|manager\/(certificates|events|control\/(stats|volumes\/list)))/;
 
-const sources = readSources(/\.(tsx?|c)$/).filter(({ path }) => !path.startsWith("test/") && path !== OLDER_REASONS);
+const sources = readSources(/\.(tsx?|c)$/).filter(({ path }) => !path.startsWith("test/") && path !== MIGRATION);
 
 test("the rule recognizes a match on a message", () => {
   for (const code of [
@@ -108,7 +89,7 @@ test("only the listed files match the text of messages", () => {
   assert.deepEqual(problems, []);
 });
 
-test("the errors that older releases match keep their wording", () => {
+test("the errors that other programs match keep their wording", () => {
   const all = sources.map(({ text }) => text).join("");
   assert.deepEqual(
     Object.entries(RELEASED).filter(([text, count]) => all.split(text).length <= count),

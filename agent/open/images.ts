@@ -37,9 +37,7 @@ export interface ImageComponents {
   readonly loginsFor: (registry: string, signal: AbortSignal, serviceId?: string) => Promise<readonly RegistryLogin[]>;
 }
 
-type ImageUses = Pick<ImageStoreOptions, "inUse" | "named" | "namedByContainers" | "keptLayers"> & {
-  readonly tasks?: unknown;
-};
+type ImageUses = Pick<ImageStoreOptions, "inUse" | "named" | "namedByContainers" | "keptLayers">;
 
 export function createImages(options: SubsystemOptions, uses: ImageUses): ImageComponents {
   const { clock, hostCredentials, isMember, logger, random, stateDir } = options;

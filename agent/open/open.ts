@@ -77,7 +77,6 @@ export async function openAgentComponents(
         .list()
         .map((container) => container.view().config.container)
         .flatMap(({ image, mounts }) => [image, ...mounts.filter(isImageMount).map(({ source }) => source)]),
-    tasks: () => executor.taskImages(),
     keptLayers: () => records.layers(),
   });
   const volumeParts: VolumeComponents = createVolumes(options, events, {

@@ -11,7 +11,6 @@ import { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import type { NodeDescription } from "../../proto/gen/objects.ts";
 import type { Capsule, CapsulesOpen } from "../../proto/gen/streams.ts";
-import type { ImageNeed } from "../../proto/model/image/needs.ts";
 import { matchesCapsuleQuery } from "../../proto/model/monitoring/capsules.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { imagesOf } from "../../proto/model/image/mounted-images.ts";
@@ -106,13 +105,6 @@ export class ContainerExecutor implements Executor {
   imagesNamed(): ReadonlySet<string> {
     const specs = [...this.#controllers].flatMap(({ spec }) => imagesOf(spec));
     return new Set(specs.flatMap((spec) => [spec.image, imageDigestOf(spec) ?? spec.image]));
-  }
-
-  /** The same images, with the service of each task. */
-  taskImages(): readonly ImageNeed[] {
-    return [...this.#controllers].flatMap(({ serviceName, spec }) =>
-      imagesOf(spec).map((container) => ({ service: serviceName, container, forRollback: false })),
-    );
   }
 
   /** Yields the disk usage of each container, including exited ones. */

@@ -8,7 +8,7 @@ import { KINDS } from "../store/kinds.ts";
 
 /** Maps whose keys are user-defined. */
 const MAP = /(labels|options|sysctls)$/i;
-/** A reason changes only with its text, and older managers do not have it. */
+/** A reason changes only with its text. */
 const UNLISTED = /^meta$|\bwhy(Stopped)?$/;
 
 /**

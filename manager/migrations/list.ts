@@ -4,11 +4,13 @@
 import { BACKUP_SCHEDULES } from "./backup-states.ts";
 import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
 import type { Migration } from "./migration.ts";
+import { STATUS_REASONS } from "./status-reasons.ts";
 
 export const MIGRATIONS: readonly Migration[] = [
   // Level 5
   WAIT_FOR_VOLUMES,
   ISOLATION_OFF,
   ADDRESS_POOLS,
+  STATUS_REASONS,
   BACKUP_SCHEDULES,
 ];

@@ -3,7 +3,6 @@
 
 import { type Reason, because } from "../base/reason.ts";
 import { HIDDEN } from "./users/hidden.ts";
-import { olderStatusReason, olderShownText } from "./older-reasons.ts";
 
 export interface Note {
   readonly text: string;
@@ -41,9 +40,8 @@ export function asMessage(...parts: readonly (string | Note)[]): {
   return { message: text, why: text === "" ? undefined : { code: why.code, fields: { ...why.fields, shown } } };
 }
 
-/** Reads a stored text and its reason. */
+/** Reads a stored text and its reason. Viewers see no text that lacks one. */
 export function noteOf(text: string, why: Reason | undefined): Note {
   if (text === "") return { text, shown: "" };
-  if (why === undefined) return { text, shown: olderShownText(text), why: olderStatusReason("progress", text) };
-  return { text, shown: why.fields["shown"] ?? HIDDEN, why };
+  return { text, shown: why?.fields["shown"] ?? HIDDEN, why };
 }

@@ -208,7 +208,6 @@ export class VolumeJobs {
   }
 }
 
-/** Without a reason, the leader would take the failure for an older node's, and go by its text. */
 function reasonOf(error: unknown): Reason {
   return errorData(error).reason ?? because(isDiskFull(error) ? "no-space" : "other");
 }

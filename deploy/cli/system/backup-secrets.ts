@@ -9,7 +9,6 @@ import { type FileDetails, FileKind } from "../../../proto/gen/files.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
 import { RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../../proto/model/encrypted-backup.ts";
-import { olderStatusReason } from "../../../proto/model/older-reasons.ts";
 import { type SizeLimit, withinLimit } from "../../../proto/base/size-limits.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
@@ -70,8 +69,7 @@ export async function* takeBackup(context: Context, passphrase: string): AsyncGe
 
 export async function warnOfEmptySecrets(context: Context): Promise<void> {
   for (const { error, origin, why } of await webhooksOf(context))
-    if (isReason(why ?? olderStatusReason("webhook", error), "url-lost"))
-      warn(context, `WARNING: webhook ${origin} gets no alerts; ${error}.`);
+    if (isReason(why, "url-lost")) warn(context, `WARNING: webhook ${origin} gets no alerts; ${error}.`);
   for (const { error } of await destinationsOf(context)) if (error !== "") warn(context, `WARNING: ${error}.`);
   const names = (await secretsOf(context)).filter(({ isEmpty }) => isEmpty).map(({ file }) => file?.spec?.name);
   if (names.length === 0) return;

@@ -8,7 +8,6 @@ import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
-import { olderShownText, olderShownError } from "../../../proto/model/older-reasons.ts";
 import { taskError } from "./text.ts";
 
 type Event = Pick<ClusterEvent, "type" | "action" | "attributes" | "shownReason"> & {
@@ -49,9 +48,9 @@ export function visibleEvent<E extends Event>(user: NormalizedUser, event: E): E
 function visibleReason({ action, shownReason, type }: Event, reason: string): string {
   // Managers write these from names and numbers alone.
   if (type === "node" || type === "autoscale" || action === "volume_warning") return reason;
-  if (type !== "task") return shownReason ?? olderShownText(reason);
+  if (type !== "task") return shownReason ?? HIDDEN;
   const state = Object.values(TaskState).find((each) => taskStateName(each) === action);
-  const error = { text: reason, shown: shownReason ?? olderShownError(reason) };
+  const error = { text: reason, shown: shownReason ?? HIDDEN };
   return taskError(error, state === undefined ? undefined : TaskStatus.create({ state }));
 }
 

@@ -9,7 +9,6 @@ import { GROUP_MOVES } from "../../../proto/model/volume/features.ts";
 import { stagedIdOf } from "../../../proto/model/volume/jobs.ts";
 import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
-import { olderStatusReason } from "../../../proto/model/older-reasons.ts";
 import type { NewId } from "../../pass.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId } from "../copies.ts";
@@ -78,7 +77,7 @@ export function awaitRound(tx: WriteTx, move: NormalizedVolumeMove, run: MoveRun
 }
 
 function wouldFailAgain({ status }: NormalizedVolumeJob): boolean {
-  return isReason(status.why ?? olderStatusReason("copyJob", status.error), "no-space", "volume-in-use");
+  return isReason(status.why, "no-space", "volume-in-use");
 }
 
 /** Returns the move's jobs that are no longer needed. The target deletes a staged copy as soon as no job names it. */

@@ -10,8 +10,6 @@ import { DeploymentState } from "../service/stack.ts";
 import { isPaused, isUpdateInProgress, stoppedByFailures } from "../service/update-plan.ts";
 import { exitedEarly } from "../task/early-exit.ts";
 import { TaskState, isFailed, wantsToRun } from "../task/state.ts";
-import { noteOf } from "../note.ts";
-import { olderStatusReason } from "../older-reasons.ts";
 import { isOneOff } from "../service/one-off.ts";
 
 /** "undecided" neither raises nor resolves an alert. */
@@ -28,8 +26,8 @@ export interface AlertCondition {
 /** The status message of a node that is down because it left. */
 export const LEFT_MESSAGE = "the node has left the cluster";
 
-export function hasLeftCluster({ message, why }: NodeStatus): boolean {
-  return isReason(why ?? olderStatusReason("node", message), "node-left");
+export function hasLeftCluster({ why }: NodeStatus): boolean {
+  return isReason(why, "node-left");
 }
 
 /**
@@ -120,7 +118,7 @@ export function deployFailed(deployment: Deployment | undefined): Finding {
   if (deployment === undefined || deployment.state === DeploymentState.COMPLETE) return "well";
   const { id, isRemoval, reason, stack, state } = deployment;
   const isStuck = state === DeploymentState.FAILED;
-  const isAskedFor = isReason(noteOf(reason, deployment.why).why, isStuck ? "stack-removed" : "cancelled");
+  const isAskedFor = isReason(deployment.why, isStuck ? "stack-removed" : "cancelled");
   if (reason === "" || isRemoval || isAskedFor) return "undecided";
   // A rollback that also fails is a new occurrence.
   return { objectName: stack, reason, occurrence: isStuck ? `${id} stuck` : id };

@@ -12,7 +12,6 @@ import { checkErrorOf } from "../volume/damage.ts";
 import { hasMoveFailed, isMoveActive } from "../volume/move.ts";
 import type { NormalizedVolumeMove } from "../volume/objects.ts";
 import { type ReplicaHealth, replicaHealth } from "../volume/replica-health.ts";
-import { olderStatusReason } from "../older-reasons.ts";
 import type { Finding } from "./conditions.ts";
 
 /** How long a replica may be missing after a change of its volume or service, or after its first transfer advanced. */
@@ -112,7 +111,7 @@ export function moveFailed(name: string, moves: readonly NormalizedVolumeMove[])
     .sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
   if (move === undefined) return "well";
   if (!hasMoveFailed(move)) return isMoveActive(move) ? "undecided" : "well";
-  if (isReason(move.why ?? olderStatusReason("move", move.error), "cancelled")) return "well";
+  if (isReason(move.why, "cancelled")) return "well";
   return { objectName: name, occurrence: move.id, reason: move.error };
 }
 

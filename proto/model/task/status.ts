@@ -5,7 +5,6 @@ import { type Reason, type ReasonCode, because, isReason } from "../../base/reas
 import { printDecimalBytes } from "../../base/units.ts";
 import type { TaskStatus } from "../../gen/objects.ts";
 import { type Note, quoted } from "../note.ts";
-import { olderShownError, olderStatusReason } from "../older-reasons.ts";
 import { HIDDEN } from "../users/hidden.ts";
 import { TaskState, isFailed } from "./state.ts";
 
@@ -21,7 +20,7 @@ const MESSAGE_REASONS: readonly ReasonCode[] = [
 ];
 
 /**
- * From the start of the stop onward. The final state is SHUTDOWN whatever the exit code, so managers of every version
+ * From the start of the stop onward. The final state is SHUTDOWN whatever the exit code, so managers
  * count it neither as a completed job nor as a failed update.
  */
 export const HOST_SHUTDOWN: Progress = { message: "node shutdown", why: because("host-shutdown") };
@@ -45,25 +44,18 @@ export function withTaskError(status: TaskStatus, error: string, why: Reason = b
 }
 
 export function progressOfTask(status: TaskStatus): Progress {
-  return { message: status.message, why: hasTaskReason(status, ...MESSAGE_REASONS) ? reasonOf(status) : undefined };
+  return { message: status.message, why: hasTaskReason(status, ...MESSAGE_REASONS) ? status.why : undefined };
 }
 
 /** Viewers see only the errors that are known to quote nothing. */
 export function errorOfTask({ error, why }: TaskStatus): Note {
   if (error === "" || isReason(why, "exited", "closed-ports", "no-suitable-node")) return { text: error, shown: error };
-  if (why === undefined) return { text: error, shown: olderShownError(error) };
   if (isReason(why, "container-lost")) return { text: error, shown: LOST_CONTAINER };
   return isReason(why, "unhealthy") ? { text: error, shown: UNHEALTHY_CONTAINER + HIDDEN } : quoted(error);
 }
 
 export function hasTaskReason(status: TaskStatus, ...codes: readonly ReasonCode[]): boolean {
-  return isReason(reasonOf(status), ...codes);
-}
-
-function reasonOf({ error, message, state, why }: TaskStatus): Reason | undefined {
-  if (why !== undefined) return why;
-  if (state < TaskState.ASSIGNED) return error === "" ? undefined : olderStatusReason("placement", error);
-  return olderStatusReason("taskMessage", message) ?? olderStatusReason("taskError", error);
+  return isReason(status.why, ...codes);
 }
 
 /** The task has failed its health check before it was ever healthy, and its node is giving it more time. */

@@ -13,7 +13,7 @@ import { rewordSource, rewriteTest, tagsOf } from "./rewrite.ts";
 
 /** Their text is for other programs, is stored as data, or is a copy of released wording. */
 const NOT_REWORDED: readonly string[] = [
-  "proto/model/older-reasons.ts",
+  "manager/migrations/status-reasons.ts",
   "agent/engine/standalone/records.ts",
   "agent/network/mesh/data-path-rules.ts",
   "agent/router/config/",

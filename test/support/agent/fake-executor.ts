@@ -2,6 +2,8 @@
 // test can restart the agent on the same host. Each step can be scripted to fail or block.
 
 import { abortable } from "../../../proto/base/abort.ts";
+import { because } from "../../../proto/base/reason.ts";
+import { LOST_CONTAINER } from "../../../proto/model/task/status.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Reason } from "../../../proto/base/reason.ts";
 import { type ContainerStatus, ContainerStatus_Health, type NodeDescription } from "../../../proto/gen/objects.ts";
@@ -110,7 +112,7 @@ export class FakeExecutor implements Executor {
   }
 }
 
-const LOST = "container was lost (the node may have rebooted)";
+const lost = (): SwarmError => new SwarmError("Unavailable", LOST_CONTAINER, { reason: because("container-lost") });
 
 class FakeController implements Controller {
   readonly #machine: FakeMachine;
@@ -135,7 +137,7 @@ class FakeController implements Controller {
   async start(signal: AbortSignal): Promise<void> {
     await this.#machine.play("start", this.#id, signal);
     const container = this.#container;
-    if (container === undefined || container.state === "lost") throw new SwarmError("Unavailable", LOST);
+    if (container === undefined || container.state === "lost") throw lost();
     if (container.state !== "created") throw new SwarmError("AlreadyExists", "runs");
     container.state = "running";
   }
@@ -143,7 +145,7 @@ class FakeController implements Controller {
   async wait(signal: AbortSignal): Promise<void> {
     const container = this.#container;
     if (container?.state === "running") await abortable(container.ended, signal);
-    if (container?.state !== "exited") throw new SwarmError("Unavailable", LOST);
+    if (container?.state !== "exited") throw lost();
   }
 
   async shutdown(signal: AbortSignal): Promise<void> {

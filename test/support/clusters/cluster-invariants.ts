@@ -10,7 +10,6 @@ import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { progressOfTask } from "../../../proto/model/task/status.ts";
-import { olderStatusReason } from "../../../proto/model/older-reasons.ts";
 import { type Reason, isReason } from "../../../proto/base/reason.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 
@@ -50,24 +49,17 @@ function checkTaskReason(status: TaskStatus): void {
   const { error, message, state, why } = status;
   if (why === undefined) return;
   assert.notEqual(progressOfTask(status).why === undefined ? error : message, "", `reason ${why.code} has a text`);
-  if (why.code === "volume-obstacle")
-    assert.match(error, /^(volume|bind mount) \S/, "older commands would wait forever");
-  if (state < TaskState.ASSIGNED) checkCode(why, olderStatusReason("placement", error));
-  else assert.ok(!isReason(why, "no-suitable-node", "volume-obstacle"), `a placed task has reason ${why.code}`);
+  if (state >= TaskState.ASSIGNED)
+    assert.ok(!isReason(why, "no-suitable-node", "volume-obstacle"), `a placed task has reason ${why.code}`);
 }
 
 /** A reason was written for the text beside it. */
 function checkNote(text: string, why: Reason | undefined): void {
+  assert.ok(why !== undefined || text === "", `"${text}" has no reason, so viewers would not see it`);
   if (why === undefined) return;
   const { shown } = why.fields;
   const fits = shown === text || (shown?.endsWith(HIDDEN) === true && text.startsWith(shown.slice(0, -HIDDEN.length)));
   assert.ok(fits, `"${text}" has the reason of "${shown ?? ""}"`);
-  checkCode(why, olderStatusReason("progress", text));
-}
-
-/** Whatever an older release would read from a text, its reason says too. */
-function checkCode(why: Reason, older: Reason | undefined): void {
-  if (older !== undefined) assert.equal(why.code, older.code);
 }
 
 function checkSlots(tasks: readonly NormalizedTask[]): void {

@@ -55,7 +55,10 @@ function deployment(stack: string, fields: Partial<Deployment>): Stored {
   return { $case: "deployment", value: Deployment.create({ id: `${stack}${fields.number ?? 0}`, stack, ...fields }) };
 }
 
-const failed = { desiredState: TaskState.SHUTDOWN, status: { state: TaskState.FAILED, error: EXIT } };
+const failed = {
+  desiredState: TaskState.SHUTDOWN,
+  status: { state: TaskState.FAILED, error: EXIT, why: because("exited") },
+};
 const pending = { nodeId: "", status: { state: TaskState.PENDING, error: "no suitable node" } };
 const crashing = [service("api"), task("api.1.1", failed), task("api.1.2", failed), task("api.1.3", failed)];
 
@@ -72,7 +75,14 @@ function attention(objects: readonly Stored[], nowMs = NOW_MS): readonly string[
 test("lists problems worst first, each with its reason and the page that explains it", () => {
   const paused = { state: UpdateStatus_State.PAUSED };
   const objects = [
-    service("canary", { updateStatus: { ...paused, canary: 2, reason: "update paused after its canary of 2 tasks" } }),
+    service("canary", {
+      updateStatus: {
+        ...paused,
+        canary: 2,
+        reason: "update paused after its canary of 2 tasks",
+        whyStopped: because("canary-held"),
+      },
+    }),
     service("held", { updateStatus: { ...paused, message: "update paused by hand" } }),
     service("back", { updateStatus: { state: UpdateStatus_State.ROLLBACK_COMPLETED, reason: "it crashed" } }),
     service("stuck", { updateStatus: { ...paused, canary: 1, reason: "its canary crashed" } }),

@@ -2,6 +2,7 @@
 
 import type { TestContext } from "node:test";
 import type { Answer, Question } from "../../../../manager/certificates/dns/query.ts";
+import { because } from "../../../../proto/base/reason.ts";
 import { AcmeDns } from "../../../../proto/gen/route-specs.ts";
 import { ReplicatedJob } from "../../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
@@ -73,7 +74,8 @@ export async function dnsStage(t: TestContext, settings: Partial<AcmeDns> = {}):
         const state = stateFor(task);
         if (state === TaskState.COMPLETE) dns.apply(task);
         const error = ERRORS[state] ?? "";
-        tx.tasks.update({ ...task, status: { ...task.status, state, error } });
+        const why = state === TaskState.FAILED ? because("exited") : undefined;
+        tx.tasks.update({ ...task, status: { ...task.status, state, error, why } });
       }
     });
   store.subscribe(() => void s.clock.after(100, () => void runTasks()));

@@ -468,22 +468,6 @@ test("a node has a registry's credentials while one of its tasks may need them, 
   await w.finish();
 });
 
-test("a node of the first release gets no credentials", async () => {
-  const w = await world(async (store) => {
-    await addNode(store, "n1");
-    await addTask(store, "t1", imageOf("reg.example/shop:1"));
-  });
-  await keepLogin(w, "r1", { registry: "reg.example", username: "u", password: "p" });
-  const description = { ...DESCRIPTION, engineVersion: "0.1.0" };
-  const session = new Reader(w.dispatcher.handlers.session({ description, sessionId: "" }, as("n1")));
-  const { sessionId } = await session.next();
-  const assignments = new Reader(w.dispatcher.handlers.assignments({ sessionId }, as("n1")));
-  assert.deepEqual(summary(await assignments.next()), [["update", "t1"]]);
-  await keepLogin(w, "r1", { registry: "reg.example", username: "u", password: "q" });
-  assert.ok(await assignments.idle());
-  await w.finish();
-});
-
 test("a full disk that the store had to omit is written as soon as that is allowed", async () => {
   let refusal: string | undefined = "a manager is too old";
   const { clock, dispatcher, finish, store } = await world(undefined, { rejection: () => refusal });

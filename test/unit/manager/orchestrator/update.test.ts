@@ -179,8 +179,6 @@ test("a container that is lost in a power cut does not fail the update, and its 
     for (const state of [TaskState.ASSIGNED, TaskState.RUNNING])
       for (const [errors, outcome, runs] of [
         [[LOST_CONTAINER], UpdateStatus_State.COMPLETED, "web:2"],
-        // As agents before 0.3.0 report it.
-        [["the container was lost: its shim is gone and left no exit record"], UpdateStatus_State.COMPLETED, "web:2"],
         [[LOST_CONTAINER, "exit 1"], UpdateStatus_State.ROLLBACK_COMPLETED, "web:1"],
         [[LOST_CONTAINER, LOST_CONTAINER], UpdateStatus_State.ROLLBACK_COMPLETED, "web:1"],
       ] as const) {

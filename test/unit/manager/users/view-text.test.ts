@@ -11,7 +11,7 @@ import { Resources } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { LOST_CONTAINER, UNHEALTHY_CONTAINER } from "../../../../proto/model/task/status.ts";
 import { compose, quoted, asMessage } from "../../../../proto/model/note.ts";
-import type { Reason } from "../../../../proto/base/reason.ts";
+import { type Reason, because } from "../../../../proto/base/reason.ts";
 
 function taskError(error: string, status: Partial<TaskStatus>): string {
   return task(Task.create({ status: { ...status, error } })).status?.error ?? "";
@@ -21,10 +21,10 @@ function progressText(reason: string, why?: Reason): string {
   return deployment(Deployment.create({ reason, why })).reason;
 }
 
-test("exit codes, signals and the scheduler's reasons are shown by their released wording", () => {
+test("exit codes, signals and the scheduler's reasons are shown", () => {
   for (const end of [{ exitCode: 3 }, { exitCode: 137, signal: 9 }, { exitCode: 137, oomKilled: true }]) {
     const error = exitError(ContainerStatus.create(end), Resources.create({ memoryBytes: 2 ** 26 }));
-    assert.equal(taskError(error, { state: TaskState.FAILED, message: "" }), error);
+    assert.equal(taskError(error, { state: TaskState.FAILED, why: because("exited") }), error);
   }
   const error = "volume data has its data on w1";
   assert.equal(taskError(error, { state: TaskState.PENDING, message: "" }), error);
@@ -32,36 +32,15 @@ test("exit codes, signals and the scheduler's reasons are shown by their release
 
 test("any other error of a task is replaced by one for its state", () => {
   const error = 'exec: "login --password hunter2": not found';
-  const shown = (state: TaskState, message = ""): string => taskError(error, { state, message });
+  const shown = (state: TaskState, why?: Reason): string => taskError(error, { state, why });
   assert.equal(shown(TaskState.FAILED), "failed to run the container: <hidden>");
   assert.equal(shown(TaskState.REJECTED), "failed to prepare the container: <hidden>");
-  assert.equal(shown(TaskState.REJECTED, "pulling the image"), "failed to pull the image: <hidden>");
+  assert.equal(shown(TaskState.REJECTED, because("pulling")), "failed to pull the image: <hidden>");
   assert.equal(taskError("task: non-zero exit (1): hunter2", { state: TaskState.RUNNING }), "error: <hidden>");
 });
 
-test("older releases' updates and deployments keep what failed, and the cause only if it is known", () => {
-  const leads = [
-    "",
-    "update in progress: web.1 is not running yet: ",
-    "update rolled back due to failure or early termination of task abc1: ",
-    "update paused because task web.1 (abc1) is not running 1m30s after it was created: ",
-    "not done after 10m: service shop_web: 0/2 running; task shop_web.1: ",
-    "its previous spec was restored, with 0/1 running; task shop_web.1: ",
-  ];
-  for (const lead of leads) {
-    assert.equal(progressText(`${lead}mount failed: password=hunter2`), `${lead}<hidden>`);
-    for (const cause of ["task: non-zero exit (1)", "no suitable node (insufficient resources on 2 nodes)"])
-      assert.equal(progressText(lead + cause), lead + cause);
-  }
-  for (const text of [
-    "",
-    "update completed",
-    "2/2 running",
-    "cancelled by ci (user)",
-    "ci (user) is removing the stack",
-  ])
-    assert.equal(progressText(text), text);
-  assert.equal(progressText("service a: task a.1: hunter2 is removing the stack"), "service a: task a.1: <hidden>");
+test("a text without a reason, as in old history, is hidden", () => {
+  assert.deepEqual([progressText("update completed"), progressText("")], ["<hidden>", ""]);
 });
 
 test("a task's reason decides what is shown, whatever the wording", () => {

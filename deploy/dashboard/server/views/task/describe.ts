@@ -8,7 +8,6 @@ import { isReason } from "../../../../../proto/base/reason.ts";
 import type { HealthConfig } from "../../../../../proto/gen/specs.ts";
 import type { Capsule } from "../../../../../proto/gen/streams.ts";
 import type { NormalizedCapsule } from "../../../../../proto/model/monitoring/capsules.ts";
-import { olderStatusReason } from "../../../../../proto/model/older-reasons.ts";
 import type { HealthResult, HealthSettings, TaskCapsule } from "../../../api/task.ts";
 import { LineAssembler, plainText } from "../logs/lines.ts";
 
@@ -45,13 +44,11 @@ export function healthResults({ checks }: Capsule): readonly HealthResult[] {
   }));
 }
 
-function exitSummary({ error, exitCode, oomKilled, signal, why }: Capsule): string {
+function exitSummary({ exitCode, oomKilled, signal, why }: Capsule): string {
   const exit =
     signal === 0 ? `exited with code ${exitCode}` : `was killed by ${signalName(signal) ?? `signal ${signal}`}`;
   if (oomKilled) return `The task ran out of memory and ${exit}`;
-  return isReason(why ?? olderStatusReason("capsule", error), "unhealthy")
-    ? `The task failed its health check, was stopped and ${exit}`
-    : `The task ${exit}`;
+  return isReason(why, "unhealthy") ? `The task failed its health check, was stopped and ${exit}` : `The task ${exit}`;
 }
 
 export function describeCapsule({ capsule, nodeId, nodeName }: NormalizedCapsule): TaskCapsule {

@@ -6,6 +6,7 @@ import { drainView } from "../../../../../deploy/client/operations/node/drain-vi
 import type { NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { makeTask } from "../../../../support/fixtures/tasks.ts";
+import { type Reason, because } from "../../../../../proto/base/reason.ts";
 
 const names = new Map([["n1", "m2"]]);
 
@@ -33,9 +34,9 @@ test("a task is blocked by its replacement's error, or because other tasks must 
 test("a stopped task counts until its replacement runs, and is stuck only if that cannot be placed", () => {
   const ended = makeTask("t1", { state: TaskState.SHUTDOWN, desired: TaskState.SHUTDOWN });
   const stopped = { ...ended, nodeId: "n1", runningAtMs: 1 };
-  const successor = (state: TaskState, error = ""): NormalizedTask => {
+  const successor = (state: TaskState, error = "", why?: Reason): NormalizedTask => {
     const task = makeTask("t2", { state });
-    return { ...task, generation: 1, cause: "drain", status: { ...task.status, error } };
+    return { ...task, generation: 1, cause: "drain", status: { ...task.status, error, why } };
   };
   const shown = (...tasks: readonly NormalizedTask[]): readonly unknown[] => {
     const view = drainView(names, tasks);
@@ -43,7 +44,7 @@ test("a stopped task counts until its replacement runs, and is stuck only if tha
   };
   assert.deepEqual(shown(stopped, successor(TaskState.STARTING)), [0, ["web.1"], false]);
   assert.deepEqual(shown(stopped, successor(TaskState.RUNNING)), [0, [], false]);
-  const waiting = successor(TaskState.PENDING, "volume data is on m2, which is drained");
+  const waiting = successor(TaskState.PENDING, "volume data is on m2, which is drained", because("volume-obstacle"));
   assert.deepEqual(shown(stopped, waiting), [0, ["web.1"], true]);
   const moving = {
     ...makeTask("t3", { state: TaskState.RUNNING, desired: TaskState.SHUTDOWN }),
@@ -52,7 +53,7 @@ test("a stopped task counts until its replacement runs, and is stuck only if tha
   };
   assert.deepEqual(shown(stopped, waiting, moving), [1, ["web.1"], false]);
   // An update that failed before the drain does not hold it up.
-  const unplaced = successor(TaskState.PENDING, "no suitable node (scheduling constraints not satisfied on 3 nodes)");
+  const unplaced = successor(TaskState.PENDING, "no suitable node", because("no-suitable-node"));
   assert.deepEqual(shown(stopped, unplaced), [0, ["web.1"], true]);
   assert.deepEqual(shown(stopped, { ...unplaced, cause: "update" }), [0, [], false]);
 });

@@ -11,6 +11,7 @@ import { Service } from "../../../../../proto/gen/objects.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { skippingClock } from "../../../../support/cli/skipping-clock.ts";
 import { makeTask } from "../../../../support/fixtures/tasks.ts";
+import { because } from "../../../../../proto/base/reason.ts";
 
 /** Returns the seconds until the wait for a task that never stops fails. */
 async function secondsWaited({ isRouted }: { readonly isRouted: boolean }): Promise<number> {
@@ -41,7 +42,11 @@ test("a node drain waits longer by the drain timeout of a stopping task's route"
 
 test("after a leader change, a blocked drain gives the nodes time to reconnect", async () => {
   const old = { ...makeTask("t1", { state: TaskState.RUNNING }), nodeId: "n1" };
-  const status = { state: TaskState.PENDING, error: "no suitable node (1 node not available for new tasks)" };
+  const status = {
+    state: TaskState.PENDING,
+    error: "no suitable node (1 node not available for new tasks)",
+    why: because("no-suitable-node"),
+  };
   const tasks = [old, { ...makeTask("t2"), nodeId: "", generation: 1, status }];
   const waitedMs = async (connections: number): Promise<number> => {
     let left = connections;

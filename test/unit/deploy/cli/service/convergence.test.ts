@@ -12,6 +12,7 @@ import {
   normalizeTask,
 } from "../../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { because } from "../../../../../proto/base/reason.ts";
 
 function service(replicas: number, update?: UpdateStatus): NormalizedService {
   const spec = ServiceSpec.create({ name: "web", mode: { $case: "replicated", value: { replicas } } });
@@ -83,7 +84,15 @@ test("a canary that failed is a failure", () => {
 
 test("an update that completed without a slot ends the wait as a failure, but not the wait for a later change", () => {
   const message = "update completed except for web.1, which cannot be updated now";
-  const left = service(1, UpdateStatus.create({ state: UpdateStatus_State.COMPLETED, completedAtMs: 10, message }));
+  const left = service(
+    1,
+    UpdateStatus.create({
+      state: UpdateStatus_State.COMPLETED,
+      completedAtMs: 10,
+      message,
+      why: because("slots-skipped"),
+    }),
+  );
   assert.deepEqual(serviceProgress(left, [], 5).outcome, {
     kind: "failed",
     reason: `${message}; run "tsswarm why ${left.spec.name}" for details`,

@@ -33,6 +33,7 @@ import { FastCluster } from "../../../../sim/week/cluster.ts";
 import { addNode } from "../../../../support/manager/cluster-state.ts";
 import { MemorySink } from "../../../../support/agent/memory-sink.ts";
 import { createTestUser } from "../../../../support/manager/users.ts";
+import { because } from "../../../../../proto/base/reason.ts";
 
 export type Role = "viewer" | "other" | "owner" | "admin";
 
@@ -217,7 +218,12 @@ async function failNewTask(cluster: FastCluster): Promise<void> {
       .tasks.all()
       .find(({ spec }) => spec.container.image === "web:2");
     if (task === undefined || task.status.state < TaskState.STARTING || isTerminal(task.status.state)) continue;
-    const status = { ...task.status, state: TaskState.FAILED, error: "task: unhealthy container: LEAK_health." };
+    const status = {
+      ...task.status,
+      state: TaskState.FAILED,
+      error: "task: unhealthy container: LEAK_health.",
+      why: because("unhealthy"),
+    };
     return store.update((tx) => tx.tasks.update(withStatus(task, { ...status, atMs: tx.atMs }, tx.atMs)));
   }
 }
