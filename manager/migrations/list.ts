@@ -5,6 +5,7 @@ import { BACKUP_SCHEDULES } from "./backup-states.ts";
 import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
 import type { Migration } from "./migration.ts";
 import { STATUS_REASONS } from "./status-reasons.ts";
+import { TASK_LOGS } from "./task-logs.ts";
 
 export const MIGRATIONS: readonly Migration[] = [
   // Level 5
@@ -13,4 +14,5 @@ export const MIGRATIONS: readonly Migration[] = [
   ADDRESS_POOLS,
   STATUS_REASONS,
   BACKUP_SCHEDULES,
+  TASK_LOGS,
 ];

@@ -2,12 +2,9 @@
 
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { COLLECTOR_DRIVERS, REDIS_DRIVER, logConfigOf } from "../../../proto/model/task/log-driver.ts";
-import { wantsToRun } from "../../../proto/model/task/state.ts";
+import { REDIS_DRIVER } from "../../../proto/model/task/log-driver.ts";
 import { LOG_CONFIG } from "../../../proto/model/features.ts";
-import { keepsOlderLog } from "../../../proto/model/task/version.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { liveServiceNamed } from "../../store/lookups.ts";
 import { nodesBelow } from "./older-nodes.ts";
 
 /** The store omits what older managers cannot hold. */
@@ -26,14 +23,5 @@ export function logWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[]
   if (container.logConfig === undefined) return [];
   if (nodesBelow(view, LOG_CONFIG.level).length > 0)
     return ["nodes that are not upgraded ignore this log driver or log option"];
-  const { driver } = logConfigOf(container);
-  const stored = liveServiceNamed(view, spec.name);
-  if (stored === undefined) return [];
-  const isKept = view.tasks
-    .byService(stored.id)
-    .some((task) => wantsToRun(task.desiredState) && keepsOlderLog(task, stored));
-  if (!isKept || (!COLLECTOR_DRIVERS.includes(driver) && container.logDriver !== driver)) return [];
-  return [
-    `in an upgraded cluster, running tasks keep their log settings until they are replaced: run 'tsswarm service update --force ${spec.name}'`,
-  ];
+  return [];
 }

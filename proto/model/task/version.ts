@@ -7,9 +7,6 @@ import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../o
 import { isIngressPort } from "../network/port.ts";
 import { hasRouteTargets } from "../routes/targets.ts";
 import { clusterAttachments } from "./networks.ts";
-import { STACK_LABEL } from "../service/stack.ts";
-import { isRollback } from "../service/update-plan.ts";
-import { COLLECTOR_DRIVERS } from "./log-driver.ts";
 import { TaskState } from "./state.ts";
 import { declaredMounts } from "../volume/anonymous.ts";
 
@@ -17,26 +14,7 @@ import { declaredMounts } from "../volume/anonymous.ts";
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
   if (!canHavePorts(task, service) || !hasRouteTargets(task, service.spec)) return false;
   if (task.specVersion === service.specVersion) return true;
-  const spec = service.spec.task;
-  if (!keepsOlderLog(task, service)) return sameButPlacement(task.spec, spec);
-  return sameButPlacement(withoutLogConfig(task.spec), withoutLogConfig(spec));
-}
-
-function withoutLogConfig(spec: NormalizedTaskSpec): NormalizedTaskSpec {
-  return { ...spec, container: { ...spec.container, logConfig: undefined } };
-}
-
-/**
- * Older releases dropped the settings that are now in `logConfig`, so gaining them is no reason to replace their tasks:
- * an unchanged redeploy would. A later change of the settings is deliberate, and so, outside a stack, is a driver that
- * sends logs elsewhere. Tasks count as older until the cluster needs level 3, because nothing on them tells otherwise.
- */
-export function keepsOlderLog(task: NormalizedTask, service: NormalizedService): boolean {
-  const { container } = service.spec.task;
-  if (task.defaultLog !== undefined || container.logConfig === undefined) return false;
-  const before = isRollback(service.updateStatus) ? undefined : service.previousSpec?.task.container.logConfig;
-  if (before !== undefined && !equalValues(before, container.logConfig)) return false;
-  return STACK_LABEL in container.labels || !COLLECTOR_DRIVERS.includes(container.logConfig.driver);
+  return sameButPlacement(task.spec, service.spec.task);
 }
 
 /**

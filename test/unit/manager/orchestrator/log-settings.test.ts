@@ -1,4 +1,4 @@
-// Tests which changes of log settings replace tasks, also those that an older release created.
+// Tests which changes of log settings replace tasks.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,33 +7,27 @@ import { Cluster } from "../../../../proto/gen/objects.ts";
 import { type LogConfig, ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { LOG_CONFIG } from "../../../../proto/model/features.ts";
 import { normalizeCluster, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
-import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { logFields } from "../../../../proto/model/task/log-driver.ts";
 import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 
 const TAG = { driver: "", options: { tag: "web" } };
 const JOURNALD = { driver: "journald", options: {} };
 
-function change(
-  config: LogConfig,
-  { isOlder = false, labels = {}, earlier = [] as LogConfig[] },
-): { isReplaced: boolean; warnings: string } {
+function change(config: LogConfig): { isReplaced: boolean; warnings: string } {
   const fake = new FakeCluster();
   fake.addNode("n1");
-  const cluster = normalizeCluster(Cluster.create({ id: "c1", needsLevel: isOlder ? 0 : LOG_CONFIG.level }));
+  const cluster = normalizeCluster(Cluster.create({ id: "c1", needsLevel: LOG_CONFIG.level }));
   fake.commit((tx) => tx.clusters.create(cluster));
-  const spec = ServiceSpec.create({ name: "web", task: { container: { image: "web:1", labels } } });
+  const spec = ServiceSpec.create({ name: "web", task: { container: { image: "web:1" } } });
   fake.createService("s1", normalizeServiceSpec({ ...spec, mode: { $case: "replicated", value: { replicas: 1 } } }));
   fake.settle();
   const [before] = fake.running("s1");
   assert.ok(before !== undefined);
-  for (const each of [...earlier, config]) {
-    fake.updateService("s1", (old) => ({
-      ...old,
-      task: { ...old.task, container: { ...old.task.container, ...logFields(each) } },
-    }));
-    fake.settle();
-  }
+  fake.updateService("s1", (old) => ({
+    ...old,
+    task: { ...old.task, container: { ...old.task.container, ...logFields(config) } },
+  }));
+  fake.settle();
   const warnings = logWarnings(fake.view, fake.service("s1").spec).join();
   return { isReplaced: fake.running("s1")[0]?.id !== before.id, warnings };
 }
@@ -51,26 +45,5 @@ test("until every manager is upgraded, nodes get no JSON logs and new settings a
 });
 
 test("a new log option replaces tasks", () => {
-  assert.deepEqual(change(TAG, {}), { isReplaced: true, warnings: "" });
-});
-
-test("settings that an older release dropped do not replace its tasks", () => {
-  assert.deepEqual(change({ driver: "fluentd", options: {} }, { isOlder: true }), { isReplaced: false, warnings: "" });
-  for (const result of [
-    change(TAG, { isOlder: true }),
-    change(JOURNALD, { isOlder: true, labels: { [STACK_LABEL]: "app" } }),
-  ]) {
-    assert.equal(result.isReplaced, false);
-    assert.match(result.warnings, /keep their log settings until they are replaced.*--force web/);
-  }
-});
-
-test("outside a stack, a collector's driver replaces an older release's tasks", () => {
-  assert.deepEqual(change(JOURNALD, { isOlder: true }), { isReplaced: true, warnings: "" });
-});
-
-test("only the first log settings leave an older release's tasks running", () => {
-  const older = { isOlder: true, labels: { [STACK_LABEL]: "app" }, earlier: [JOURNALD] };
-  assert.equal(change(JOURNALD, older).isReplaced, false);
-  assert.deepEqual(change({ driver: "syslog", options: {} }, older), { isReplaced: true, warnings: "" });
+  assert.deepEqual(change(TAG), { isReplaced: true, warnings: "" });
 });
