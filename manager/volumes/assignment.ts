@@ -51,7 +51,13 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
   const required = waitsForVolumes(tx, service) ? uses.filter((use) => here(use).hasData || here(use).shared) : [];
   const warning =
     uses.length === 0 ? replicaWarning(tx, placed) : uses.flatMap((use) => warningOf(tx, placed, use) ?? []).join("; ");
-  const volumes = { required: required.map(({ name }) => name), warning, movesHome: moved.length > 0 };
+  const volumes = {
+    required: required.map(({ name }) => name),
+    requiredPaths: [],
+    servedPaths: [],
+    warning,
+    movesHome: moved.length > 0,
+  };
   return {
     volumes: required.length > 0 || warning !== "" || volumes.movesHome ? volumes : undefined,
     // The others become homes when the task has started.

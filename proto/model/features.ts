@@ -421,8 +421,25 @@ const NEWER_VALUE_FEATURES: readonly Feature[] = Object.entries(NEWER_VALUES).ma
   otherwise: "refuse",
 }));
 
+const SHARED_STORAGE: Feature = {
+  level: 5,
+  what: "the mount option shared-storage",
+  fields: ["TaskSpec.container.mounts.sharedStorage?", "ServiceSpec.task.container.mounts.sharedStorage?"],
+  otherwise: "refuse",
+};
+
+/** An older leader would move a task and leave its record behind. Until it is stored, a home is derived from the tasks. */
+export const HOST_PATH_HOMES: Feature = {
+  level: 5,
+  what: "the home of a host path",
+  fields: ["Volume.hostStorage?", "Task.volumes.requiredPaths", "Task.volumes.servedPaths"],
+  otherwise: "leave out at first",
+};
+
 /** A feature that code refers to (`tx.allows`, `tx.require`) is exported above and must be listed here too. */
 export const FEATURES: readonly Feature[] = [
+  SHARED_STORAGE,
+  HOST_PATH_HOMES,
   // If an older manager drops it, scaling up again only needs the mount option per-node.
   {
     level: 5,

@@ -42,6 +42,7 @@ export function readMount(given: Fields): Mount {
     volumeShared: undefined,
     volumeSingleCopy: undefined,
     volumePerNode: undefined,
+    sharedStorage: undefined,
     volumeStaysPlain: undefined,
     image: type === IMAGE || subpath !== "" ? MountedImage.create({ subpath }) : undefined,
   };

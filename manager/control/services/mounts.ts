@@ -84,6 +84,8 @@ function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined
 export function withExplicitSharing(spec: NormalizedServiceSpec): NormalizedServiceSpec {
   if (spec.autoscale === undefined) return spec;
   const explicit = (mount: Mount): Mount =>
-    canDeclareSharing(mount) ? { ...mount, volumeShared: isShareable(mount) } : mount;
+    canDeclareSharing(mount)
+      ? { ...mount, volumeShared: isShareable(mount), sharedStorage: mount.sharedStorage === true }
+      : mount;
   return withMounts(spec, spec.task.container.mounts.map(explicit));
 }

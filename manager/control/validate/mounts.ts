@@ -89,6 +89,8 @@ function checkSharing({ path, value: mount }: Field<Mount>): void {
   const { target, volumePerNode, volumeShared, volumeSingleCopy } = mount;
   if ((volumePerNode ?? volumeShared ?? volumeSingleCopy) !== undefined && !canDeclareSharing(mount))
     throw fieldError(path, `mount ${target}: multi-writer, single-copy and per-node are for volumes and bind mounts`);
+  if (mount.sharedStorage === true && !(canDeclareSharing(mount) && mount.source !== ""))
+    throw fieldError(path, `mount ${target}: shared-storage is for named volumes and bind mounts`);
   if (volumePerNode === true && volumeSingleCopy === true)
     throw fieldError(path, `mount ${target}: choose either single-copy or per-node`);
 }

@@ -43,6 +43,7 @@ const MOUNT_RULES: Rules<Mount> = {
   volumeShared: "any",
   volumeSingleCopy: "any",
   volumePerNode: "any",
+  sharedStorage: "any",
   volumeStaysPlain: "any",
   bindPropagation: (propagation, { review }) => {
     if (!/^(?:r?private|r?slave|)$/.test(propagation)) review.adminOnly(`bind propagation ${propagation}`);

@@ -36,6 +36,7 @@ const mount = maskOf<Mount>()(
     ...(["volumeNoCopy", "volumeLabels", "volumeDriver", "volumeSubpath", "volumeStack", "volumeShared"] as const),
     "volumeSingleCopy",
     "volumePerNode",
+    "sharedStorage",
     "volumeStaysPlain",
   ],
   { volumeOptions: hiddenValues, image: mountedImage, volumeSeed: mountedImage },

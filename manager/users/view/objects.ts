@@ -143,6 +143,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
     "hasData",
     "stale",
     "shared",
+    "hostStorage",
     "reported",
     "missing",
     "inConflict",

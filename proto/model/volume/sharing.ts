@@ -12,7 +12,7 @@ export function unshareableVolumes({ task }: Pick<NormalizedServiceSpec, "task">
   );
 }
 
-/** Whether the mount can have the options multi-writer, single-copy and per-node. */
+/** Whether the mount can have the options multi-writer, shared-storage, single-copy and per-node. */
 export function canDeclareSharing({ type }: Mount): boolean {
   return type === Mount_Type.VOLUME || type === Mount_Type.BIND;
 }
@@ -21,11 +21,12 @@ export function canDeclareSharing({ type }: Mount): boolean {
 export function withSharingOf(mount: Mount, earlier: readonly Mount[]): Mount {
   if (!canDeclareSharing(mount)) return mount;
   const same = earlier.filter(({ source, type }) => type === mount.type && source === mount.source);
-  const effective = (key: "volumeShared" | "volumeSingleCopy" | "volumePerNode"): true | undefined =>
+  const effective = (key: "volumeShared" | "volumeSingleCopy" | "volumePerNode" | "sharedStorage"): true | undefined =>
     (mount[key] ?? same.some((each) => each[key] === true)) ? true : undefined;
   return {
     ...mount,
     volumeShared: effective("volumeShared"),
+    sharedStorage: effective("sharedStorage"),
     volumeSingleCopy: mount.volumePerNode === true ? undefined : effective("volumeSingleCopy"),
     volumePerNode: mount.volumeSingleCopy === true ? undefined : effective("volumePerNode"),
   };

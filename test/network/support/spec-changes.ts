@@ -364,6 +364,7 @@ function composeChanges({ filesDigest: digest }: LabFacts): readonly Change[] {
     ...each(`${data}.volumeSeed.files.`, { ...files, stack: "other" }),
     { path: `${data}.volumeSingleCopy`, value: false, with: { [`${data}.volumeSeed`]: image } },
     { path: `${data}.volumePerNode`, value: true },
+    { path: `${data}.sharedStorage`, value: true },
     { path: `${data}.volumeStaysPlain`, value: true },
   ].map((change) => ({ ...change, isUnpublished: true }));
 }

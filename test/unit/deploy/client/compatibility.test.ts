@@ -141,6 +141,7 @@ const REQUESTS: Record<string, Call[]> = {
   autoscaling: service({ autoscale: { max: 3 } }),
   "the mount option volume-shared": mount({ volumeShared: true }),
   "converting a plain volume": mount({ volumeStaysPlain: true }),
+  "the mount option shared-storage": mount({ sharedStorage: true }),
   "the mount option per-node": mount({ volumePerNode: true }),
   "multi-writer or single-copy on a bind mount": mount({ type: 0, volumeShared: true }),
   "a volume with a single copy": mount({ volumeSingleCopy: true }),
