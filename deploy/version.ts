@@ -4,7 +4,7 @@ import { VERSION } from "../proto/model/levels.ts";
 
 export { VERSION };
 
-/** For example, `tsswarm version 0.3.0`. */
+/** For example, `tsswarm version 0.5.0`. */
 export function versionLine(program: string): string {
   return `${program} version ${VERSION}`;
 }

@@ -1,4 +1,4 @@
-// Detects writes to a copy that bypassed this daemon: from the host, through a bind mount or under an older release.
+// Detects writes to a copy that bypassed this daemon: from the host or through a bind mount.
 
 import { lstat, utimes } from "node:fs/promises";
 import { join } from "node:path";

@@ -25,7 +25,7 @@ export type BundleProblem =
   /** Both are well formed, but the key is not the certificate's. */
   | { readonly kind: "mismatch"; readonly reason: string; readonly certificates: readonly X509Certificate[] };
 
-/** Leaves room for the command in the 16 KiB buffer of a 0.3.0 router. */
+/** Leaves room for the command in HAProxy's default buffer of 16 KiB. */
 const BUNDLE_BYTES_MAX = 14 * 1_024;
 const BLOCKS_MAX = 20;
 const BLOCK = /-----BEGIN ([A-Z0-9 ]{1,40})-----((?:[^-]|-(?!-))*)-----END \1-----/g;

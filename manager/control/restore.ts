@@ -79,7 +79,7 @@ function differenceOf(view: ReadTx, task: NormalizedTask): RestoreDifference {
 }
 
 function reasonOf(view: ReadTx, task: NormalizedTask): string {
-  if (isUnidentified(task)) return "not in the backup; its node is too old to report details";
+  if (isUnidentified(task)) return "not in the backup; its node reported no details";
   const service = view.services.get(task.serviceId);
   if (service === undefined) return "its service is not in the backup";
   const [has, saved] = [fieldsOf(task.spec), fieldsOf(service.spec.task)];

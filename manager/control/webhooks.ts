@@ -60,7 +60,7 @@ export async function setWebhook(
   return { webhook: redactFor(context, "webhook", findWebhook(store.view(), id)), created };
 }
 
-/** Older managers know "all" only as an empty list. */
+/** "all" by itself is stored as an empty list. */
 function storedEvents(events: readonly string[]): readonly string[] {
   if (!events.includes("all")) return [...new Set(events)];
   return events.includes(ROUTERS_EVENT) ? ["all", ROUTERS_EVENT] : [];

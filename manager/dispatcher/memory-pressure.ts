@@ -20,7 +20,7 @@ export class MemoryPressure {
     this.#clock = clock;
   }
 
-  /** Returns the writes that a heartbeat calls for. Older nodes report no usage. */
+  /** Returns the writes that a heartbeat calls for. */
   take(session: object, node: NormalizedNode, usedPercent: number = 0): readonly Write[] {
     const nowMs = this.#clock.monotonicMs();
     const sinceMs = this.#highSinceMs.get(session) ?? nowMs;

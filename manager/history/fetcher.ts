@@ -1,5 +1,5 @@
 // Fetches missing segments from other managers, newest first. Blocks are sent decrypted over TLS, because each manager
-// has its own keys. A manager that is offline or too old to have history is retried later.
+// has its own keys. A manager that is offline is retried later.
 
 import { withDeadline } from "../../proto/base/abort.ts";
 import { Backoff } from "../../proto/base/backoff.ts";

@@ -33,7 +33,7 @@ export interface Transport {
   lastContactMs(id: RaftId): number | undefined;
   /** Returns the version that the peer last reported, or undefined if it has not reported to this process. */
   programOf(id: RaftId): ReleaseInfo | undefined;
-  /** Whether the peer is connected and reports a full disk. Older releases never do. */
+  /** Whether the peer is connected and reports a full disk. */
   isDiskFull(id: RaftId): boolean;
 }
 

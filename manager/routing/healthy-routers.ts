@@ -39,8 +39,7 @@ export class HealthyRouters {
     this.#startMs = clock.monotonicMs();
   }
 
-  take(nodeId: string, { error, failing }: RouterReport): void {
-    const isFailing = failing ?? error !== "";
+  take(nodeId: string, { failing: isFailing = false }: RouterReport): void {
     this.#note(nodeId, { isFailing, ...(!isFailing && { healthyMs: this.#clock.monotonicMs() }) });
   }
 

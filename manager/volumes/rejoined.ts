@@ -18,7 +18,7 @@ export function followRejoined(tx: ReadTx, name: string): readonly NormalizedVol
   return [];
 }
 
-/** The record that seems to describe the same directory. Older nodes report no creation time. */
+/** The record that seems to describe the same directory. A record may lack the creation time. */
 export function rejoinedCopyOf(tx: ReadTx, old: NormalizedVolumeCopy): NormalizedVolumeCopy | undefined {
   const before = tx.nodes.get(old.nodeId);
   if (before !== undefined && !isDown(before)) return undefined;

@@ -25,7 +25,7 @@ export function keptTasks(view: View): readonly NormalizedTask[] {
   return restoreHoldOf(view) === undefined ? [] : view.tasks.all().filter(({ kept }) => kept !== undefined);
 }
 
-/** A kept task from a node before 0.3.0, whose service is unknown. */
+/** A kept task of which its node reported only the status, so that its service is unknown. */
 export function isUnidentified({ kept, serviceId }: NormalizedTask): boolean {
   return kept !== undefined && serviceId === "";
 }

@@ -21,7 +21,7 @@ export type Caller =
       readonly clusterId: string;
       /** When the certificate was issued, in Unix ms. Absent if another manager forwarded the call. */
       readonly certifiedAtMs?: number;
-      /** Of the key that the caller proved. Absent within a process, and if a manager before 0.3.0 forwarded the call. */
+      /** Of the key that the caller proved. Absent within a process. */
       readonly keyHash?: string;
       /** The peer's host:port. */
       readonly addr: string;

@@ -119,7 +119,7 @@ export class RpcServer {
     this.#server.addService(withEndMarkers(service) as never, implementation as UntypedServiceImplementation);
   }
 
-  /** Fails nodes' calls with `error` until the service is added. They would take a missing one for an older release. */
+  /** Fails nodes' calls with `error` until the service is added. They would take a missing one for a lasting failure. */
   reserve(service: Service, error: SwarmError): void {
     const fail = (): never => {
       throw error;

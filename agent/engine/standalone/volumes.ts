@@ -1,5 +1,5 @@
 // The volumes of a standalone container. Anonymous volumes are named at creation and then treated like any other. Only
-// an explicit removal deletes them, never the cleanup of this or an earlier release.
+// an explicit removal deletes them, never the cleanup.
 
 import { posix } from "node:path";
 import { invalid, unlessCode } from "../../../proto/base/errors.ts";

@@ -1,14 +1,13 @@
 // Reads a backup's passphrase, verifies that the backup is encrypted, and warns about secrets that an unencrypted
 // backup omits.
 
-import { invalid, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { isReason } from "../../../proto/base/reason.ts";
 import type { Webhook } from "../../../proto/gen/alerts.ts";
 import type { ListedBackupDestination } from "../../../proto/gen/backup-control.ts";
 import { type FileDetails, FileKind } from "../../../proto/gen/files.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
 import { RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
-import { ENCRYPTED_BACKUP_HEADER } from "../../../proto/model/encrypted-backup.ts";
 import { type SizeLimit, withinLimit } from "../../../proto/base/size-limits.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, warn } from "../context.ts";
@@ -30,12 +29,8 @@ export async function readPassphrase(context: Context, path: string | undefined,
   return limit === undefined ? passphrase : withinLimit(passphrase, limit, name);
 }
 
-/** A 0.1.0 daemon ignores the passphrase. Its unencrypted output is never passed on. */
 export async function* takeBackup(context: Context, passphrase: string): AsyncGenerator<BackupChunk> {
-  let isSure = passphrase === "";
   for await (const piece of (await context.local()).backup({ passphrase }, { signal: context.signal })) {
-    isSure ||= Buffer.from(piece.chunk).toString().startsWith(ENCRYPTED_BACKUP_HEADER);
-    if (!isSure) throw preconditionError("this daemon cannot encrypt a backup: upgrade and restart it first");
     if (piece.warning === undefined) yield piece;
     else warn(context, `WARNING: ${piece.warning}.`);
   }
@@ -80,39 +75,33 @@ export async function warnOfEmptySecrets(context: Context): Promise<void> {
 async function secretsOf(context: Context): Promise<readonly FileDetails[]> {
   const request = { kind: FileKind.SECRET, filters: [], withData: false };
   const pages = (await context.control()).listFiles(request, { signal: context.signal });
-  return collectPages(pages).then(({ files }) => files, noneIfUnknown);
+  return collectPages(pages).then(({ files }) => files);
 }
 
 async function ssoOf(context: Context): Promise<readonly object[]> {
   const control = await context.control();
-  return control.getSso({}, { signal: context.signal }).then(({ spec }) => (spec ? [spec] : []), noneIfUnknown);
+  return control.getSso({}, { signal: context.signal }).then(({ spec }) => (spec ? [spec] : []));
 }
 
 async function webhooksOf(context: Context): Promise<readonly Webhook[]> {
   const control = await context.control();
-  return control.listWebhooks({}, { signal: context.signal }).then(({ webhooks }) => webhooks, noneIfUnknown);
+  return control.listWebhooks({}, { signal: context.signal }).then(({ webhooks }) => webhooks);
 }
 
 async function heartbeatsOf(context: Context): Promise<readonly string[]> {
   const settings = (await context.control()).checkCluster({ acceptedOnly: true }, { signal: context.signal });
-  return settings.then(({ heartbeatOrigin }) => (heartbeatOrigin === "" ? [] : [heartbeatOrigin]), noneIfUnknown);
+  return settings.then(({ heartbeatOrigin }) => (heartbeatOrigin === "" ? [] : [heartbeatOrigin]));
 }
 
 async function destinationsOf(context: Context): Promise<readonly ListedBackupDestination[]> {
   const pages = (await context.control()).listBackupDestinations({}, { signal: context.signal });
-  return collectPages(pages).then(({ destinations }) => destinations, noneIfUnknown);
+  return collectPages(pages).then(({ destinations }) => destinations);
 }
 
 async function hasIssuedCertificates(context: Context): Promise<boolean> {
   const pages = (await context.control()).listRoutes({ serviceIds: [] }, { signal: context.signal });
-  const all = await collectPages(pages).then(({ routes }) => routes, noneIfUnknown);
+  const all = await collectPages(pages).then(({ routes }) => routes);
   return all
     .flatMap(({ certificates }) => certificates)
     .some(({ source }) => source === RouteConfig_Tls.ACME || source === RouteConfig_Tls.INTERNAL);
-}
-
-/** A leader that does not support the call has no such objects. */
-function noneIfUnknown(error: unknown): readonly never[] {
-  if (isSwarmError(error, "FailedPrecondition")) return [];
-  throw error;
 }

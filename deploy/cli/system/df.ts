@@ -1,7 +1,7 @@
 // `tsswarm system df`: shows the disk usage of this node's images, containers, volumes and build cache.
 
 import type { Command } from "commander";
-import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { invalid } from "../../../proto/base/errors.ts";
 import { ago, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { ContainerUsage, ImageUsage, VolumeUsage } from "../../../proto/gen/local.ts";
 import type { BuildCacheRecord } from "../../docker/json/responses.ts";
@@ -84,11 +84,7 @@ async function gatherUsage(context: Context): Promise<Usage> {
     imagesBytes += part.imagesBytes;
     imagesReclaimableBytes += part.imagesReclaimableBytes;
   }
-  const cache = await cacheRecords(context).catch(async (error: unknown) => {
-    // An older daemon has no HTTP API and no build cache.
-    if (isSwarmError(error, "Unavailable") && !(await context.isRemote())) return [];
-    throw error;
-  });
+  const cache = await cacheRecords(context);
   return { images, containers, volumes, cache, imagesBytes, imagesReclaimableBytes };
 }
 

@@ -36,7 +36,7 @@ export function addInfo(command: Command, context: Context): void {
     });
 }
 
-/** The daemon's Docker info, with tsswarm's own keys. Where both have a key, scripts rely on the value that this command has always printed. */
+/** The daemon's Docker info, with tsswarm's own keys. Where both have a key, tsswarm's value applies. */
 function infoJson(info: InfoResponse, docker: object, settings: ClusterSpec | undefined): object {
   return merged(
     { ...hostInfoJson(info), ContainersRunning: info.containersRunning, ...docker },

@@ -1,6 +1,6 @@
 // Searches the logs that nodes have stored for services or tasks, by text and time range.
 
-import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
+import { isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { shortList, truncateLines } from "../../../proto/base/text.ts";
 import type { LogsRequest, TaskLogLine } from "../../../proto/gen/control.ts";
 import type { LogSearch } from "../../../proto/gen/streams.ts";
@@ -55,8 +55,7 @@ export async function searchLogs(
       if (message.warning !== "") warnings.add(message.warning);
       if (message.isSearchResult === true) result = message.lines;
     }
-    if (result === undefined)
-      throw preconditionError("a manager runs an older version that cannot search logs: upgrade all managers");
+    if (result === undefined) throw unavailable("the search ended without a result: try again");
     matches = withMatches(matches, result);
   };
   const lane = async (): Promise<void> => {

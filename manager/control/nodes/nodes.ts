@@ -133,7 +133,7 @@ export async function updateNode(
       const problem = demotionProblem(node, { nodes: tx.nodes.all(), members: members() });
       if (problem !== undefined) throw preconditionError(problem);
     }
-    // Older clients and Docker's omit `relay`.
+    // Docker's clients omit `relay`.
     const relay = (spec.relay ?? node.spec.relay) === true ? true : undefined;
     const next = { ...node, spec: { ...withDrainSetting(spec, node.spec), relay } };
     tx.nodes.update(next);
@@ -165,7 +165,7 @@ function validSpecOf({ spec }: UpdateNodeRequest): NodeSpec {
   return spec;
 }
 
-/** Older clients and Docker's omit `drain_moves_volumes`, which lasts until the drain ends. */
+/** Docker's clients omit `drain_moves_volumes`, which lasts until the drain ends. */
 function withDrainSetting(spec: NodeSpec, before: NodeSpec): NodeSpec {
   const isOn = drainMovesVolumes({
     spec: { ...spec, drainMovesVolumes: spec.drainMovesVolumes ?? before.drainMovesVolumes },

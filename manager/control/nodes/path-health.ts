@@ -19,7 +19,7 @@ type Pair = readonly [NormalizedNode, NormalizedNode];
 
 const NAMES_MAX = 5;
 
-/** `reports` is keyed by node ID. Nodes without one, such as those of older releases, are left out on both ends. */
+/** `reports` is keyed by node ID. Nodes without one are left out on both ends. */
 export function pathHealth(
   nodes: { get(id: string): NormalizedNode | undefined },
   {

@@ -49,7 +49,7 @@ export function checkVariableContent(
   if (problem !== undefined) reject(problem);
 }
 
-/** An older client sends a variable back without `env`, but with the target that identifies it. */
+/** A client may send a variable back without `env`, but with the target that identifies it. */
 export function withKeptVariables(secrets: readonly FileReference[], before: ContainerSpec): readonly FileReference[] {
   const names = new Map(secretVariables(before).map(({ env, target }) => [target, env]));
   return secrets.map((each) => (names.has(each.target) ? { ...each, env: each.env ?? names.get(each.target) } : each));

@@ -158,7 +158,7 @@ function checkAddress(
   if (found === undefined || config === undefined)
     throw invalidField(field, `it must be an address of network ${name} (${subnets.join(", ")})`);
   if (offsetOf(spanOf(config), field.value) !== undefined) return;
-  // Compose files keep their static addresses outside the IP range. Older leaders cannot assign those.
+  // Compose files keep their static addresses outside the IP range.
   if (task.discovery !== undefined && offsetOf(subnetSpanOf(config), field.value) !== undefined) return;
   const range = parseCidr(config.ipRange);
   const where =

@@ -46,7 +46,7 @@ export function plannedExpiry(view: ReadTx, deploy: Deploy, now: UnixMs): Normal
 }
 
 function firstExpiry(view: ReadTx, { id, options, stack }: Deploy, now: UnixMs): NormalizedExpiry {
-  // An older node reports the label only after its upgrade.
+  // A record from before 0.4.0 lacks the label until its node reports again.
   const mayBeOwn = (copy: NormalizedVolumeCopy): boolean =>
     copy.stack === undefined ? !copy.shared && copy.hasData && copy.name.startsWith(`${stack}_`) : copy.stack === stack;
   const copies = view.volumes.all().filter((copy) => copy.expiryId === undefined && mayBeOwn(copy));

@@ -58,7 +58,7 @@ export async function* searchLogs(
       if (deps.clock.monotonicMs() - startMs >= TASK_SEARCH_MS) timeouts.set(nodeId, problem);
       return problem;
     }
-    if (fromUs === undefined) return `not searched: node ${nodeName(node)} runs an older version; upgrade it`;
+    if (fromUs === undefined) return `not searched: node ${nodeName(node)} sent no result`;
     if (fromUs === 0) return undefined;
     const time = printUtc(Math.ceil(fromUs / 1e6) * 1_000);
     return `searched only back to ${time}, because of the limit on size or time: end the range there to continue`;

@@ -17,7 +17,7 @@ export interface VolumeSelection extends StackVolumesRequest {
   readonly ownedIn?: (view: ReadTx) => (copy: NormalizedVolumeCopy) => boolean;
 }
 
-/** Older nodes report no label, so their copies are selected by name. */
+/** A record from before 0.4.0 lacks the label until its node reports again, so it is selected by name. */
 export function stackCopies(view: ReadTx, { name, ownedIn, stack }: VolumeSelection): readonly NormalizedVolumeCopy[] {
   return (name === "" ? view.volumes.all() : view.volumes.byName(name))
     .filter((copy) => copy.reported && !copy.missing && !copy.shared && copy.stack !== "")

@@ -92,7 +92,7 @@ export class ImageSources {
     };
   }
 
-  /** Whether the node takes part in image sharing. Older versions do not. */
+  /** Whether the node has reported that it takes part in image sharing. */
   takesPart(nodeId: string): boolean {
     return this.#endpoints.has(nodeId);
   }

@@ -20,7 +20,7 @@ const STABLE_MS = 60_000;
 export function whyUnable(node: NormalizedNode): string | undefined {
   const { host } = node;
   if (isDown(node)) return "it is down: bring it back, or remove it";
-  if (host === undefined) return "its daemon is too old: upgrade it";
+  if (host === undefined) return "it has not reported its host yet: try again";
   if (!host.hasSystemd) return 'systemd does not start its daemon: run "systemctl enable --now tsswarmd" there';
   if (host.needsUnlock) return "it would wait for its unlock key: give it a systemd credential, or reboot it by hand";
   return undefined;

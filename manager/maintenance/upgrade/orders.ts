@@ -27,7 +27,7 @@ export function firstOrder(
   { host }: NormalizedNode,
   { packages, times, version }: Upgrade,
 ): Partial<HostOrder> | string {
-  if (host === undefined) return "is too old for managed upgrades: upgrade it by hand";
+  if (host === undefined) return "has not reported its host yet: try again, or upgrade it by hand";
   const { installed } = host;
   if (installed === undefined) return "runs from a clone: install a package on it";
   if (!host.hasSystemd) return 'is not started by systemd: run "systemctl enable --now tsswarmd" on it';

@@ -68,7 +68,10 @@ function finishDeletion(turn: Turn, { id, meta, stack }: NormalizedExpiry): void
     ...describe(pending, 'volumes that are not deleted yet (see "tsswarm events --filter type=volume_job --since 5m")'),
     ...describe(down, "volumes that are deleted when their nodes return"),
     ...describe(kept, "volumes that stay, because they are in use or not the stack's own"),
-    ...describe(unlabeled, 'volumes that stay, because their nodes run an older tsswarm (use "volume rm" there)'),
+    ...describe(
+      unlabeled,
+      'volumes that stay, because their nodes have not reported their stack (use "volume rm" there)',
+    ),
   ];
   const deployment = withFailure(turn.deployment, compose(lines.join("\n")));
   write(turn, () => {

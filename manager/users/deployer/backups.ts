@@ -1,5 +1,5 @@
-// Confines a deployer's backups, restores and tests to the volumes of their stacks. Older nodes report only a
-// volume's name, so each job also names the stack that the node must find in the volume's label.
+// Confines a deployer's backups, restores and tests to the volumes of their stacks. A record may lack the
+// label, so each job also names the stack that the node must find on the volume.
 
 import type { RestoreTestRun } from "../../../proto/gen/restore-tests.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";

@@ -1,4 +1,4 @@
-// Keeps the network settings that older clients and Docker's drop when they read a service and write it back. An update
+// Keeps the network settings that Docker's clients drop when they read a service and write it back. An update
 // must never open a port on all addresses that was on one.
 
 import { invalid } from "../../base/errors.ts";

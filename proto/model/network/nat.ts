@@ -8,7 +8,7 @@ import { hasWireGuard } from "./encryption.ts";
 /**
  * Whether the node's session comes from an address that is neither its own nor one that it advertises. Other nodes may
  * still reach it, as behind 1:1 NAT, but cannot rely on that. An explicit data path address is taken to be reachable,
- * and so is a node that is too old to report its addresses.
+ * and so is a node that has reported no addresses.
  */
 export function isBehindNat({ description, status }: Pick<NormalizedNode, "description" | "status">): boolean {
   const own = description.tunnel?.ownAddrs ?? [];

@@ -13,7 +13,7 @@ export interface LoggedTask {
   readonly slot: number;
   readonly nodeId: string;
   readonly nodeName: string;
-  /** Absent outside a stack and from nodes older than 0.3.0. */
+  /** Absent outside a stack. */
   readonly stack?: string | undefined;
 }
 

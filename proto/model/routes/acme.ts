@@ -33,7 +33,7 @@ export function checkEabKey(key: string): void {
     throw invalid("invalid EAB key: it must be the HMAC key in base64url, as the CA shows it");
 }
 
-/** Empty settings are not stored. Older clients omit `dns`, so it stays unless they remove all that they know. */
+/** Empty settings are not stored. An absent `dns` stays, unless all other settings are removed. */
 export function storedAcme({
   after,
   before,

@@ -10,7 +10,7 @@ import { taskRoutesOf } from "./routes.ts";
 
 export const WRONG_PORT_MS = 60_000;
 
-/** Any error counts, because an older manager drops `closedPorts`. */
+/** While a task awaits its ports, its error is about those that are closed. */
 export function reportsClosedPorts(task: NormalizedTask): boolean {
   return wantsToRun(task.desiredState) && awaitsPorts(task) && task.status.error !== "";
 }

@@ -1,4 +1,4 @@
-// Settings that older clients and Docker's do not know, and so drop when they read a spec and write it back. In a
+// Settings that Docker's clients do not know, and so drop when they read a spec and write it back. In a
 // request, an absent setting keeps the stored value and an empty one removes it. An empty one is never stored.
 
 import { equalValues } from "../../base/equal.ts";

@@ -64,12 +64,12 @@ export function stopNote({ message, reason, why, whyStopped }: UpdateStatus): No
 
 /** Whether failures caused the pause or rollback. User actions set no reason. */
 export function stoppedByFailures({ reason, whyStopped }: UpdateStatus): boolean {
-  return reason !== "" && !isReason(noteOf(reason, whyStopped).why, "canary-held");
+  return reason !== "" && !isReason(whyStopped, "canary-held");
 }
 
 /** Whether the update completed but skipped some slots, which its message names. */
-export function skippedSlots({ completedAtMs, message, why }: UpdateStatus): boolean {
-  return completedAtMs > 0 && isReason(noteOf(message, why).why, "slots-skipped");
+export function skippedSlots({ completedAtMs, why }: UpdateStatus): boolean {
+  return completedAtMs > 0 && isReason(why, "slots-skipped");
 }
 
 export function isRollback(status: Status): boolean {

@@ -79,11 +79,11 @@ function bindWarning(mount: Mount, choice: string | undefined): string | undefin
       : undefined;
   if (mount.bindMapped) {
     const leftover = found.dir === "volumes" && found.below !== "" ? " or Docker's volume of that name" : "";
-    return mappedWarning(mount, `, except on nodes that have dockerd${leftover} or are older than 0.3.0`);
+    return mappedWarning(mount, `, except on nodes that have dockerd${leftover}`);
   }
   const label = `the container label ${DOCKER_PATHS_LABEL}=mapped`;
   const fix = choice === "mapped" ? `remove ${label} and set it again` : `set ${label}`;
-  return `bind mount ${path} stays Docker's own directory, without tsswarm's ${CONTENTS[found.dir]}: to get those, ${fix} once all managers are upgraded`;
+  return `bind mount ${path} stays Docker's own directory, without tsswarm's ${CONTENTS[found.dir]}: to get those, ${fix}`;
 }
 
 /** The normalized source. Empty unless it is a bind. */

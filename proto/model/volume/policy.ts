@@ -19,7 +19,7 @@ export function setsVolumePolicy(spec: WithPolicy | undefined): boolean {
 }
 
 /**
- * Returns the spec to store. Older clients omit the setting, which keeps the value in `before`. DEFAULT is stored as
+ * Returns the spec to store. An absent setting keeps the value in `before`. DEFAULT is stored as
  * absent.
  */
 export function mergeVolumePolicy<T extends WithPolicy>(requested: T, before: WithPolicy | undefined): T {

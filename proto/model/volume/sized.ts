@@ -8,7 +8,7 @@ import { leastMaxLossMs } from "./lease.ts";
 
 type Options = Readonly<Record<string, string>>;
 
-/** It belongs to a service's mount. Volumes and backups do not store it, so older releases can still read them. */
+/** It belongs to a service's mount. Volumes and backups do not store it. */
 export const FAILOVER_OPTION = "failover-max-loss";
 export const SIZED_OPTIONS: readonly string[] = ["size", "replicas", "replica-interval", FAILOVER_OPTION];
 

@@ -8,7 +8,7 @@ import { isPlaceholder } from "./move.ts";
 /** Why a task's data keeps it from a node. */
 export interface Obstacle {
   readonly reason: string;
-  /** It fails the commands that wait for the task. For older ones, `reason` starts with "volume" or "bind mount". */
+  /** It fails the commands that wait for the task. */
   readonly isLasting?: boolean;
 }
 

@@ -72,8 +72,7 @@ try {
   execFileSync("git", ["init", "--quiet"], options);
   execFileSync(process.execPath, ["deploy/packaging/bundle.mjs"], options);
   const flags = ["--test", "--test-isolation=none", "--test-timeout=120000", "--test-force-exit"];
-  process.exitCode =
-    spawnSync(process.execPath, [...flags, "--test-skip-pattern=released wording", ...tests], options).status ?? 1;
+  process.exitCode = spawnSync(process.execPath, [...flags, ...tests], options).status ?? 1;
 } finally {
   rmSync(dir, { recursive: true, force: true });
 }

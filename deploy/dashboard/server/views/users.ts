@@ -58,7 +58,7 @@ export const USER_VIEWS: ViewHandlers<UserViews> = {
       const { control, signal } = context;
       const { isSelf, user } = await findUser(context, name);
       const use = await control.getQuotaUse({ ref: isSelf ? SELF : user.id }, { signal }).catch((error: unknown) => {
-        // With a suspended user, an older leader or a destination that hangs, the limits are shown alone.
+        // With a suspended user or a destination that hangs, the limits are shown alone.
         if (isSwarmError(error, "FailedPrecondition", "DeadlineExceeded")) return undefined;
         throw error;
       });

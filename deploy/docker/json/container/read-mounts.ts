@@ -32,7 +32,7 @@ export function readMounts(body: Fields): { readonly mounts: Mount[]; readonly t
     if (mounts.has(target)) throw invalid(`Duplicate mount point: ${target}`);
     checkSource(mount);
     checkTmpfsOptions(mount);
-    // Earlier releases look for a standalone container's tmpfs options outside its mounts.
+    // A standalone container stores its tmpfs options outside its mounts.
     mounts.set(target, { ...mount, target, tmpfsOptions: [] });
     if (mount.tmpfsOptions.length > 0) tmpfsOptions[target] = mount.tmpfsOptions.join(",");
   }

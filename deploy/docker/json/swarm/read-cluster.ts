@@ -38,7 +38,7 @@ export function readClusterSpec(spec: Fields, before: ClusterSpec): ClusterSpec 
   };
 }
 
-/** An empty config removes the stored one. It is sent only then, because an older leader does not know the field. */
+/** An empty config removes the stored one. */
 function readDefaultLog(defaults: Fields, before: ClusterSpec): LogConfig | undefined {
   const log = defaults.object("LogDriver");
   const config = { driver: log.string("Name"), options: log.stringMap("Options") };

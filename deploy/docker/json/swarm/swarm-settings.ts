@@ -18,7 +18,7 @@ export function swarmSettingsJson({ autolock, labels, raft }: ClusterSpec): {
   };
 }
 
-/** An absent setting is unchanged. A default is sent only to reset a setting, because an older leader knows none. */
+/** An absent setting is unchanged. A default is sent only to reset a setting. */
 export function readSwarmSettings(spec: Fields, before: ClusterSpec): Settings {
   const encryption = spec.object("EncryptionConfig");
   const { autolock, labels, raft } = storedSettings(

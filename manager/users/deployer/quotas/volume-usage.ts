@@ -61,7 +61,7 @@ export function volumeBytes(review: Review, requested: readonly Demand[]): numbe
   return sum([...names].map((name) => bytesOf(copies.get(name) ?? [], demands.get(name) ?? [])));
 }
 
-/** Older nodes report no label, so the name decides. */
+/** If a record lacks the label, the name decides. */
 export function ownCopies({ names, user, view }: Review): readonly NormalizedVolumeCopy[] {
   return stackCopies(view, { name: "", stack: "" }).filter(({ name, stack }) =>
     ownsStack(user, stack ?? names.stackOf(name)),

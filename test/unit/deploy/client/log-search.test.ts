@@ -30,7 +30,7 @@ async function setUp(t: TestContext) {
   await addNode(store, "down", { status: NodeStatus.create({ state: NodeStatus_State.DOWN }) });
   await addService(store, "s1");
   await addService(store, "s2", { spec: { ...webSpec(), name: "db" } });
-  const cluster = { isLeaderOld: false, scans: 0, stop: new AbortController() };
+  const cluster = { scans: 0, stop: new AbortController() };
   const connect: TaskStreams["connect"] = async function* ({ nodeId }, { open: { kind, taskId } }, signal) {
     assert.equal(kind?.$case, "logs");
     if (nodeId === "silent") await clock.sleep(1e9, signal);
@@ -47,7 +47,7 @@ async function setUp(t: TestContext) {
   };
   const control = {
     logs: (request: LogsRequest, { signal }: { signal: AbortSignal }) =>
-      logs({ store, clock, streams: { connect } }, cluster.isLeaderOld ? { ...request, search: undefined } : request, {
+      logs({ store, clock, streams: { connect } }, request, {
         caller: { kind: "local" },
         signal,
       }),
@@ -150,21 +150,19 @@ test("a large log is searched up to the limit on bytes or time, and a cancelled 
   assert.deepEqual([cluster.scans, openFiles()], [2, before]);
 });
 
-test("older nodes, nodes that are down and Redis are reported, and an older manager is an error", async (t) => {
-  const { add, cluster, search } = await setUp(t);
+test("nodes without a result, nodes that are down and Redis are reported", async (t) => {
+  const { add, search } = await setUp(t);
   for (const nodeId of ["n1", "old", "down"]) await add([[at(1, nodeId)]], { nodeId });
   await add([], { spec: webSpec({ logDriver: "redis" }).task });
   const { lines, warnings } = await search();
   assert.deepEqual(lines, ["n1"]);
   assert.deepEqual(warnings.toSorted(), [
     "lines that are only in Redis were not searched",
-    "logs of task web.2 were not searched: node host-old runs an older version; upgrade it",
+    "logs of task web.2 were not searched: node host-old sent no result",
     "logs of task web.3 were not searched: node host-down is down",
   ]);
   await assert.rejects(search({ text: "x".repeat(257) }), /the maximum is 256/);
   await assert.rejects(search({ sinceMs: 2, untilMs: 1 }), /must start before it ends/);
-  cluster.isLeaderOld = true;
-  await assert.rejects(search(), { code: "FailedPrecondition", message: /upgrade all managers/ });
 });
 
 test("a node that does not respond is reported, and does not use up the time of the others", async (t) => {

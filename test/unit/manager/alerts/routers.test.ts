@@ -105,10 +105,9 @@ test("a router returns at once if no other is healthy, and leaves at once when i
   assert.deepEqual(await during(3, { n1: OK }), [""]);
 });
 
-test("only an older router is judged by its error", async (t) => {
+test("a router is not judged by its error", async (t) => {
   const { during } = await open(t);
   assert.deepEqual(await during(8, { n1: { ...OK, error: "port in use" }, n2: {} }), []);
-  assert.deepEqual(await during(8, { n1: OK, n2: { error: "port in use" } }), ["n1"]);
 });
 
 test("a new leader waits for reports, and does not repeat the list", async (t) => {

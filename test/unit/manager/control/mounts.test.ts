@@ -49,7 +49,7 @@ test("a new service's binds of Docker's volumes and logs are mapped, and each of
   const cluster = new StackCluster();
   const expected = {
     "/var/lib/docker/":
-      /docker gets tsswarm's volumes and container logs \(read-only\), except on nodes .* older than 0.3.0/,
+      /docker gets tsswarm's volumes and container logs \(read-only\), except on nodes that have dockerd/,
     "/var/lib/docker/volumes/a/_data": /_data gets tsswarm's volumes,/,
     "/var/lib/docker/containers": /containers gets tsswarm's container logs \(read-only\),/,
     "/var/lib/docker/swarm": /swarm is Docker's own directory/,

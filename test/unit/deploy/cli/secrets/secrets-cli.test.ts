@@ -78,9 +78,8 @@ test("a reference is the same whether it comes from the flag or from Docker's JS
   assert.throws(() => readFile(Fields.of({ Name: "a", Data: "my password!" })), /invalid Data: it must be base64$/);
 });
 
-test("no backup is written with an empty passphrase, or by a daemon that ignores it", async () => {
+test("no backup is written with an empty passphrase", async () => {
   const local = { backup: () => Readable.from([{ chunk: Buffer.from("tsswarm backup\n") }]) };
   const line = "system backup -o - --passphrase-file -";
   assert.match(await run(line, "\r\n", { local }), /^--passphrase-file - is empty/);
-  assert.match(await run(line, "sesame", { local }), /^this daemon cannot encrypt a backup/);
 });
