@@ -8,7 +8,7 @@ import type { HostRecord } from "./agent.ts";
 interface Container {
   readonly nodeId: string;
   readonly task: Task;
-  /** Its node was partitioned, or an operator vouched for it, so a replacement on shared storage may overlap it. */
+  /** An operator vouched for it, so a replacement on shared storage may overlap it. */
   isExempt: boolean;
 }
 

@@ -92,8 +92,7 @@ export class Operators {
       const ms = this.#random.float() * AWAY_MAX_MS;
       if (agent.isAway) continue;
       this.#trace(`${agent.nodeId} loses its ${fault} for ${Math.round(ms)} ms`);
-      if (fault === "network") this.#hosts.exempt(agent.nodeId);
-      else if (fault !== "daemon") this.#hosts.powerOff(agent.nodeId);
+      if (fault !== "network" && fault !== "daemon") this.#hosts.powerOff(agent.nodeId);
       if (fault !== "network") agent.killJobs();
       agent.leave(ms, { hostAnswers: fault === "daemon" });
     }

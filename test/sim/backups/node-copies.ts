@@ -58,7 +58,8 @@ export class NodeCopies {
     for (const copy of copies) {
       const { dataId, lastWrite, name: volume } = copy;
       this.#world.checks.started(task, { volume, nodeId: this.#nodeId, dataId });
-      if (!isReader(task)) this.#world.writes?.started(task, { volume, lastWrite });
+      // Shared storage has the same writes on every node, and hosts.ts checks its writers.
+      if (!isReader(task) && !("device" in copy.options)) this.#world.writes?.started(task, { volume, lastWrite });
       this.#copies.set(volume, {
         ...copy,
         copy: { ...copyOf(copy), unusedSinceMs: undefined },

@@ -25,7 +25,7 @@ const CHANGES: readonly Partial<NodeSpec>[] = [
   { labels: { fit: "no" } },
 ];
 
-export function drains({ fail, fork, trace }: World): Feature {
+export function drains({ fail, fork, hosts, trace }: World): Feature {
   const random = fork();
   const changed = new Set<string>();
   const situations = { "tasks stopped by a drain or a rebalance": 0 };
@@ -49,6 +49,8 @@ export function drains({ fail, fork, trace }: World): Feature {
     commands: [changeNode],
     restored: () => void (serving = []),
     look: (view) => {
+      // A forced drain vouches that the node's tasks have stopped.
+      for (const { id, spec } of view.nodes.all()) if (spec.drainForce) hosts.exempt(id);
       for (const task of serving) {
         const successor = voluntarySuccessorOf(view, task);
         if (successor === undefined) continue;

@@ -9,13 +9,16 @@ import type { Feature, World } from "./feature.ts";
 import { links } from "./links.ts";
 import { moves } from "./moves.ts";
 import { remedies } from "./remedies.ts";
+import { soleWriters } from "./sole-writers.ts";
 import { updates } from "./updates.ts";
 import { upkeep } from "./upkeep.ts";
 import { previews } from "./previews.ts";
 
 export function createFeatures(world: World): readonly Feature[] {
   const features: readonly Feature[] = [
-    ...[drains, moves, failovers, links, backups, updates, upkeep, previews].map((create) => create(world)),
+    ...[drains, moves, failovers, links, backups, updates, upkeep, previews, soleWriters].map((create) =>
+      create(world),
+    ),
     ...controlFeatures(world, (view) => {
       for (const { restored } of features) restored?.(view);
     }),
