@@ -43,14 +43,13 @@ export async function leaderLoss({ database, task, random }: Situation): Promise
   await database.successor(task);
 }
 
-/** A task on a shared volume fails over. One on a local volume waits for its node. */
+/** The task waits for its node, which has its volume or may still write to the shared one. */
 export async function nodePowerCut({ database, task }: Situation): Promise<void> {
   const { machines } = database;
   await machines.powerOff([task.node]);
   assert.ok(!isAlive(task.pid), "the server survived the power cut");
   await machines.untilDown(task.node);
-  if (database.kind === "shared") await database.task(({ node }) => node !== task.node);
-  else await sleep(REPLACEMENT_MS);
+  await sleep(REPLACEMENT_MS);
   await machines.start(task.node);
   await database.task(({ pid }) => pid !== task.pid);
 }
