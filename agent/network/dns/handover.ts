@@ -81,7 +81,7 @@ export class DnsHandover {
 
   /**
    * Takes the container over from any earlier stand-in. Returns its sockets if they are on the port that queries are
-   * redirected to, which a daemon of an earlier release may have changed.
+   * redirected to.
    */
   take({ containerId, pid }: Resolver, udpPort: number | undefined): OpenedSockets | undefined {
     let taken: OpenedSockets | undefined;

@@ -10,8 +10,6 @@ import { type SavedNamesOptions, loadSavedNames } from "./saved-names.ts";
 import { SocketRecords } from "./socket-records.ts";
 
 const CHECK_MS = 200;
-/** A daemon of an earlier release deletes no record. It opens its own sockets and changes the redirect. */
-const REDIRECT_CHECK_MS = 5_000;
 
 export interface StandInOptions extends Omit<SavedNamesOptions, "nodeId" | "isOurs"> {
   readonly generation: number;
@@ -44,13 +42,9 @@ export async function runStandIn(options: StandInOptions, signal: AbortSignal): 
     served.delete(id);
     draining.push(resolvers.drain(id));
   };
-  for (let waitedMs = CHECK_MS; served.size > 0 && !signal.aborted; waitedMs += CHECK_MS) {
+  while (served.size > 0 && !signal.aborted) {
     await new Promise<void>((resolve) => clock.after(CHECK_MS, resolve));
     for (const [id, { pid }] of served) if (hasProcessExited(pid) || !records.has(id)) letGo(id);
-    for (const id of waitedMs % REDIRECT_CHECK_MS === 0 ? served.keys() : []) {
-      // The check fails if the container has just exited, which the next round notices.
-      if (!(await resolvers.isReached(id).catch(() => true))) letGo(id);
-    }
   }
   handover.close();
   await Promise.all(draining);

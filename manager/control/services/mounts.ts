@@ -29,7 +29,7 @@ export function withEffectiveMounts(
 
 /**
  * Pushing the image, or deploying from another manager, must not replace tasks that mount the same digest. Docker's API
- * and older clients send only the path of project files, which is not valid by itself.
+ * sends only the path of project files, which is not valid by itself.
  */
 export function withEarlierImages(
   spec: NormalizedServiceSpec,
@@ -51,7 +51,7 @@ export function earlierVolumeMounts({ source }: Mount, before: NormalizedService
   );
 }
 
-/** Docker's API and older clients send neither field. `tsswarm up` sends no seed for a volume that exists. */
+/** Docker's API sends neither field. `tsswarm up` sends no seed for a volume that exists. */
 export function withEarlierSeeds(
   view: ReadTx,
   spec: NormalizedServiceSpec,
@@ -78,8 +78,8 @@ function withVolumeStack(mount: Mount, before: NormalizedServiceSpec | undefined
 }
 
 /**
- * A stack file lists all of a service's shareable volumes, so no other volume keeps that setting. Older clients cannot
- * list them, and are recognized by the absent autoscaling policy.
+ * A stack file lists all of a service's shareable volumes, so no other volume keeps that setting. A spec without an
+ * autoscaling policy did not come from a stack file.
  */
 export function withExplicitSharing(spec: NormalizedServiceSpec): NormalizedServiceSpec {
   if (spec.autoscale === undefined) return spec;
