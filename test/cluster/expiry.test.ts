@@ -18,7 +18,7 @@ const on = (node: string): object => ({ ...web, deploy: { placement: { constrain
 mkdirSync(`${lab.scratch}/app`);
 writeFileSync(`${lab.scratch}/app/Dockerfile`, "FROM tsswarm/demo:1\nRUN echo built >/note\nVOLUME /cache\n");
 const services = {
-  web: { ...on("m1"), volumes: ["fixtures:/fixtures", "held:/held", "./uploads:/uploads"] },
+  web: { ...on("m1"), volumes: ["fixtures:/fixtures:ro", "held:/held", "./uploads:/uploads"] },
   db: { ...on("w1"), volumes: ["data:/data"] },
 };
 writeFileSync(FILE, JSON.stringify({ services, volumes: { data: {}, held: {}, fixtures: { external: true } } }));

@@ -79,7 +79,7 @@ async function start(move: Move, migration: Migration): Promise<void> {
       .filter(({ stack }) => stack === name)
       .map(({ spec }) => ({ spec, dependsOn: [], preDeploy: false }));
     const stack = { ...StackSpec.create(), name, services: listed };
-    await sendStack(abortable, stack, { requestId, timeoutMs, noRollback: true }, () => undefined);
+    await sendStack(abortable, stack, { requestId, timeoutMs, noRollback: true, isTakeover: true }, () => undefined);
     await followDeployment(
       abortable,
       { name, requestId },

@@ -50,7 +50,8 @@ export function summaryOf(changes: readonly string[]): string | undefined {
 /** Throws FailedPrecondition, with a reason that makes the client ask its user. */
 export function checkConfirmed(changes: readonly string[], confirmed: string | undefined): void {
   if (changes.length === 0 || summaryOf(changes) === confirmed) return;
-  const fix = 'to review and confirm this, run "tsswarm up" or "tsswarm stack deploy" with a current CLI';
+  const fix =
+    'to review and confirm this, run "tsswarm up" or "tsswarm stack deploy", or pass the client\'s option "confirm"';
   throw new SwarmError("FailedPrecondition", `${changes[0]}: ${fix}`, { reason: because("data-changes") });
 }
 
@@ -86,6 +87,7 @@ export function dataRecordOf(spec: Spec): ServiceSpec {
   return ServiceSpec.create({ name: spec.name, labels: isUp(spec) ? { [UP_LABEL]: "" } : {}, task: { container } });
 }
 
+/** The stack's services as its removal recorded them, unless it has been deployed since. */
 export function removedSpecs(view: ReadTx, stack: string): readonly Spec[] {
   const all = view.deployments.byStack(stack).toSorted((a, b) => a.number - b.number);
   return all

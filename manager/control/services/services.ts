@@ -20,6 +20,9 @@ import { SERVICE_MODES, modeOf } from "../../../proto/model/service/mode.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { type FilterTable, byLabels, compileFilters, oneOf } from "../../../proto/model/filters.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
+import { checkServiceOwnership } from "../ownership/check.ts";
+import { checkLogDriver } from "../../../proto/model/task/log-warnings.ts";
+import { logConfigOf } from "../../../proto/model/task/log-driver.ts";
 import { liveService, liveServiceNamed, liveServices } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { Store } from "../../store/store.ts";
@@ -85,6 +88,11 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
         `name conflicts with an existing object: service ${spec.name} already exists`,
       );
     checkAgainstCluster(tx, { id, spec });
+    // Only a migration creates a halted job, which already ran like this in Docker.
+    if (request.halted !== true) {
+      checkLogDriver({ before: undefined, after: logConfigOf(spec.task.container) });
+      checkServiceOwnership(tx, spec);
+    }
     checkNotRenamed(tx, spec);
     checkUnlistedSidecars(tx, { spec });
     checkNotSwitched(tx, { spec });

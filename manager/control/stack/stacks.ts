@@ -26,8 +26,11 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { without, writesOf } from "../../volumes/shared-data.ts";
 import { authorOf } from "../author.ts";
 import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
+import { checkDeployOwnership } from "../ownership/check.ts";
+import { withPreviewNames } from "../ownership/preview-names.ts";
 import { checkedCredentials } from "../services/credentials.ts";
 import { checkConfirmed, dataChanges, dataRecordOf, summaryOf } from "../services/data-changes.ts";
+import { endedProtection } from "../services/ended-protection.ts";
 import type { ServiceDeps } from "../services/services.ts";
 import { checkName } from "../validate/names.ts";
 import { checkNumber, checkText } from "../validate/fields.ts";
@@ -62,10 +65,10 @@ export async function* deployStack(
   requests: AsyncIterable<DeployStackRequest>,
   context: CallContext,
 ): AsyncGenerator<DeployStackResponse> {
-  const { options, stack } = await receiveStack(requests);
+  const { options, stack: sent } = await receiveStack(requests);
   const { dryRun, noRollback } = options;
   const real = deps.store.view();
-  checkName({ path: "stack name", value: stack.name });
+  checkName({ path: "stack name", value: sent.name });
   checkNumber({ path: "timeout_ms", value: options.timeoutMs }, { min: 0, max: TIMEOUT_MAX_MS });
   const logins = checkedCredentials(options.logins?.logins ?? [], deps.random, context);
   const info = deploymentMetadata(deps, options, context);
@@ -79,22 +82,32 @@ export async function* deployStack(
     clock: deps.clock,
     signal: context.signal,
   });
+  const specs = sent.services.map(({ spec }) => labelled(normalizeServiceSpec(spec), sent.name));
+  const deploy = { ...info, options, specs };
+  const hadExpiry = expiryOf(real, sent.name) !== undefined;
+  const expiry = plannedExpiry(real, deploy, deps.clock.now());
+  const stack = expiry === undefined ? sent : withPreviewNames(real, sent);
+  const checkOthers = (view: ReadTx): void => {
+    if (options.isTakeover !== true || expiry !== undefined)
+      checkDeployOwnership(view, draft, { isPreview: expiry !== undefined });
+  };
+  const changesIn = (view: ReadTx): readonly string[] => [
+    ...dataChanges(view, stack.name, specs),
+    ...endedProtection({ view, planned: draft.view }, stack.name),
+  ];
   const plan = async (): Promise<void> => {
     await planStack(draft, stack, options);
     // A deployer may use no plugin, and is told that instead.
     if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
   };
-  const specs = stack.services.map(({ spec }) => labelled(normalizeServiceSpec(spec), stack.name));
-  const deploy = { ...info, options, specs };
-  const hadExpiry = expiryOf(real, stack.name) !== undefined;
-  const expiry = plannedExpiry(real, deploy, deps.clock.now());
   let changes: readonly string[] = [];
   if (dryRun) {
     if (options.requireIdle === true) checkIdle(real, stack.name);
     checkReplaces(real, options);
     await plan();
-    changes = dataChanges(real, stack.name, specs);
+    changes = changesIn(real);
     deps.admitStack?.(real, draft);
+    checkOthers(real);
     // The draft accepts features that the real store rejects until all managers are upgraded.
     if (draft.rejected.size === 0)
       for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
@@ -104,14 +117,19 @@ export async function* deployStack(
     await plan();
     const timeoutMs = options.timeoutMs || defaultTimeoutMs(draft);
     const fingerprints = await fingerprintsOf(draft, stack);
-    const accept = (tx: WriteTx): void => putExpiry(tx, stack.name, plannedExpiry(tx, deploy, tx.atMs));
+    const accept = (tx: WriteTx): void => {
+      // A large deployment is stored in several transactions, and another stack's may have come between them.
+      checkOthers(tx);
+      putExpiry(tx, stack.name, plannedExpiry(tx, deploy, tx.atMs));
+    };
     await submitDeployment(
       deps.store,
       (tx) => {
         checkIdle(tx, stack.name);
         checkReplaces(tx, options);
         deps.admitStack?.(tx, draft);
-        checkConfirmed(dataChanges(tx, stack.name, specs), options.dataChanges);
+        checkOthers(tx);
+        checkConfirmed(changesIn(tx), options.dataChanges);
         for (const login of logins) tx.registryCredentials.create({ ...login, deploymentId: deployment.id });
         addStackVersion(tx, draft, {
           deployment,

@@ -17,7 +17,7 @@ import { deployedSchedules } from "./deployed.ts";
 import { type PrepareRequest, type PreparedStack, type StackOptions, prepareStack } from "./prepare.ts";
 import { sendStack } from "./send.ts";
 import { type StackEvent, type StackResult, type StackTarget, followDeployment } from "./wait.ts";
-import { type ExpiryEvent, type ExpiryOptions, checkedExpiry, reportExpiry } from "./expiry.ts";
+import { type ExpiryEvent, type ExpiryOptions, checkedExpiry, reportExpiry, willExpire } from "./expiry.ts";
 
 export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOptions {
   /** Default: 10 minutes, and longer for rolling updates. */
@@ -26,23 +26,24 @@ export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOpt
   readonly rollback?: boolean | undefined;
   /** The version of the stack's files that was edited, or 0 for none. The deploy fails if another is current. */
   readonly replaces?: number | undefined;
-  /** Asked before data is replaced or left behind, and throws to refuse. Without it, such a deploy fails. */
+  /** Asked before data is replaced, left behind or left without its backups or replicas, and throws to refuse. Without it, such a deploy fails. */
   readonly confirm?: ((question: string) => Promise<void>) | undefined;
 }
 
-/** Returns the steps of a deploy in order, and changes nothing. */
+/** Returns the steps of a deploy in order, with the `dataChanges` that it would ask about, and changes nothing. */
 export async function planStack(
   client: OperationClient,
   request: StackDeployRequest,
   onProgress: OnProgress<ImageKept | FilesStored | ExpiryEvent>,
-): Promise<{ readonly steps: readonly PlannedStep[] }> {
+): Promise<{ readonly steps: readonly PlannedStep[]; readonly dataChanges?: string }> {
   const expiry = await checkedExpiry(client, request);
   const { logins, replacements = [], spec } = await prepare(client, { ...request, plan: true }, onProgress);
   const options = { ...expiry, logins, prune: request.prune === true, replaces: request.replaces, dryRun: true };
   const response = await sendStack(client, spec, options, onProgress);
   reportExpiry(onProgress, request.name, response);
   reportWarnings(onProgress, replacements.map(replacementText));
-  return { steps: response.steps };
+  const { dataChanges, steps } = response;
+  return { steps, ...(dataChanges !== undefined && { dataChanges }) };
 }
 
 /** Resolves when the services run and their routes are served. Throws with the reason "deployment-failed". */
@@ -96,12 +97,14 @@ export async function deployStack(
   return followDeployment(client, { name, requestId, detach, routed, unchecked }, onProgress);
 }
 
-function prepare(
+async function prepare(
   client: OperationClient,
-  request: PrepareRequest,
+  request: PrepareRequest & ExpiryOptions,
   onProgress: OnProgress<ImageKept | FilesStored>,
 ): Promise<PreparedStack> {
-  return (request.up === true ? prepareUp : prepareStack)(client, request, onProgress);
+  const builds = request.build !== undefined || request.basedOn?.build === true;
+  const renamesImages = builds && (await willExpire(client, request));
+  return (request.up === true ? prepareUp : prepareStack)(client, { ...request, renamesImages }, onProgress);
 }
 
 /** Returns the changes of the data's location that the user has agreed to, if the deploy has any. */
@@ -113,7 +116,8 @@ async function confirmDataChanges(
   if (confirm === undefined && replacements.length > 0) throw invalid("replacing a directory needs the option confirm");
   if (confirm === undefined) return undefined;
   const { dataChanges } = await sendStack(client, spec, { logins, prune, dryRun: true }, () => undefined);
-  if (dataChanges !== undefined) await confirm(`This deploy changes where data is stored:\n${dataChanges}`);
+  if (dataChanges !== undefined)
+    await confirm(`This deploy changes where data is stored or how it is protected:\n${dataChanges}`);
   if (replacements.length > 0) await confirm(replacements.map(replacementText).join("\n"));
   return dataChanges;
 }

@@ -37,6 +37,16 @@ export async function checkedExpiry(
   return options;
 }
 
+/** Whether the stack is a preview after this deploy. */
+export async function willExpire(
+  client: OperationClient,
+  { expiresMs, name }: ExpiryOptions & { readonly name: string },
+): Promise<boolean> {
+  if (expiresMs !== undefined) return expiresMs > 0;
+  const response = await sendStack(client, StackSpec.create({ name }), { dryRun: true }, () => undefined);
+  return (response.expiresMs ?? 0) > 0;
+}
+
 /** Call it before each build of a deploy. */
 export async function postponeExpiry(client: OperationClient, stack: string): Promise<void> {
   const control = await client.control();

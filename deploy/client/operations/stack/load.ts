@@ -9,6 +9,7 @@ import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
 import { type Project, loadProject } from "../../../docker/compose/load.ts";
 import { type Files, type ReadContext, attempt } from "../../../docker/compose/read-context.ts";
 import { hostPathNotes } from "../../../docker/compose/stack/host-paths.ts";
+import { withPreviewImages } from "../../../docker/compose/stack/preview-images.ts";
 import { type ConvertedStack, stackOf } from "../../../docker/compose/stack/stack.ts";
 import { checkNoVariableLost } from "../../../docker/compose/usage.ts";
 import { type OnProgress, reportWarnings } from "../../operation.ts";
@@ -43,6 +44,8 @@ export interface StackSource extends ConsentOptions {
   readonly ignore?: readonly string[] | undefined;
   /** Gives the files the meaning that they have for `tsswarm up`. `findProject` sets it. */
   readonly up?: boolean | undefined;
+  /** @internal The images that are built get names of the stack's own. */
+  readonly renamesImages?: boolean | undefined;
   /** @internal Has the files that were already read. */
   readonly disk?: Files | undefined;
 }
@@ -61,7 +64,11 @@ export function loadStack(
   checkNoVariableLost(project.reading);
   let stack: ConvertedStack;
   try {
-    stack = stackOf(project, name, { build, allow: ALLOWANCES.filter((each) => source.allow?.includes(each)) });
+    const model = source.renamesImages === true ? withPreviewImages(project.model, name) : project.model;
+    stack = stackOf({ ...project, model }, name, {
+      build,
+      allow: ALLOWANCES.filter((each) => source.allow?.includes(each)),
+    });
   } catch (error) {
     reportWarnings(onProgress, skippedVariables);
     throw error;

@@ -234,7 +234,9 @@ test("only the stack's own unused volumes go, and for a deployer only those with
 });
 
 test("a large stack with a replica and an image goes under changing leaders, and keeps deploys out until then", async () => {
-  const configs = Array.from({ length: 220 }, (_, at) => StackFile.create({ name: `c${at}`, data: Buffer.from("x") }));
+  const configs = Array.from({ length: 220 }, (_, at) =>
+    StackFile.create({ name: `shop_c${at}`, data: Buffer.from("x") }),
+  );
   const cluster = await deployed({ ...TEN_SECONDS, builtImages: ["good:1"] }, { ...shop(), configs });
   const disk = VolumeDisk.create({ lineage: "a", epoch: 1, capacityBytes: 2 ** 30, replicas: 2 });
   cluster.report("n1", "shop_data", { disk });

@@ -14,11 +14,15 @@ export const DEPLOY: ActionHandler<Deploy> = {
   command: deployCommand,
   plan: async (context, action) => {
     const request = { ...requestOf(action), credentialEnv: context.env };
-    const { steps } = await planStack(context.client, request, reporter(context));
-    return { changes: planLines(steps), summary: planSummary(steps) };
+    const { dataChanges, steps } = await planStack(context.client, request, reporter(context));
+    const loss =
+      dataChanges === undefined ? {} : { loss: { name: action.stack, text: dataChanges }, dependsOn: dataChanges };
+    return { changes: planLines(steps), summary: planSummary(steps), ...loss };
   },
   run: async (context, action) => {
-    await deployStack(context.client, { ...requestOf(action), credentialEnv: context.env }, reporter(context));
+    // An action runs only if the user has confirmed its current plan, which shows the changes to data.
+    const confirm = (): Promise<void> => Promise.resolve();
+    await deployStack(context.client, { ...requestOf(action), credentialEnv: context.env, confirm }, reporter(context));
     return { kind: "done" };
   },
 };

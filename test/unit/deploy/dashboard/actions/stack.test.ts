@@ -7,6 +7,7 @@ import type { Action, ActionItem } from "../../../../../deploy/dashboard/api/act
 import type { DeployAction } from "../../../../../deploy/dashboard/api/stack-files.ts";
 import type { StreamContext } from "../../../../../deploy/dashboard/server/handlers.ts";
 import { STACK_FILE_STREAMS } from "../../../../../deploy/dashboard/server/views/stack-files.ts";
+import { checkConfirmed } from "../../../../../manager/control/services/data-changes.ts";
 import { preconditionError } from "../../../../../proto/base/errors.ts";
 import { StoredSource } from "../../../../../proto/gen/stack-versions.ts";
 import { type DeployStackRequest, Deployment } from "../../../../../proto/gen/stacks.ts";
@@ -93,6 +94,27 @@ test("a removal, a cancellation and the deploy of a stored version write what th
     const plain = (requests: unknown): string => JSON.stringify(requests).replace(/"requestId":"\w+"/, "");
     assert.equal(plain(page.requestsOf(method).slice(-expected.length)), plain(expected));
   }
+});
+
+test("a deploy that ends backups needs the stack's name typed, and then confirms that to the managers", async () => {
+  const daemon = daemonWith();
+  const dataChanges = "volume shop_db is still in use, but its backups end";
+  const accepted: unknown[] = [];
+  Object.assign(daemon.control, {
+    async *deployStack(requests: AsyncIterable<DeployStackRequest>) {
+      const { options } = await receiveStack(requests);
+      if (!options.dryRun) checkConfirmed([dataChanges], options.dataChanges);
+      if (!options.dryRun) accepted.push(options.dataChanges);
+      yield { steps: [], warnings: [], obstacles: [], dataChanges };
+    },
+  });
+  const shown = (await daemon.serve(deployOf(WEB))).at(-1);
+  assert.equal(shown?.type, "plan");
+  assert.deepEqual(shown.plan.loss, { name: "shop", text: dataChanges });
+  assert.match(JSON.stringify(await daemon.serve(deployOf(WEB), { token: shown.plan.token })), /type shop to confirm/);
+  assert.deepEqual(accepted, []);
+  await daemon.serve(deployOf(WEB), { token: shown.plan.token, typedName: "shop" });
+  assert.deepEqual(accepted, [dataChanges]);
 });
 
 test("an edit is not planned without the variables and options of its version", async () => {

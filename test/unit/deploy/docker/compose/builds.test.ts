@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { withPreviewImages } from "../../../../../deploy/docker/compose/stack/preview-images.ts";
 import { stackOf } from "../../../../../deploy/docker/compose/stack/stack.ts";
 import { type Texts, projectOf, shop, web } from "./support/project.ts";
 
@@ -40,4 +41,22 @@ test("an image is built once, with one definition", () => {
 test("an included file builds in its own directory", () => {
   const { builds } = built({ "compose.yml": "include: [sub/c.yml]", "sub/c.yml": web("build: {target: x}") });
   assert.equal(builds[0]?.job.context, "/app/sub");
+});
+
+test("a preview's builds move no tag of another stack, and still start from each other", () => {
+  const project = projectOf(`services:
+  base: {image: base, build: {context: ., tags: [base:1, pr-1-base:1]}}
+  web: {image: web, build: .}
+  worker: {image: web}`);
+  const { builds, spec } = stackOf({ ...project, model: withPreviewImages(project.model, "pr-1") }, "pr-1", {
+    build: true,
+  });
+  assert.deepEqual(
+    builds.map(({ job }) => [job.tags, Object.entries(job.contexts)]),
+    [
+      [["pr-1-base:latest", "pr-1-base:1"], []],
+      [["pr-1-web:latest"], [["base", "docker-image://pr-1-base"]]],
+    ],
+  );
+  assert.equal(spec.services[2]?.spec?.task?.container?.image, "pr-1-web:latest");
 });

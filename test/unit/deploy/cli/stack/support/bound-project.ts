@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 import { type ImageVolumes, type Mount, Mount_Type } from "../../../../../../proto/gen/specs.ts";
+import { hasEnded } from "../../../../../../proto/model/service/stack.ts";
 import { DIRECTORY_LABEL } from "../../../../../../proto/model/volume/directory.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../../../../support/cli/run-command.ts";
 import { StackCluster } from "../../../../../support/clusters/stack-cluster.ts";
@@ -116,7 +117,7 @@ export class BoundProject {
           yield await Promise.resolve({ found: uploads.has(digest) });
         },
         watchDeployment: (request, options) => {
-          cluster.finish();
+          cluster.until(() => cluster.fake.view.deployments.all().every(hasEnded));
           this.#reportVolumes();
           return cluster.client.watchDeployment(request, options);
         },

@@ -1,0 +1,78 @@
+// Rejects a write to another stack's data that the file does not declare. One file that is deployed under two names is the
+// usual cause: a volume's fixed `name`, a device or a host path is then the same in both stacks.
+
+import { preconditionError } from "../../../proto/base/errors.ts";
+import { Mount_Type } from "../../../proto/gen/specs.ts";
+import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { isPerNode } from "../../../proto/model/volume/storage.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { VolumeNames } from "../../volumes/names.ts";
+import { type Write, overlapsOf } from "../../volumes/shared-data.ts";
+import { removedSpecs } from "../services/data-changes.ts";
+import { looksRenamed } from "../services/second-writer.ts";
+import { isRestoredAside } from "../stack/expiry.ts";
+import { type Neighbors, accessesOf, addedAccesses, isOwnVolume, ownerTitle } from "./neighbors.ts";
+
+export function checkVolumeOwners(neighbors: Neighbors, specs: readonly NormalizedServiceSpec[]): void {
+  const added = addedAccesses(neighbors, specs).filter(({ mount }) => !mount.readOnly);
+  if (added.length === 0) return;
+  const ofStacks = neighbors.others.filter(({ labels }) => STACK_LABEL in labels);
+  const byKey = Map.groupBy(ofStacks.flatMap(accessesOf), ({ key }) => key);
+  for (const write of added) {
+    const theirs = byKey.get(write.key) ?? [];
+    if (isVolumeName(write)) checkVolume(neighbors, write, theirs);
+    // The paths of a preview have its name, which no declaration waives.
+    else if (!neighbors.isPreview) checkPath(neighbors, write, theirs);
+  }
+}
+
+function isVolumeName({ key, mount }: Write): boolean {
+  return mount.type === Mount_Type.VOLUME && !/[/:]/.test(key);
+}
+
+function checkVolume({ isPreview, stack, view }: Neighbors, write: Write, theirs: readonly Write[]): void {
+  if (!isPreview && !isOwnVolume(write)) return;
+  const copies = copiesOf(view, write).filter(
+    (copy) => !copy.missing && copy.expiryId === undefined && !isRestoredAside(view, copy),
+  );
+  const labelled = copies.find((copy) => (copy.stack ?? "") !== "" && copy.stack !== stack);
+  // A volume keeps the label of the stack that created it, whoever else has mounted it since.
+  if (labelled === undefined && copies.some((copy) => copy.stack === stack)) return;
+  const user = theirs.find((each) => isOwnVolume(each) || !each.mount.readOnly)?.spec.labels[STACK_LABEL];
+  const owner = labelled?.stack ?? user ?? (copies.length === 0 ? undefined : formerWriter(view, write));
+  if (owner === undefined || owner === stack) return;
+  const fix = isPreview ? "mount it read-only as an external volume" : 'declare it with "external: true" to share it';
+  throw preconditionError(
+    `service ${write.spec.name}: volume ${write.key} belongs to stack ${owner}: remove its "name" from the file to give stack ${stack} its own, or ${fix}`,
+  );
+}
+
+function copiesOf(view: ReadTx, { key, mount, spec }: Write): readonly NormalizedVolumeCopy[] {
+  if (!isPerNode(mount)) return view.volumes.byName(key);
+  const task = { ...spec.task, container: { ...spec.task.container, mounts: [mount] } };
+  const names = new VolumeNames(view, () => [], [{ id: "", spec: { ...spec, task } }]);
+  const byNode = new Map(view.nodes.all().map((node) => [node.id, names.on(node)]));
+  return view.volumes.all().filter(({ name, nodeId }) => (byNode.get(nodeId)?.(name).length ?? 0) > 0);
+}
+
+/** Volumes on devices and those from `volume create` have no label, so only a stack's removal records their writer. */
+function formerWriter(view: ReadTx, { key, spec }: Write): string | undefined {
+  const stacks = new Set([spec.labels[STACK_LABEL] ?? "", ...view.deployments.all().map(({ stack }) => stack)]);
+  return [...stacks].find((stack) =>
+    removedSpecs(view, stack)
+      .flatMap(accessesOf)
+      .some((each) => each.key === key && !each.mount.readOnly),
+  );
+}
+
+/** Naming a path declares its use. But a second instance of the same service on it is a copy of the file. */
+function checkPath({ view }: Neighbors, write: Write, all: readonly Write[]): void {
+  const theirs = all.filter(({ mount, spec }) => !mount.readOnly && !isJob(spec));
+  const twin = isJob(write.spec) ? undefined : overlapsOf(view, { ours: [write], theirs }).find(looksRenamed);
+  if (twin !== undefined)
+    throw preconditionError(
+      `service ${write.spec.name}: ${ownerTitle(twin.theirs.spec)} writes to ${write.key} with service ${twin.theirs.spec.name}, and two writers can corrupt the data: choose another path, or list the mount under x-tsswarm.shared_volumes if this is safe`,
+    );
+}

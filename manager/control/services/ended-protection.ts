@@ -1,0 +1,80 @@
+// Finds the backups and replicas that a deploy would end although the data stays in use. That rarely shows in the file:
+// both belong to a volume's name, which changes when a volume or a bound directory is renamed.
+
+import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
+import { inFirstSlot, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
+import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
+import { dataMountsOf } from "../../../proto/model/volume/storage.ts";
+import { deployedServices } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+
+type Spec = NormalizedServiceSpec;
+
+/** By noun, whether a volume has that protection among these services. */
+const PROTECTIONS: Readonly<Record<string, (view: ReadTx, specs: readonly Spec[], volume: string) => boolean>> = {
+  backups: (view, specs, volume) =>
+    [...specs.flatMap(backupSchedulesOf), ...view.backupDestinations.all().flatMap(({ schedules }) => schedules)].some(
+      (schedule) => schedule.volume === volume,
+    ),
+  replicas: (view, specs, volume) => {
+    const requested = mountsOf(specs, volume).flatMap((mount) => sizedOptionsOf(mount)?.replicas ?? []);
+    // Without options, a volume keeps the number that it was created with.
+    const own = view.volumes.byName(inFirstSlot(volume)).map(({ disk }) => disk?.replicas ?? 0);
+    return (requested.length > 0 ? requested : own).some((replicas) => replicas > 1);
+  },
+};
+
+/** Returns one line for each loss. `planned` has the services as they are after the deploy. */
+export function endedProtection(
+  { planned, view }: Readonly<Record<"planned" | "view", ReadTx>>,
+  stack: string,
+): readonly string[] {
+  const specsIn = (tx: ReadTx): readonly Spec[] => deployedServices(tx).map(({ spec }) => spec);
+  const [before, after] = [specsIn(view), specsIn(planned)];
+  const isOurs = ({ labels }: Spec): boolean => labels[STACK_LABEL] === stack;
+  const lines = before.filter(isOurs).flatMap((old) =>
+    dataMountsOf(old.task.container.mounts).flatMap(({ source, target, type }) =>
+      Object.entries(type === Mount_Type.VOLUME ? PROTECTIONS : {}).flatMap(([noun, has]) => {
+        if (!has(view, before, source)) return [];
+        const name = inFirstSlot(source);
+        const isKept = has(view, after, source);
+        if (!isKept && mountsOf(after, source).length > 0) return `volume ${name} is still in use, but its ${noun} end`;
+        const spec = successorOf(old, { before, after: after.filter(isOurs) });
+        if (spec === undefined || mountsOf([spec], source).length > 0) return [];
+        const heirs = heirsOf({ before: old, spec }, target);
+        if (heirs[0] === undefined || heirs.some((heir) => has(view, after, heir.source))) return [];
+        return `service ${spec.name}: ${inFirstSlot(heirs[0].source)} takes the place of volume ${name}, without its ${noun}`;
+      }),
+    ),
+  );
+  return [...new Set(lines)];
+}
+
+function mountsOf(specs: readonly Spec[], volume: string): readonly Mount[] {
+  return specs.flatMap(({ task }) => task.container.mounts).filter(({ source }) => source === volume);
+}
+
+/** A new service with the same image is taken for the old one, renamed. */
+function successorOf(
+  old: Spec,
+  { after, before }: Readonly<Record<"after" | "before", readonly Spec[]>>,
+): Spec | undefined {
+  const repositoryOf = ({ task }: Spec): string | undefined => repositoryOfImage(task.container.image);
+  const isRenamed = (spec: Spec): boolean =>
+    repositoryOf(spec) === repositoryOf(old) && !before.some(({ name }) => name === spec.name);
+  return after.find(({ name }) => name === old.name) ?? after.find(isRenamed);
+}
+
+/** The mount that now has the target. If there is none, the data may have moved to any new one, as in a major upgrade. */
+function heirsOf({ before, spec }: Readonly<Record<"before" | "spec", Spec>>, target: string): readonly Mount[] {
+  const mounts = dataMountsOf(spec.task.container.mounts);
+  const same = mounts.filter((mount) => mount.target === target);
+  const stack = spec.labels[STACK_LABEL] ?? "";
+  const isNew = ({ source: name }: Mount): boolean =>
+    mountsOf([before], name).length === 0 && !isKeptAnonymous({ name, stack });
+  return same.length > 0 ? same : mounts.filter(isNew);
+}

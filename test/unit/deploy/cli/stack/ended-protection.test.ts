@@ -1,0 +1,70 @@
+// A deploy asks before it ends the backups or replicas of data that stays in use.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { BackupDestination } from "../../../../../proto/gen/backups.ts";
+import { withMeta } from "../../../../../proto/model/service/stack.ts";
+import { BoundProject } from "./support/bound-project.ts";
+
+const BACKUP = "{x-tsswarm: {backup: {destination: offsite, schedule: '0 3 * * *'}}}";
+const REPLICAS = "{driver_opts: {size: 1g, replicas: '2'}}";
+
+async function deployed(t: TestContext, mount: string, volumes: string): Promise<BoundProject> {
+  const project = new BoundProject(t, {});
+  const destination = withMeta(BackupDestination.create({ id: "d1", name: "offsite" }));
+  project.cluster.fake.commit((tx) => tx.backupDestinations.create(destination));
+  project.edit({ db: [mount] }, `volumes: {${volumes}}`);
+  await project.up();
+  return project;
+}
+
+async function assertAsks(project: BoundProject, question: RegExp, ...flags: readonly string[]): Promise<void> {
+  const before = project.cluster.fake.view.deployments.all();
+  assert.match(await project.up("--plan", ...flags), question);
+  const { code, err } = await project.tryUp(...flags);
+  assert.equal(code, 1);
+  assert.match(err, question);
+  assert.match(err, /add --yes/);
+  assert.deepEqual(project.cluster.fake.view.deployments.all(), before);
+  await project.up("--yes", ...flags);
+  await project.up(...flags);
+}
+
+for (const [noun, settings] of [
+  ["backups", BACKUP],
+  ["replicas", REPLICAS],
+] as const) {
+  const replaced = new RegExp(`shop_new takes the place of volume shop_db, without its ${noun}`);
+
+  test(`renaming a bound directory asks about its ${noun}`, async (t) => {
+    const project = await deployed(t, "./pg:/db", `dir.pg: ${settings}`);
+    project.edit({ db: ["./pg17:/db/17"] }, `volumes: {dir.pg: ${settings}}`);
+    await assertAsks(project, new RegExp(`shop_dir.pg17 takes the place of volume shop_dir.pg, without its ${noun}`));
+  });
+
+  test(`renaming a volume asks about its ${noun}, also if its service is renamed`, async (t) => {
+    for (const key of ["db", "sql"]) {
+      const project = await deployed(t, "db:/db", `db: ${settings}`);
+      project.edit({ [key]: { image: "db:1", volumes: ["new:/db"] } }, "volumes: {new: {}}");
+      await assertAsks(project, replaced, "--remove-orphans");
+    }
+  });
+
+  test(`${noun} that move along, or end with the use of the data, need no question`, async (t) => {
+    const project = await deployed(t, "db:/db", `db: ${settings}`);
+    project.edit({ db: ["new:/db"] }, `volumes: {new: ${settings}}`);
+    await project.up();
+    project.edit({ db: [] });
+    await project.up();
+  });
+}
+
+test("a file that lacks the override with the backups or replicas asks", async (t) => {
+  const project = await deployed(t, "db:/db", `db: ${BACKUP}`);
+  project.edit({ db: ["db:/db"] }, "volumes: {db: {}}");
+  assert.match((await project.stackDeploy()).err, /volume shop_db is still in use, but its backups end/);
+  await assertAsks(project, /volume shop_db is still in use, but its backups end/);
+  const other = await deployed(t, "db:/db", `db: ${REPLICAS}`);
+  other.edit({ db: ["db:/db"] }, "volumes: {db: {driver_opts: {size: 1g}}}");
+  await assertAsks(other, /volume shop_db is still in use, but its replicas end/);
+});

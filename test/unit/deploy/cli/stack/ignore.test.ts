@@ -1,0 +1,54 @@
+// Settings that cannot be applied fail a deploy until `--ignore` names them.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { BoundProject } from "./support/bound-project.ts";
+
+const LOST = { cpuset: "0", logging: { driver: "gelf" }, pull_policy: "never" };
+
+for (const command of ["stackDeploy", "tryUp"] as const)
+  test(`${command} names all lost settings in one flag, and changes nothing without it`, async (t) => {
+    const project = new BoundProject(t, { web: LOST });
+    for (const flags of [[], ["--plan"], ["--ignore=cpuset,logging"]]) {
+      const { code, err } = await project[command](...flags);
+      assert.equal(code, 1);
+      assert.match(err, /compose.yml:2: pull_policy is ignored/);
+      assert.match(err, /add --ignore cpuset,logging,pull_policy$/m);
+    }
+    assert.deepEqual(project.cluster.fake.view.deployments.all(), []);
+    const { code, err } = await project[command]("--ignore=cpuset,logging", "--ignore=pull_policy");
+    assert.equal(code, 0, err);
+    assert.match((await project.deployed()).err, /--ignore cpuset,logging,pull_policy/);
+  });
+
+test("a variable that only an unread .env sets needs --env-file or --ignore, even if it has a default", async (t) => {
+  const web = { environment: { PASSWORD: "${PASSWORD:-weak}" } };
+  const project = new BoundProject(t, { web }, { ".env": "PASSWORD=strong" });
+  const env = (): unknown => project.cluster.service("shop_web").spec.task.container.env;
+  assert.match((await project.stackDeploy()).err, /add --env-file .*\n.*add --ignore \.env$/m);
+  await project.stackDeploy("--ignore=.env");
+  assert.deepEqual(env(), ["PASSWORD=weak"]);
+  await project.stackDeploy(`--env-file=${project.dir}/.env`);
+  assert.deepEqual(env(), ["PASSWORD=strong"]);
+});
+
+test("harmless keys need no flag, and neither does pull_policy: never for an image that is built", async (t) => {
+  const web = { container_name: "web", expose: [80], links: ["db"], cpu_shares: 2, pull_policy: "missing" };
+  const project = new BoundProject(t, { web, db: {} }, { Dockerfile: "FROM scratch" });
+  assert.equal((await project.stackDeploy()).code, 0);
+  project.edit({ web: { build: ".", pull_policy: "never" }, db: { image: "web:1", pull_policy: "never" } });
+  await project.up("--plan");
+  assert.match((await project.tryUp("--plan", "--no-build")).err, /--ignore pull_policy/);
+});
+
+test("a preview builds its images under names of its own", async (t) => {
+  const services = { web: { build: { context: ".", tags: ["web:latest"] } }, worker: { image: "web:1" } };
+  const project = new BoundProject(t, services, { Dockerfile: "FROM scratch" });
+  assert.match(await project.up("--plan"), /Would build web:1 /);
+  assert.match(await project.up("--plan", "--expires=1h"), /Would build shop-web:latest /);
+  project.edit({ db: {} });
+  await project.up("--expires=1h");
+  project.edit(services);
+  assert.match(await project.up("--plan"), /Would build shop-web:latest /);
+  assert.match(await project.up("--plan", "--expires=never"), /Would build web:1 /);
+});

@@ -1,0 +1,162 @@
+// One file under two stack names: the second gets nothing of the first's unless it declares that, and a preview never does.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
+import { STACK_LABEL, hasEnded } from "../../../../../proto/model/service/stack.ts";
+import type { CommandOutcome } from "../../../../support/cli/run-command.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
+import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
+import { BoundProject } from "./support/bound-project.ts";
+
+const FIXED = "volumes: {db: {name: shop-db}}";
+const EXTERNAL = "volumes: {db: {name: shop-db, external: true}}";
+const PREVIEW = ["--expires", "1h"];
+
+/** Deploys the project's file under another name. */
+async function deployAs(project: BoundProject, name: string, ...flags: readonly string[]): Promise<CommandOutcome> {
+  const outcome = await project.tryUp("-p", name, "--detach", ...flags);
+  project.cluster.until(() => project.cluster.fake.view.deployments.all().every(hasEnded));
+  return outcome;
+}
+
+async function assertRefused(
+  project: BoundProject,
+  name: string,
+  flags: readonly string[],
+  error: RegExp,
+): Promise<void> {
+  const before = project.cluster.fake.view.deployments.all();
+  for (const more of [["--plan"], []]) {
+    const { code, err } = await deployAs(project, name, ...flags, ...more);
+    assert.match(err, error);
+    assert.equal(code, 1);
+  }
+  assert.deepEqual(project.cluster.fake.view.deployments.all(), before);
+}
+
+async function assertDeployed(project: BoundProject, name: string, ...flags: readonly string[]): Promise<void> {
+  const { code, err } = await deployAs(project, name, ...flags);
+  assert.equal(code, 0, err);
+}
+
+function dbOf(stack: string): ReturnType<typeof specOf> {
+  const labels = { [STACK_LABEL]: stack };
+  return specOf(`${stack}_db`, [{ ...local("shop-db"), volumeLabels: labels }], { labels });
+}
+
+function stackOf(name: string): StackSpec {
+  return { ...StackSpec.create({ name }), services: [{ ...StackService.create(), spec: dbOf(name) }] };
+}
+
+for (const state of ["running", "scaled to 0", "taken down"])
+  test(`a volume with a fixed name belongs to its stack while that is ${state}`, async (t) => {
+    const project = new BoundProject(t, {});
+    project.edit({ db: ["db:/db"] }, FIXED);
+    await project.up();
+    project.cluster.fake.commit((tx) => {
+      for (const copy of tx.volumes.byName("shop-db")) tx.volumes.update({ ...copy, stack: "shop" });
+    });
+    project.edit({ db: { volumes: ["db:/db"], scale: state === "scaled to 0" ? 0 : 1 } }, FIXED);
+    await project.up();
+    if (state === "taken down") await project.cluster.remove();
+    for (const service of [{}, { "x-pre-deploy": true }, { scale: 0 }]) {
+      project.edit({ db: { volumes: ["db:/db"], ...service } }, FIXED);
+      await assertRefused(project, "staging", [], /volume shop-db belongs to stack shop: .*"external: true"/);
+    }
+    project.edit({ db: ["db:/db"] }, FIXED);
+    await assertRefused(project, "pr-1", PREVIEW, /volume shop-db belongs to stack shop/);
+    await project.up();
+    project.control = { listClusterVolumes: () => ReadableStream.from([{ volumes: [{ name: "shop-db" }] }]) as never };
+    project.edit({ db: ["db:/db"] }, EXTERNAL);
+    await assertRefused(project, "pr-1", PREVIEW, /volume shop-db belongs to stack shop/);
+    await assertDeployed(project, "staging");
+    project.edit({ db: ["db:/db:ro"] }, EXTERNAL);
+    await assertDeployed(project, "pr-1", ...PREVIEW);
+    project.edit({ db: ["db:/db"] }, EXTERNAL);
+    await assertRefused(project, "pr-1", [], /volume shop-db belongs to stack shop/);
+  });
+
+test("of two deploys that race for a volume, one is accepted", async () => {
+  const cluster = new StackCluster();
+  const results = await Promise.allSettled(["shop", "staging"].map((name) => cluster.send(stackOf(name))));
+  assert.deepEqual(results.map(({ status }) => status).sort(), ["fulfilled", "rejected"]);
+  assert.equal(cluster.fake.view.deployments.all().length, 1);
+});
+
+test("stacks that shared a volume in Docker move, and can then be deployed again", async () => {
+  const cluster = new StackCluster();
+  await cluster.deploy(stackOf("shop"));
+  await assert.rejects(cluster.send(stackOf("staging")), /belongs to stack shop/);
+  await cluster.send(stackOf("staging"), { isTakeover: true });
+  cluster.until(() => cluster.fake.view.deployments.all().every(hasEnded));
+  for (const name of ["shop", "staging"]) await cluster.send(stackOf(name));
+});
+
+test("the same service on another stack's host path or device needs shared_volumes", async (t) => {
+  for (const [mount, rest] of [
+    ["/srv/db:/db", ""],
+    ["db:/db", "volumes: {db: {driver_opts: {type: nfs, o: addr=192.0.2.1, device: ':/db'}}}"],
+  ] as const) {
+    const project = new BoundProject(t, {});
+    project.edit({ db: [mount] }, rest);
+    await project.up();
+    await assertRefused(project, "staging", [], /stack shop writes to \S+db with service shop_db/);
+    project.edit({ db: { volumes: [mount], "x-tsswarm": { shared_volumes: mount.split(":")[0] } } }, rest);
+    await assertRefused(project, "pr-1", PREVIEW, /other stacks could use \S+db:/);
+    await assertDeployed(project, "staging");
+  }
+});
+
+test("a preview that comes first takes no name that production needs", async (t) => {
+  const project = new BoundProject(t, {}, { key: "1" });
+  for (const [service, rest, error] of [
+    [["db:/db"], FIXED, /other stacks could use shop-db/],
+    [["db:/db:ro"], FIXED, /other stacks could use shop-db/],
+    [["/srv/pr-12:/db"], "", /other stacks could use \/srv\/pr-12/],
+    [{ networks: ["back"] }, "networks: {back: {name: back}}", /network back: .* could need that name/],
+    [{ secrets: ["key"] }, "secrets: {key: {name: key, file: ./key}}", /secret key: .* could need that name/],
+  ] as const) {
+    project.edit({ db: service }, rest);
+    await assertRefused(project, "pr-1", PREVIEW, error);
+  }
+  project.edit(
+    { db: ["db:/db", "/srv/pr-1:/a", "/srv/all:/b:ro", "./c:/c"] },
+    "volumes: {db: {name: '${COMPOSE_PROJECT_NAME}-db'}}",
+  );
+  await assertDeployed(project, "pr-1", ...PREVIEW);
+});
+
+test("a preview takes no requests or ports from another stack", async (t) => {
+  const routed = (route: string): object => ({ web: { "x-tsswarm": { routes: route } } });
+  const ports = [{ target: 80, published: 8_080, mode: "host" }];
+  const project = new BoundProject(t, { ...routed("shop.test:80"), side: { ports } });
+  await assertDeployed(project, "shop");
+  project.edit({ ...routed("shop.test/api:80") });
+  await assertRefused(project, "pr-1", PREVIEW, /route shop.test\/api would take requests from stack shop/);
+  project.edit({ side: { ports } });
+  await assertRefused(project, "pr-1", PREVIEW, /stack shop publishes port 8080/);
+  project.edit({ ...routed("shop.test/pr-1:80") });
+  await assertDeployed(project, "pr-1", ...PREVIEW);
+});
+
+test("a preview has no aliases on a shared network, and looks up its own services first", async (t) => {
+  const project = new BoundProject(t, {});
+  project.cluster.fake.createNetwork("back", {});
+  const rest = "networks: {back: {external: true}}";
+  project.edit({ web: { networks: ["back"] }, db: { networks: ["back"] } }, rest);
+  await assertRefused(project, "pr-1", PREVIEW, /only on the shared network back/);
+  const networks = { default: {}, back: { aliases: ["sql", "sql-pr-1"] } };
+  project.edit({ web: { networks: ["default", "back"] }, db: { networks } }, rest);
+  await assertDeployed(project, "pr-1", ...PREVIEW);
+  const aliases = (): unknown => project.cluster.service("pr-1_db").spec.task.networks.map((each) => each.aliases);
+  assert.deepEqual(aliases(), [["db"], ["sql-pr-1"]]);
+  assert.match((await deployAs(project, "pr-1", "--plan")).out, /0 to create, 0 to update/);
+});
+
+test("services that are written one by one, as by docker stack deploy, follow the same rules", async () => {
+  const cluster = new StackCluster();
+  await cluster.deploy(stackOf("shop"));
+  await assert.rejects(cluster.control.createService({ spec: dbOf("staging") }, LOCAL), /belongs to stack shop/);
+});
