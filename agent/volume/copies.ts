@@ -101,10 +101,15 @@ export class LocalCopies implements VolumeCopies {
     if (pin !== undefined) throw inUse(`${verb} ${name}: volume is in use by ${pin.reason}; try again afterwards`);
   }
 
+  /** The short ID of a standalone container that runs on the volume. */
+  standaloneOn(name: string): string | undefined {
+    const user = this.#users.of(name).find((each) => !each.hasEnded && this.#users.isStandalone(each.containerId));
+    return user?.containerId.slice(0, 12);
+  }
+
   /** Keeps standalone containers off the volume until the returned function is called. Throws if one runs on it. */
   reserve(name: string): () => void {
-    const user = this.#users.of(name).find((each) => !each.hasEnded && this.#users.isStandalone(each.containerId));
-    const id = user?.containerId.slice(0, 12);
+    const id = this.standaloneOn(name);
     if (id !== undefined)
       throw preconditionError(
         `container ${id} uses volume ${name}: stop it there with "tsswarm stop ${id}", or restore to another volume with --as`,
@@ -181,6 +186,32 @@ export class LocalCopies implements VolumeCopies {
       await this.#finish(this.find(name), "open");
     };
     return this.#catalog.withLock(name, activate, signal);
+  }
+
+  /**
+   * Replaces an idle volume with a staged copy of the same data, once `finish` has completed that. The lock keeps
+   * containers off both meanwhile, so a failure or a crash leaves one or the other with every write.
+   */
+  swap(
+    { finish, name, stagedId }: Readonly<{ name: string; stagedId: string; finish: () => Promise<void> }>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const swap = async (): Promise<void> => {
+      const { record } = this.find(name);
+      checkMountable(record);
+      this.checkUnpinned({ name, verb: "convert" });
+      this.#checkIdle({ name, verb: "convert" });
+      await finish();
+      await this.#staging.withComplete({ id: stagedId, name }, async (staged) => {
+        await (await this.#catalog.backends.of(staged.record)).detach(staged, signal);
+        signal.throwIfAborted();
+        const copy = record.copy && { copy: { ...record.copy, unusedSinceMs: undefined } };
+        await this.#staging.install(staged, { ...record, ...copy, options: staged.record.options }, { keepsOld: true });
+      });
+      await this.#finish(this.find(name), "open");
+    };
+    // An aborted job must not end, and give up its staged copy, while that is being installed.
+    return this.#catalog.withLock(name, swap, new AbortController().signal);
   }
 
   retire(name: string, work: RetireWork, signal: AbortSignal): Promise<void> {

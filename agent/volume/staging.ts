@@ -140,8 +140,15 @@ export class StagedCopies implements VolumeStaging {
     }
   }
 
-  /** Makes the staged copy the volume, with that record. The caller holds both locks and has detached both copies. */
-  async install(staged: StoredVolume, record: VolumeRecord): Promise<void> {
+  /**
+   * Makes the staged copy the volume, with that record. The caller holds both locks and has detached both copies. With
+   * `keepsOld`, the replaced volume becomes the staged copy, and so lasts as long as a job names that.
+   */
+  async install(
+    staged: StoredVolume,
+    record: VolumeRecord,
+    { keepsOld = false }: { readonly keepsOld?: boolean } = {},
+  ): Promise<void> {
     const catalog = this.#catalog;
     const path = catalog.path(record.name);
     const old = `${staged.path}${OLD}`;
@@ -161,7 +168,7 @@ export class StagedCopies implements VolumeStaging {
     } finally {
       catalog.adopt(record);
     }
-    if (replaces) await catalog.discard(old);
+    if (replaces) await (keepsOld ? rename(old, staged.path) : catalog.discard(old));
     await rm(join(path, COMPLETE), { force: true });
   }
 

@@ -6,6 +6,7 @@ import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settin
 import type { Migration } from "./migration.ts";
 import { STATUS_REASONS } from "./status-reasons.ts";
 import { TASK_LOGS } from "./task-logs.ts";
+import { PLAIN_VOLUMES } from "./plain-volumes.ts";
 
 export const MIGRATIONS: readonly Migration[] = [
   // Level 5
@@ -15,4 +16,5 @@ export const MIGRATIONS: readonly Migration[] = [
   STATUS_REASONS,
   BACKUP_SCHEDULES,
   TASK_LOGS,
+  PLAIN_VOLUMES,
 ];

@@ -1,7 +1,7 @@
 // Does what volume moves (volumes/moves/) require of tasks. While the data is copied, each running task gets a
 // placeholder on the target. For the final copy the tasks are replaced by ones that wait for the move. Neither counts as
 // a restart. The waiting tasks keep the stopped version, because a newer one may be unable to return to the source.
-// `volume restore --stop` replaces tasks in the same way.
+// `volume restore --stop` and conversions replace tasks in the same way.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
@@ -24,6 +24,7 @@ import type { StoreEvent } from "../store/events.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { tasksToStop } from "../volumes/backups/restore-stop.ts";
+import { tasksBeforeSwap } from "../volumes/conversion/jobs.ts";
 import { tasksOnSource } from "../volumes/moves/tasks.ts";
 import { NO_RESTARTS, newTask, replaceTask, stopTask } from "./new-task.ts";
 import { delayedUntil } from "./restart.ts";
@@ -58,7 +59,7 @@ export class MoveTasksPass implements Pass {
     const run = { now, limit };
     const moves = tx.volumeMoves.all().filter((move) => isBeforeCommit(move) && move.startedAtMs > 0);
     const isDone =
-      tasksToStop(tx).every(({ id }) => this.#task(tx, { id }, run)) &&
+      [...tasksToStop(tx), ...tasksBeforeSwap(tx)].every(({ id }) => this.#task(tx, { id }, run)) &&
       moves.every((move) => tasksOnSource(tx, move).every(({ id }) => this.#task(tx, { id, move }, run))) &&
       [...this.#placeholders].every((id) => this.#placeholder(tx, { id, moves }, run)) &&
       tx.volumeMoves.all().every((move) => excludedFromTarget(tx, move).every((pair) => this.#admit(tx, pair, run)));

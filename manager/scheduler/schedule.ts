@@ -69,7 +69,7 @@ export class SchedulePass implements Pass {
   observe(event: StoreEvent): void {
     this.#book.observe(event);
     if (event.kind === "task") this.#task(event.object, event.action === "remove" ? "removed" : event.old);
-    else if (PLACING_KINDS.has(event.kind) || isActivateJob(event)) this.#groups.retry("all");
+    else if (PLACING_KINDS.has(event.kind) || isHoldingJob(event)) this.#groups.retry("all");
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
@@ -220,6 +220,6 @@ function noted(task: NormalizedTask, { error, why }: Unplaced): NormalizedTask {
 }
 
 /** Its error is part of a waiting task's reason. */
-function isActivateJob(event: StoreEvent): boolean {
-  return event.kind === "volumeJob" && event.object.work?.$case === "activate";
+function isHoldingJob(event: StoreEvent): boolean {
+  return event.kind === "volumeJob" && ["activate", "convert"].includes(event.object.work?.$case ?? "");
 }

@@ -24,6 +24,7 @@ import { type Note, compose } from "../../proto/model/note.ts";
 import { type Slot, isFinished, slotsOf, withoutPlaceholder } from "../orchestrator/slots.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { conversionsOf } from "../volumes/conversion/requests.ts";
 
 /** Consecutive failures of one slot that fail its service. */
 const FAILURES_MAX = 3;
@@ -67,7 +68,9 @@ export function serviceProgressOf(
   const nodes = isGlobal(spec) ? nodesFor(tx, service) : undefined;
   const { halted = false, request } = service.jobStatus ?? {};
   const isIdle = scheduleOf(spec) !== undefined || (isBegun(service) && (halted || request !== undefined));
-  const fresh = (isIdle ? [] : slotsOf(tx, service.id))
+  // A task that already has the service's mounts still runs on the plain volume until that is converted.
+  const isConverting = conversionsOf(tx, service).length > 0;
+  const fresh = (isIdle || isConverting ? [] : slotsOf(tx, service.id))
     .map((slot) => withoutPlaceholder(tx, slot, service))
     .filter(({ current }) => nodes?.has(current.nodeId) !== false && isFresh(tx, current, service));
   const stages = Object.groupBy(fresh, (slot) => stageOf(tx, slot, service));

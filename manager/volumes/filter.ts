@@ -22,6 +22,7 @@ import { linkedSlots, upcomingServices } from "./links/group.ts";
 import { narrowed, nodeIdsOf, onOneOf, towards } from "./links/preferences.ts";
 import { claimsRoom, withRoom } from "./links/room.ts";
 import { hasOneSlot } from "./placement/slots.ts";
+import { awaitedConversion } from "./conversion/requests.ts";
 import { moveAwaitedBy, waitingForMove } from "./moves/tasks.ts";
 import { cannotTake, nodesOf, obstacleFor, obstacleOf, waitsForVolumes } from "./obstacle.ts";
 import { awaitedData, firstChoices } from "./per-node.ts";
@@ -60,6 +61,8 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
   if (task.spec.container.mounts.length === 0) return withoutData({ ...requested, service });
   const recovering = awaitedRecovery(tx, task);
   if (recovering !== undefined) return nowhere(recovering);
+  const converting = awaitedConversion(tx, service, task);
+  if (converting !== undefined) return nowhere({ reason: converting });
   const move = moveAwaitedBy(tx, service, task);
   if (isPlaceholder(task)) return only(({ node }) => node.id === move?.targetNodeId);
   // Until the move stops the tasks, they may still start on the source.

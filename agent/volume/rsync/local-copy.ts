@@ -15,6 +15,8 @@ interface CopyRequest {
   readonly room: Pick<VolumeStaging, "checkSpace">;
   /** Names the copy in errors. */
   readonly what: string;
+  /** Receives the number of bytes that the current pass has copied. */
+  readonly onProgress?: (bytes: number) => void;
 }
 
 export interface LocalCopy extends CopyRequest {
@@ -55,10 +57,13 @@ export async function finalPass(copy: LocalCopy, changed: () => Error, signal: A
 
 /** rsync copies whatever could not be cloned. */
 async function copyMissing(
-  { clones, from, mirror }: LocalCopy,
+  { clones, from, mirror, onProgress }: LocalCopy,
   scanned: TreeTotals,
   signal: AbortSignal,
 ): Promise<ConfinedExit> {
   if (clones) await cloneMissing({ from, to: mirror.data }, signal);
-  return copyLocally({ from, to: mirror.data, sparse: scanned.sparseFiles > 0 }, signal);
+  return copyLocally(
+    { from, to: mirror.data, sparse: scanned.sparseFiles > 0, ...(onProgress && { onProgress }) },
+    signal,
+  );
 }

@@ -19,7 +19,7 @@ export function addOperationCommands(command: Command, context: Context): void {
 
   command
     .command("operations")
-    .description("List pending moves, failovers, restores and growths")
+    .description("List pending moves, failovers, restores, growths and conversions")
     .option("--format <string>", FORMAT_HELP)
     .option("-q, --quiet", "Only display volume names")
     .action(async (options: ListOptions) => {
@@ -35,7 +35,7 @@ export function addOperationCommands(command: Command, context: Context): void {
 
   command
     .command("cancel")
-    .description("Cancel a volume's pending move, failover, restore or growth")
+    .description("Cancel a volume's pending move, failover, restore, growth or conversion")
     .argument("<volume>")
     .action(async (volume: string) => {
       const control = await context.control();

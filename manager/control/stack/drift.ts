@@ -93,10 +93,17 @@ function comparable(view: ReadTx, stored: NormalizedServiceSpec): NormalizedServ
     version: 0,
   }));
   const { container, placement } = spec.task;
+  const mounts = container.mounts.map((mount) => ({ ...mount, volumeStaysPlain: undefined }));
   const task = {
     ...spec.task,
     forceUpdate: 0,
-    container: { ...container, image: imageWithDigest(container), imageDigest: undefined, localImage: undefined },
+    container: {
+      ...container,
+      mounts,
+      image: imageWithDigest(container),
+      imageDigest: undefined,
+      localImage: undefined,
+    },
     placement: { ...placement, imagePlatforms: [] },
   };
   return {

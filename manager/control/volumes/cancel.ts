@@ -1,4 +1,4 @@
-// `volume cancel` for moves, failovers and growths. It succeeds only once the operation can have no effect.
+// `volume cancel` for moves, failovers, growths and conversions. It succeeds only once the operation can have no effect.
 
 import { childSignal } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -11,8 +11,10 @@ import { newId } from "../../../proto/model/ids.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { CANCELLED } from "../../../proto/model/volume/move.ts";
+import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { pendingConversionOf } from "../../volumes/conversion/jobs.ts";
 import { createJob } from "../../volumes/jobs.ts";
 import { awaitsCancellation, awaitsPromotion, cancelFailover } from "../../volumes/replicas/cancel-failover.ts";
 import { CONFIRM_MS, mayGrow, pendingGrowthOf, sizeCheckFor, sizeCheckOf } from "../../volumes/replicas/size-check.ts";
@@ -23,7 +25,7 @@ interface CancelDeps {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: Random;
-  /** Throws unless the caller may cancel the copy's growth. */
+  /** Throws unless the caller may cancel the copy's growth or conversion. */
   readonly admitGrowth?: (view: ReadTx, home: NormalizedVolumeCopy) => void;
 }
 
@@ -61,16 +63,42 @@ function requestCancellation(
     cancelVolumeMove(tx, { name: volume, fromRef: "" });
     return [];
   }
+  if (kind === "conversion") {
+    abortConversions(deps, tx, volume);
+    return [];
+  }
   const replica = tx.volumes.byName(volume).find(awaitsPromotion);
   if (kind === "failover" && replica !== undefined) {
     cancelFailover(tx, replica);
     return [replica];
   }
   const homes = tx.volumes.byName(volume).filter((copy) => pendingGrowthOf(tx, copy) !== undefined);
-  if (kind !== "growth" || homes.length === 0)
-    throw notFound(`volume ${volume} has no such operation: "tsswarm volume operations" lists them`);
+  if (kind !== "growth" || homes.length === 0) throw noSuchOperation(volume);
   for (const home of homes) abortGrowth(deps, tx, home);
   return homes;
+}
+
+/** The update pass then takes the size out of the service. A final copy may be installed at any time. */
+function abortConversions({ admitGrowth }: CancelDeps, tx: WriteTx, volume: string): void {
+  const pending = tx.volumes.byName(volume).flatMap((copy) => {
+    const job = pendingConversionOf(tx, copy);
+    return job === undefined ? [] : { copy, job };
+  });
+  if (pending.length === 0) throw noSuchOperation(volume);
+  for (const { copy, job } of pending) {
+    admitGrowth?.(tx, copy);
+    if (job.work.value.final) throw preconditionError(`it is too late to cancel: volume ${volume} is almost converted`);
+    cancelJob(tx, job);
+  }
+}
+
+function cancelJob(tx: WriteTx, job: NormalizedVolumeJob): void {
+  const failed = { state: VolumeJobStatus_State.FAILED, ...CANCELLED, changedAtMs: tx.atMs };
+  tx.volumeJobs.update({ ...job, status: { ...job.status, ...failed } });
+}
+
+function noSuchOperation(volume: string): SwarmError {
+  return notFound(`volume ${volume} has no such operation: "tsswarm volume operations" lists them`);
 }
 
 /** Unless it is too late, the update pass then takes the size out of the service. */
@@ -78,8 +106,7 @@ function abortGrowth({ admitGrowth, random }: CancelDeps, tx: WriteTx, home: Nor
   admitGrowth?.(tx, home);
   const job = pendingGrowthOf(tx, home);
   if (job === undefined || !mayGrow(job, home)) return;
-  const failed = { state: VolumeJobStatus_State.FAILED, ...CANCELLED, changedAtMs: tx.atMs };
-  tx.volumeJobs.update({ ...job, status: { ...job.status, ...failed } });
+  cancelJob(tx, job);
   const earlier = sizeCheckOf(tx, home);
   if (earlier !== undefined) tx.volumeJobs.remove(earlier.id);
   createJob(tx, { ...sizeCheckFor(home), id: newId(random) });

@@ -1,10 +1,11 @@
-// `volume operations`: the moves, failovers, restores and growths that are still pending.
+// `volume operations`: the moves, failovers, restores, growths and conversions that are still pending.
 
 import type { PendingVolumeOperation } from "../../../proto/gen/volumes.ts";
 import { epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isMoveActive } from "../../../proto/model/volume/move.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isRestoring } from "../../volumes/backups/restores.ts";
+import { pendingConversionOf } from "../../volumes/conversion/jobs.ts";
 import { hostOf } from "../../volumes/copies.ts";
 import { awaitsPromotion } from "../../volumes/replicas/cancel-failover.ts";
 import { pendingGrowthOf } from "../../volumes/replicas/size-check.ts";
@@ -25,6 +26,8 @@ export function pendingOperations(tx: ReadTx): readonly PendingVolumeOperation[]
   const others = tx.volumes.all().flatMap((copy) => {
     const where = { volume: copy.name, hostname: hostOf(tx, copy) };
     if (awaitsPromotion(copy)) return { kind: "failover", ...where, startedAtMs: epochOf(copy) * 1_000 };
+    const conversion = pendingConversionOf(tx, copy);
+    if (conversion !== undefined) return { kind: "conversion", ...where, startedAtMs: conversion.meta.createdAtMs };
     const job = pendingGrowthOf(tx, copy);
     return job === undefined ? [] : { kind: "growth", ...where, startedAtMs: job.meta.createdAtMs };
   });

@@ -1,23 +1,29 @@
-// Ends an update whose volume could not grow.
-// Invariant: the service no longer requests that size afterwards, so the volume cannot grow later on its own.
+// Ends an update whose volume could not grow, or could not be converted to a size.
+// Invariant: the service no longer requests that size afterwards, so the volume cannot change later on its own.
 
 import { printBytes } from "../../../proto/base/units.ts";
+import type { Mount } from "../../../proto/gen/specs.ts";
 import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { isRollback } from "../../../proto/model/service/update-plan.ts";
 import { sizeOption } from "../../../proto/model/volume/sized.ts";
 import { quoted } from "../../../proto/model/note.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { conversionErrorOf, conversionsOf } from "../../volumes/conversion/requests.ts";
 import { hostOf } from "../../volumes/copies.ts";
-import { type Growth, growthErrorOf, growthsOf } from "../../volumes/replicas/growth.ts";
+import { growthErrorOf, growthsOf } from "../../volumes/replicas/growth.ts";
 import { pendingGrowthOf } from "../../volumes/replicas/size-check.ts";
 import { hasStarted } from "../../volumes/uses.ts";
 import { type RollbackFacts, paused, rolledBack } from "./status.ts";
 
-/**
- * Returns the service to store, or undefined if no growth has failed. The update is rolled back whatever its failure
- * action, because it has not touched a task. If that is no longer so, only the size is reverted and the update pauses.
- */
+interface Failure {
+  readonly reason: string;
+  readonly mount: Mount;
+  /** The options that describe the volume as it is. */
+  readonly volumeOptions: Mount["volumeOptions"];
+}
+
+/** Returns the service to store, or undefined if no growth or conversion has failed. */
 export function afterFailedGrowth(
   tx: ReadTx,
   service: NormalizedService,
@@ -26,26 +32,45 @@ export function afterFailedGrowth(
   for (const growth of growthsOf(tx, service)) {
     const error = growthErrorOf(tx, growth, facts.now);
     if (error === undefined) continue;
-    const { home, toBytes } = growth;
+    const { fromBytes, home, mount, toBytes } = growth;
     const target = `to ${printBytes(toBytes)} on ${hostOf(tx, home)}`;
     const reason =
       pendingGrowthOf(tx, home) === undefined
         ? `because volume ${home.name} could not grow ${target}: ${error}`
         : `because the growth of volume ${home.name} ${target} was aborted, and is still pending until the node reports whether it had finished (see "tsswarm volume operations"): ${error}`;
-    const hasRun = tx.tasks
-      .byService(service.id)
-      .some((task) => task.specVersion === service.specVersion && hasStarted(task));
-    const { kind, service: back } = rolledBack(service, quoted(reason), facts);
-    // Going further back than the previous version could start a service that was scaled to 0.
-    const isLastChange = service.workingSpec === undefined && !isRollback(service.updateStatus);
-    if (kind === "rollBack" && !hasRun && isLastChange && growthsOf(tx, back).length === 0) return back;
-    return paused(withoutGrowth(service, growth), quoted(reason));
+    const volumeOptions = { ...mount.volumeOptions, size: sizeOption(fromBytes) };
+    return undone(tx, service, { reason, mount, volumeOptions }, facts);
+  }
+  for (const use of conversionsOf(tx, service)) {
+    const error = conversionErrorOf(tx, use, facts.now);
+    if (error === undefined) continue;
+    const reason = `because volume ${use.copy.name} on ${hostOf(tx, use.copy)} could not be converted: ${error}`;
+    return undone(tx, service, { reason, mount: use.mount, volumeOptions: {} }, facts);
   }
   return undefined;
 }
 
-function withoutGrowth(service: NormalizedService, { fromBytes, mount }: Growth): NormalizedService {
-  const reverted = { ...mount, volumeOptions: { ...mount.volumeOptions, size: sizeOption(fromBytes) } };
-  const mounts = service.spec.task.container.mounts.map((each) => (each === mount ? reverted : each));
-  return { ...service, spec: withMounts(service.spec, mounts), specVersion: service.specVersion + 1 };
+/**
+ * The update is rolled back whatever its failure action, because no task has its version yet. If that is no longer so,
+ * only the options are reverted and the update pauses.
+ */
+function undone(
+  tx: ReadTx,
+  service: NormalizedService,
+  { mount, reason, volumeOptions }: Failure,
+  facts: RollbackFacts,
+): NormalizedService {
+  const hasRun = tx.tasks
+    .byService(service.id)
+    .some((task) => task.specVersion === service.specVersion && hasStarted(task));
+  const { kind, service: back } = rolledBack(service, quoted(reason), facts);
+  // Going further back than the previous version could start a service that was scaled to 0.
+  const isLastChange = service.workingSpec === undefined && !isRollback(service.updateStatus);
+  const isSettled = growthsOf(tx, back).length + conversionsOf(tx, back).length === 0;
+  if (kind === "rollBack" && !hasRun && isLastChange && isSettled) return back;
+  const mounts = service.spec.task.container.mounts.map((each) =>
+    each === mount ? { ...mount, volumeOptions } : each,
+  );
+  const reverted = { ...service, spec: withMounts(service.spec, mounts), specVersion: service.specVersion + 1 };
+  return paused(reverted, quoted(reason));
 }

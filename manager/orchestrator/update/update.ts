@@ -15,7 +15,10 @@ import { isPausedByMove } from "../../placement/move-pause.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { isConvertJob } from "../../volumes/conversion/jobs.ts";
+import { conversionDeadlineOf, conversionsOf } from "../../volumes/conversion/requests.ts";
 import { servicesOn } from "../../volumes/replicas/desired.ts";
+import { copyId } from "../../volumes/copies.ts";
 import { growthDeadlineOf, growthsOf } from "../../volumes/replicas/growth.ts";
 import { WakeTimes } from "../../wake-times.ts";
 import { isHeldByVolume } from "../../volumes/obstacle.ts";
@@ -56,10 +59,12 @@ export class UpdatePass implements Pass {
   /** IDs of services that had a task deleted. Deleting one that never ran may be the update's last event. */
   readonly #lostTask = new Set<string>();
   readonly #dirtyNodes = new Set<string>();
-  /** IDs of volume copies whose growth began or ended. */
+  /** IDs of volume copies whose growth or conversion began or ended. */
   readonly #dirtyCopies = new Set<string>();
   /** IDs of services whose tasks a volume move has stopped. */
   readonly #paused = new Set<string>();
+  /** IDs of services that wait for a conversion. */
+  readonly #converting = new Set<string>();
   /** When to recheck each waiting service, keyed by service ID. */
   readonly #wakes = new WakeTimes();
 
@@ -70,6 +75,8 @@ export class UpdatePass implements Pass {
   }
 
   observe(event: StoreEvent): void {
+    if (event.kind === "volume" || event.kind === "node" || event.kind === "volumeJob")
+      for (const id of this.#converting) this.#dirty.add(id);
     // A withdrawn successor leaves the slot to its predecessor, which may be outdated.
     if (event.kind === "task" && event.object.replaces !== "") this.#dirtyTasks.add(event.object.replaces);
     if (event.kind === "service") this.#dirty.add(event.object.id);
@@ -79,6 +86,8 @@ export class UpdatePass implements Pass {
     else if (event.kind === "volume" && event.action === "update") this.#dirtyNodes.add(event.object.nodeId);
     else if (event.kind === "volumeJob" && event.object.work?.$case === "resize")
       this.#dirtyCopies.add(event.object.ownerId);
+    else if (event.kind === "volumeJob" && isConvertJob(event.object))
+      this.#dirtyCopies.add(copyId({ name: event.object.volume, nodeId: event.object.nodeId }));
     else if (event.kind === "volumeMove") {
       for (const id of this.#paused) this.#dirty.add(id);
       this.#paused.clear();
@@ -112,11 +121,17 @@ export class UpdatePass implements Pass {
 
   #service(tx: WriteTx, id: string, run: Run): StepResult {
     this.#wakes.delete(id);
+    this.#converting.delete(id);
     const service = tx.services.get(id);
     if (pendingCanary(service?.updateStatus) === undefined || isPaused(service?.updateStatus))
       this.#canaries.forget(id);
     if (service === undefined || service.pendingDelete || isJob(service.spec)) return 0;
-    const deadlines = growthsOf(tx, service).map((growth) => growthDeadlineOf(growth, run.now));
+    const conversions = conversionsOf(tx, service);
+    if (conversions.length > 0) this.#converting.add(id);
+    const deadlines = [
+      ...growthsOf(tx, service).map((growth) => growthDeadlineOf(growth, run.now)),
+      ...conversions.map((use) => conversionDeadlineOf(tx, use, run.now)),
+    ];
     if (deadlines.length > 0) {
       this.#wakes.set(id, Math.min(...deadlines));
       return this.#awaitGrowth(tx, service, run) ? deadlines.length : "full";
@@ -136,7 +151,7 @@ export class UpdatePass implements Pass {
     return isIdle || this.#advance(tx, { service: begun, view }, run) ? slots.length : "full";
   }
 
-  /** Volumes grow before any task is replaced. Returns false if the transaction is full. */
+  /** Volumes grow or are converted before any task is replaced. Returns false if the transaction is full. */
   #awaitGrowth(tx: WriteTx, service: NormalizedService, run: Run): boolean {
     const failed = afterFailedGrowth(tx, service, this.#rollbackFacts(tx, service, run.now));
     if (failed !== undefined) return this.#rollBack(tx, failed, run);

@@ -23,6 +23,7 @@ import { logs } from "../../control/streams/logs.ts";
 import { cancelOperation } from "../../control/volumes/cancel.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { servicesOn } from "../../volumes/replicas/desired.ts";
+import { conversionsOf } from "../../volumes/conversion/requests.ts";
 import { growthsOf } from "../../volumes/replicas/growth.ts";
 import { ownBackups } from "./backups.ts";
 import { confine } from "./confine.ts";
@@ -129,14 +130,18 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
 }
 
 /**
- * Lets a deployer cancel the growths that only their own services request, because cancelling rolls those services
+ * Lets a deployer cancel the growths and conversions that only their own services request, because cancelling rolls those services
  * back. `deps.store` is unguarded, because the user is checked in the transaction.
  */
 function cancelOwnGrowth(deps: ControlDeps, user: NormalizedUser): ClusterControl["cancelVolumeOperation"] {
   const admitGrowth = (view: ReadTx, home: NormalizedVolumeCopy): void => {
     const services = servicesOn(view, home);
     const others = services.filter(({ spec }) => !ownsStack(user, stackOf(spec)));
-    const isForOthers = others.flatMap((other) => growthsOf(view, other)).some((growth) => growth.home.id === home.id);
+    const isForOthers = others.some(
+      (other) =>
+        growthsOf(view, other).some((growth) => growth.home.id === home.id) ||
+        conversionsOf(view, other).some(({ copy }) => copy.id === home.id),
+    );
     if (isForOthers || others.length === services.length)
       throw denied(
         user,
@@ -144,7 +149,7 @@ function cancelOwnGrowth(deps: ControlDeps, user: NormalizedUser): ClusterContro
       );
   };
   return async (request, { signal }) => {
-    if (request.kind !== "growth")
+    if (request.kind !== "growth" && request.kind !== "conversion")
       throw denied(user, "may not cancel a move or a failover: that requires the admin role");
     return cancelOperation({ ...deps, admitGrowth }, request, signal);
   };

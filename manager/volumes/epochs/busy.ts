@@ -6,10 +6,11 @@ import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { pendingConversionOf } from "../conversion/jobs.ts";
 import { activationErrorOf } from "./jobs.ts";
 
 export interface VolumeOperation {
-  readonly kind: "move" | "restore" | "activation";
+  readonly kind: "move" | "restore" | "activation" | "conversion";
   /** "volume data is being moved to w2" */
   readonly message: string;
 }
@@ -29,6 +30,8 @@ export function restoreOrActivationOn(tx: ReadTx, name: string): VolumeOperation
     .byVolume(name)
     .some(({ status, work }) => work?.$case === "restore" && status.state !== VolumeJobStatus_State.FAILED);
   if (isRestoring) return { kind: "restore", message: `volume ${name} is being restored from a backup` };
+  if (tx.volumes.byName(name).some((each) => pendingConversionOf(tx, each) !== undefined))
+    return { kind: "conversion", message: `volume ${name} is being converted` };
   const copy = tx.volumes.byName(name).find((each) => awaitsActivation(each) && tx.nodes.get(each.nodeId));
   if (copy === undefined) return undefined;
   const error = activationErrorOf(tx, copy);

@@ -1,5 +1,6 @@
 // Keeps the replicate and resize jobs of sized volumes as their options require. The jobs follow the home, because they
-// belong to its record and name its epoch. It also completes the cancellation of growths and failovers.
+// belong to its record and name its epoch. It also completes the cancellation of growths and failovers, and
+// runs the conversions that give plain volumes a size.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
@@ -10,6 +11,7 @@ import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts
 import { type NewId, type Pass, type Run, type StepResult, earlier, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { WriteTx } from "../../store/tx.ts";
+import { ConversionSteps } from "../conversion/steps.ts";
 import { activateCopy, activationWrites } from "../epochs/activate.ts";
 import { operationOn } from "../epochs/busy.ts";
 import { awaitedReports } from "../epochs/conflicts.ts";
@@ -30,13 +32,16 @@ export class ReplicaPass implements Pass {
   readonly #dirty = new Set<string>();
   /** When to recheck each name that has a sized copy, or Infinity. */
   readonly #sized = new Map<string, UnixMs>();
+  readonly #conversions: ConversionSteps;
   #isAllDirty = false;
 
   constructor(newId: NewId) {
     this.#newId = newId;
+    this.#conversions = new ConversionSteps(newId);
   }
 
   observe(event: StoreEvent): void {
+    this.#conversions.observe(event);
     if (event.kind === "volume") {
       const { disk, name } = event.object;
       if ((disk?.capacityBytes ?? 0) > 0 || this.#sized.has(name)) this.#dirty.add(name);
@@ -49,7 +54,8 @@ export class ReplicaPass implements Pass {
     for (const [name, at] of this.#sized) if (this.#isAllDirty || at <= now) this.#dirty.add(name);
     this.#isAllDirty = false;
     if (!visit(tx, this.#dirty, (name) => this.#volume(tx, name, { now, limit }))) return now;
-    return earlier([...this.#sized.values()].filter((at) => at !== Infinity));
+    const times = [...this.#sized.values()].filter((at) => at !== Infinity);
+    return earlier([...times, this.#conversions.run(tx, { now, limit })]);
   }
 
   #volume(tx: WriteTx, name: string, run: Run): StepResult {

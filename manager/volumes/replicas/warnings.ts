@@ -1,4 +1,5 @@
-// Warns about a size or replicas that a service requests and will not get.
+// Warns about a size or replicas that a service requests and will not get, and about the pause of a conversion.
+// Such a request is rejected when it is new (control/validate/volume-options.ts).
 
 import { printBytes } from "../../../proto/base/units.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
@@ -7,6 +8,7 @@ import { plainVolumeWarning } from "../../../proto/model/volume/replica-health.t
 import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { conversionsOf } from "../conversion/requests.ts";
 import { isHome } from "../copies.ts";
 import { whyExcluded } from "../placement/rule.ts";
 import { requirementsOf } from "../requirements.ts";
@@ -24,7 +26,10 @@ export function sizedWarnings(view: ReadTx, service: NormalizedService, task: Vo
     );
     const ofCopies = copies.flatMap((copy) => {
       const capacityBytes = copy.disk?.capacityBytes ?? 0;
-      if (capacityBytes === 0) return [plainVolumeWarning(copy)];
+      if (capacityBytes === 0)
+        return conversionsOf(view, service).some((use) => use.copy.id === copy.id)
+          ? `volume ${name} on ${copy.hostname} will be converted to a size, which stops its tasks briefly`
+          : plainVolumeWarning(copy);
       if (capacityBytes < options.capacityBytes && !homedMounts(service).includes(mount) && !isHome(copy))
         return [
           `volume ${name} on ${copy.hostname} keeps its size of ${printBytes(capacityBytes)}: only a volume that a single replica or slot writes to can grow`,

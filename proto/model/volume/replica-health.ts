@@ -115,9 +115,9 @@ export function replicasOf<Copy extends VolumeCopy>(home: VolumeCopy, copies: re
     );
 }
 
-/** Says that a volume cannot get the size or replicas that a service requests, and how to convert it. */
+/** Says that a volume does not have the size or replicas that a service requests, and how to convert it. */
 export function plainVolumeWarning({ hostname, name }: Pick<VolumeCopy, "hostname" | "name">): string {
-  return `volume ${name} on ${hostname} is a plain directory, so it has no size limit and no replicas: to convert it, stop its service, run "tsswarm volume backup ${name}" and then "tsswarm volume restore ${name} --overwrite", which applies the service's options`;
+  return `volume ${name} on ${hostname} is a plain directory, so it has no size limit and no replicas: to convert it, deploy the service that is its only writer again with these options`;
 }
 
 function healthOf<Copy extends VolumeCopy>(

@@ -13,9 +13,10 @@ import { VolumeDisk, VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { VERSION } from "../../../proto/model/levels.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
-import { isFinished } from "../../../proto/model/volume/jobs.ts";
+import { isFinished, stagedIdOf } from "../../../proto/model/volume/jobs.ts";
 import { isPlaceholder } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
+import { sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { mountedBy } from "../../../proto/model/volume/storage.ts";
 import { VolumeCluster } from "./volume-cluster.ts";
 
@@ -27,6 +28,7 @@ interface Disk {
   readonly epoch: number;
   /** The number of the last write that it contains. */
   readonly written: number;
+  readonly capacityBytes?: number;
 }
 
 export class MoveCluster extends VolumeCluster {
@@ -84,7 +86,7 @@ export class MoveCluster extends VolumeCluster {
     for (const task of this.view.tasks.all()) if (this.#isUp(task.nodeId)) this.#use(task);
     const jobs = this.view.volumeJobs.all();
     const named = jobs.map(({ nodeId, volume, work }) => {
-      const stagedId = work?.$case === "copy" || work?.$case === "activate" ? work.value.stagedId : "";
+      const stagedId = stagedIdOf({ work });
       return `${nodeId}.${volume}.${stagedId}`;
     });
     for (const key of this.#staged.keys()) if (!named.includes(key)) this.#staged.delete(key);
@@ -143,7 +145,12 @@ export class MoveCluster extends VolumeCluster {
   #finish({ nodeId, peerNodeId, volume, work }: NormalizedVolumeJob): string | undefined {
     const key = `${nodeId}.${volume}`;
     const disk = this.disks.get(key);
-    if (work?.$case === "copy")
+    if (work?.$case === "convert" && work.value.final) {
+      if (this.view.tasks.byNode(nodeId).some((task) => hasContainer(task) && mountedBy(task).includes(volume)))
+        return "hang";
+      const { capacityBytes } = defined(sizedOptions(work.value.options), "the size");
+      this.#put(key, { ...defined(disk, key), capacityBytes });
+    } else if (work?.$case === "copy")
       this.#staged.set(`${key}.${work.value.stagedId}`, this.disks.get(`${peerNodeId}.${volume}`)?.written ?? -1);
     else if (work?.$case === "activate") {
       const { epoch, lineage, stagedId } = work.value;
@@ -157,8 +164,9 @@ export class MoveCluster extends VolumeCluster {
   #put(key: string, disk: Disk): void {
     this.disks.set(key, disk);
     const [nodeId = "", name = ""] = key.split(".");
-    const { epoch, lineage, state } = disk;
-    const reported = epoch === 0 && state === ACTIVE ? undefined : VolumeDisk.create({ state, lineage, epoch });
+    const { capacityBytes = 0, epoch, lineage, state } = disk;
+    const isPlain = epoch === 0 && state === ACTIVE && capacityBytes === 0;
+    const reported = isPlain ? undefined : VolumeDisk.create({ state, lineage, epoch, capacityBytes });
     const report = { name, removed: false, present: true, hasData: true, shared: false, disk: reported };
     this.commit((tx) => storeReports(tx, nodeId, [report]));
   }

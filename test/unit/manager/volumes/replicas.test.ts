@@ -117,11 +117,11 @@ test("while the home is down, the task waits under both policies and the replica
   }
 });
 
-test("a plain directory gets a warning and counts as a missing replica", () => {
+test("a directory that stays plain gets a warning and counts as a missing replica", () => {
   const cluster = running([local("data")]);
-  remount(cluster, replicated("data"));
+  remount(cluster, { ...replicated("data"), volumeStaysPlain: true });
   const warnings = homeWarnings(cluster.view, cluster.service("db").spec);
-  assert.match(warnings.join(), /^volume data on host-a is a plain directory.*volume restore data --overwrite/);
+  assert.match(warnings.join(), /^volume data on host-a is a plain directory.*to convert it, deploy/);
   assert.deepEqual([cluster.jobs(), healthOf(cluster)], [[], warnings]);
 });
 
