@@ -41,6 +41,8 @@ export interface ContainerRequest {
   readonly idMap?: IdMap | undefined;
   /** A build's step may use the host's network from a user namespace, because a build cannot opt out of one. */
   readonly isOfBuild?: boolean;
+  /** For the task of a `service run`. */
+  readonly isOneOff?: boolean;
   /** The initial terminal size. */
   readonly size?: { readonly columns: number; readonly rows: number } | undefined;
   /** The running containers whose namespaces it joins. */

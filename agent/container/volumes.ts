@@ -13,13 +13,15 @@ import type { ContainerImage, ContainerVolumes } from "./deps.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ResolvedMount } from "./spec/mounts.ts";
 import type { ImageConfig } from "./spec/process.ts";
+import { READ_ONLY_LABEL, isKeepable } from "../../proto/model/volume/anonymous.ts";
+import { isWithin } from "../../proto/base/path.ts";
 
 /**
  * Returns the request with each volume replaced by its directory. The volumes are prepared, and held until the
  * container releases them.
  */
 export async function withVolumes<
-  Request extends Pick<ContainerRequest, "id" | "isOfBuild" | "requiredVolumes" | "spec" | "title">,
+  Request extends Pick<ContainerRequest, "id" | "isOfBuild" | "isOneOff" | "requiredVolumes" | "spec" | "title">,
 >(
   request: Request,
   { image, volumes }: { readonly image: ContainerImage; readonly volumes: ContainerVolumes },
@@ -28,7 +30,8 @@ export async function withVolumes<
   const { id, requiredVolumes: required, spec, title } = request;
   const requested = spec.mounts;
   const declared = request.isOfBuild === true ? [] : Object.keys(image.config.config?.Volumes ?? {});
-  const mounts = [...requested, ...imageVolumes(requested, declared)];
+  const ofImage = imageVolumes(requested, declared);
+  const mounts = request.isOneOff === true ? withoutStandIns(spec, ofImage) : [...requested, ...ofImage];
   const ofVolumes = mounts.filter(({ type }) => type === Mount_Type.VOLUME);
   const uses = ofVolumes.map((mount) => useOf(mount, image));
   const dirs = await volumes.hold({ containerId: id, task: title, uses, required }, signal);
@@ -39,6 +42,17 @@ export async function withVolumes<
     return { ...dirMount(mount, dir), ...(/(?:^|,)r?bind(?:,|$)/.test(o) && { isHostDirectory: true }) };
   });
   return { ...request, spec: { ...spec, mounts: withDirs } };
+}
+
+/** A one-off command must not write to an anonymous volume in place of its service's data. */
+function withoutStandIns({ labels, mounts }: ContainerRequest["spec"], ofImage: readonly Mount[]): readonly Mount[] {
+  const guarded = mounts.filter(
+    ({ readOnly, type }) => readOnly && (type === Mount_Type.VOLUME || type === Mount_Type.TMPFS),
+  );
+  const outside = ofImage.filter((mount) => !guarded.some(({ target }) => isWithin(mount.target, target)));
+  return [...mounts, ...outside].map((mount) =>
+    READ_ONLY_LABEL in labels && isKeepable(mount) ? { ...mount, readOnly: true } : mount,
+  );
 }
 
 /** A mount that names no driver uses that of the existing volume. */

@@ -48,6 +48,7 @@ import { OneOffRelay } from "./one-off.ts";
 import { statusOf } from "./status.ts";
 import { declaredVolumes } from "../../proto/model/image/volumes.ts";
 import { anonymousPathsOf, keepAnonymousVolumes } from "./anonymous-volumes.ts";
+import { isBoundFile } from "../../proto/model/volume/bound-file.ts";
 
 const SIGKILL = 9;
 /** How long a stop waits for traffic to drain. */
@@ -188,7 +189,7 @@ export class ContainerController implements Controller {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already created`);
     }
     const image = await this.#image(report, signal);
-    if (isPlaceholder(this.#task) || usesBlockDevice(this.#deps, this.#task)) this.#readyImage = image;
+    if (isPlaceholder(this.#task) || this.#mountsAtStart()) this.#readyImage = image;
     else if (needsTrial(this.#task)) {
       await this.#create(image, { task: withoutNetworks(this.#task), report, isTrial: true }, signal);
       this.#readyImage = image;
@@ -291,7 +292,7 @@ export class ContainerController implements Controller {
   async #start(report: ReportPorts, onSlow: ReportSlowStart, signal: AbortSignal): Promise<void> {
     const isUnmade = this.#unit.existing.kind === "none" || this.#unit.existing.kind === "half";
     // #readyImage is lost if the daemon restarted after the task was prepared.
-    const isDeferred = mayHaveTrial(this.#task) || usesBlockDevice(this.#deps, this.#task);
+    const isDeferred = mayHaveTrial(this.#task) || this.#mountsAtStart();
     if (isUnmade && (this.#readyImage !== undefined || isDeferred || this.#task.spec.networkOf !== undefined)) {
       const image = this.#readyImage ?? (await this.#image(ignored, signal));
       await this.#create(image, { task: this.#task, report: ignored }, signal);
@@ -344,6 +345,11 @@ export class ContainerController implements Controller {
     } catch (error) {
       throw withoutAlreadyExists(error);
     }
+  }
+
+  /** Mounting a bound file may replace it, which must wait until the previous task has made its last write. */
+  #mountsAtStart(): boolean {
+    return usesBlockDevice(this.#deps, this.#task) || this.spec.mounts.some(isBoundFile);
   }
 
   /** After a failure, `remove` tries again before it would delete the volumes. */

@@ -76,6 +76,7 @@ export class ContainerExecutor implements Executor {
     if (task.defaultLog !== undefined) this.#options.logs.allowJson();
     const found = await findContainer(this.#options, containerId, signal);
     const { kind } = found.existing;
+    const imageVolumes = found.record && (await this.#options.volumesOfImage?.(found.record.imageId));
     if (kind === "running" || kind === "created")
       this.#resume({ containerId, pid: found.existing.container.pid, network: networkRequestOf(task) }, signal);
     const onClose = (closed: ContainerController): void => void this.#controllers.delete(closed);
@@ -83,6 +84,7 @@ export class ContainerExecutor implements Executor {
       deps: this.#options,
       task,
       found,
+      imageVolumes,
       files: this.#files,
       sidecars: this.#sidecars,
       making: this.#making,

@@ -34,6 +34,7 @@ export function requestOf(requested: NormalizedTask, node: TemplateNode): Contai
     },
     annotations: { "tsswarm.task": task.id, "tsswarm.service": task.serviceName },
     network: networkRequestOf(task),
+    ...(task.spec.oneOff && { isOneOff: true }),
     requiredVolumes: task.volumes?.required,
     // Existing services may bind a real Docker daemon's socket, from before tsswarm had its own. Stacks were introduced
     // later, so they never do.

@@ -1,9 +1,11 @@
-// Fetches the seeds of the volumes that a task is about to create. A task whose volumes exist needs none.
+// Fetches the seeds of the volumes that a task is about to create. A task whose volumes exist needs only
+// those of its bound files.
 
 import { type ServiceImage, seedImageOf } from "../../proto/model/image/mounted-images.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { ContainerImage, ContainerVolumes } from "../container/deps.ts";
+import { isBoundFile } from "../../proto/model/volume/bound-file.ts";
 
 export async function withSeeds(
   image: ContainerImage,
@@ -12,8 +14,10 @@ export async function withSeeds(
 ): Promise<ContainerImage> {
   const seeds = new Map<string, ContainerImage>();
   // A move brings a placeholder's volumes.
-  for (const { source, volumeSeed } of isPlaceholder(task) ? [] : task.spec.container.mounts)
-    if (volumeSeed !== undefined && volumes.optionsOf(source) === undefined)
+  for (const mount of isPlaceholder(task) ? [] : task.spec.container.mounts) {
+    const { source, volumeSeed } = mount;
+    if (volumeSeed !== undefined && (isBoundFile(mount) || volumes.optionsOf(source) === undefined))
       seeds.set(volumeSeed.digest, await provide(seedImageOf(volumeSeed)));
+  }
   return seeds.size === 0 ? image : { ...image, seeds };
 }

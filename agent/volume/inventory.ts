@@ -10,6 +10,7 @@ import { isExternal } from "./backends.ts";
 import type { LocalVolumes } from "./local.ts";
 import type { VolumeRecord } from "./record.ts";
 import type { Removal } from "./removals.ts";
+import { boundFileState } from "./bound-file.ts";
 
 /** Limit on previously empty volumes to recheck in one pass. Beyond it, they are rechecked in rotation. */
 const RECHECKS_MAX = 256;
@@ -60,7 +61,7 @@ export class VolumeInventory {
 
   /** Sends the names first, so that the listing is complete even if measuring sizes outlasts the manager's timeout. */
   async *list(
-    { drivers, labels, sizes }: VolumesOpen,
+    { drivers, files, labels, sizes }: VolumesOpen,
     signal: AbortSignal,
   ): AsyncGenerator<StreamFrame, void, undefined> {
     if (drivers === true) {
@@ -75,6 +76,10 @@ export class VolumeInventory {
       driver: record.driver ?? "",
     }));
     for (const volumes of batchesOf<NodeVolume>(listed, NodeVolume)) yield frameOf(volumes);
+    for (const { name } of files === true ? records.filter((each) => !isExternal(each)) : []) {
+      const file = await boundFileState(this.#volumes.dirOf(name), signal);
+      yield frameOf([NodeVolume.create({ name, file })]);
+    }
     for (const record of sizes ? records.filter((each) => !isExternal(each)) : [])
       yield frameOf([
         { name: record.name, shared: false, driver: "", sizeBytes: await this.#volumes.sizeBytes(record, signal) },

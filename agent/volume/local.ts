@@ -35,6 +35,8 @@ import { STAGED, StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
 import { type KeepRequest, keepAnonymous } from "./keep-anonymous.ts";
+import { FILE_LABEL } from "../../proto/model/volume/bound-file.ts";
+import { updateBoundFile } from "./bound-file.ts";
 
 export interface LocalVolumesOptions extends CatalogOptions {
   readonly backends?: Pick<BackendLoaders, "sized">;
@@ -380,7 +382,8 @@ export class LocalVolumes {
   ): Promise<string> {
     const { image, stack, subpath = "" } = use;
     const labels = stack === undefined ? use.labels : { ...use.labels, [STACK_LABEL]: stack };
-    const volume = await this.#ensure({ ...use, labels }, owner, signal);
+    const fileSeed = FILE_LABEL in labels ? use.seed : undefined;
+    const volume = await this.#ensure({ ...use, labels, ...(fileSeed && { seed: undefined }) }, owner, signal);
     const { path, record } = volume;
     if (stack !== undefined) checkStack(record, stack);
     checkMountable(record);
@@ -393,6 +396,7 @@ export class LocalVolumes {
       await this.#catalog.save({ ...record, mountpoint });
     const data = mountpoint ?? join(path, DATA);
     const { isMounted } = backend;
+    if (fileSeed !== undefined) await updateBoundFile(data, fileSeed, signal);
     if (use.createsSubpath === true && subpath !== "") await this.tool.createSubpath({ data, subpath }, signal);
     await this.#content.fill(
       record,

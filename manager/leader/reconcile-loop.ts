@@ -56,6 +56,7 @@ import { MovePass } from "../volumes/moves/pass.ts";
 import { RecoveryPass } from "../volumes/recovery/pass.ts";
 import { DeletionPass } from "../stacks/expiry/deletion-pass.ts";
 import { ExpiryPass } from "../stacks/expiry/pass.ts";
+import { AnonymousVolumePass } from "../volumes/anonymous-pass.ts";
 
 export interface PassDeps extends RollbackDeps {
   /** Without it, traffic canaries see no requests. */
@@ -76,6 +77,8 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     // Before tasks are created, because they need the credentials.
     new CredentialsPass(newTaskId),
     new RestorePass(),
+    // Before tasks are created, because a successor must get the mounts.
+    new AnonymousVolumePass(),
     new FileRollPass(newTaskId),
     new AutoscalePass(deps.advisor ?? new Advisor()),
     new JobPass(newTaskId),

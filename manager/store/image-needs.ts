@@ -13,6 +13,7 @@ import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { maintenanceOf } from "../../proto/model/maintenance/state.ts";
 import { activeDeploymentSteps } from "./lookups.ts";
 import type { ReadTx } from "./tx.ts";
+import { isBoundFile } from "../../proto/model/volume/bound-file.ts";
 
 /** A seed up to this size is retained, so that a lost volume can start again without `tsswarm up`. */
 const RETAINED_SEED_BYTES_MAX = 16 * 2 ** 20;
@@ -58,7 +59,7 @@ function* needsOf(
   ] as const) {
     const container = spec?.task?.container;
     if (spec === undefined || container === undefined) continue;
-    const mounts = container.mounts.filter((mount) => !hasSpentSeed(view, mount));
+    const mounts = container.mounts.filter((mount) => isBoundFile(mount) || !hasSpentSeed(view, mount));
     for (const image of imagesOf({ ...container, mounts }))
       yield { service: spec.name, stack: spec.labels[STACK_LABEL], container: image, forRollback };
   }

@@ -177,8 +177,8 @@ test("warns of start-first with a volume, and of a VOLUME without a mount, throu
 
   await lab.run("create", "--name", "base", DEMO);
   await lab.run("commit", "--change", "VOLUME /var/lib/db", "base", "plain:1");
-  const anonymous = /image plain:1 stores data in \/var\/lib\/db/;
-  assert.match((await lab.tsswarm("m1", ["service", "update", "-d", "--image", "plain:1", "risky"])).stderr, anonymous);
+  const several = ["service", "create", "--plan", "--name", "several", "--replicas", "2", "plain:1"];
+  assert.match((await lab.tsswarm("m1", several)).stderr, /each task starts with a new volume at \/var\/lib\/db/);
   const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   const { Warnings } = await api.ok<{ readonly Warnings: readonly string[] }>("POST /services/create", {
     Name: "api",
@@ -189,6 +189,5 @@ test("warns of start-first with a volume, and of a VOLUME without a mount, throu
     },
   });
   assert.match(Warnings.join("\n"), twoWriters);
-  assert.match(Warnings.join("\n"), anonymous);
   await lab.remove("risky", "api");
 });

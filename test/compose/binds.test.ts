@@ -37,3 +37,55 @@ test("directories and anonymous volumes keep their data through down and a new p
   const kept = await project.exec("app", "cat /site/index /site/uploads/first /site/logs/copy /state/file");
   assert.equal(kept.trim(), "index first new kept");
 });
+
+test("a bound file keeps its writes, and takes local edits only while it has none", async () => {
+  const project = new Project(lab, "file", {
+    "compose.yml": `
+services:
+  app:
+    image: tsswarm/demo:1
+    stop_grace_period: 0s
+    volumes: ["./app.db:/app.db"]
+    deploy: { update_config: { monitor: 1s } }`,
+    "app.db": "one ",
+  });
+  const content = async (): Promise<string> => (await project.exec("app", "cat /app.db")).trim();
+  await project.useDeployer();
+  await project.run("up");
+  project.write({ "app.db": "two " });
+  await project.run("up");
+  await project.exec("app", "echo -n orders >> /app.db");
+  await project.run("service", "update", "--userns", "private", "file_app");
+  await project.exec("app", "echo -n ! >> /app.db");
+  await project.run("down");
+  await project.run("up");
+  assert.equal(await content(), "two orders!");
+
+  project.write({ "app.db": "three" });
+  await assert.rejects(project.run("up"), /changed both here and in volume .* --replace \.\/app.db/);
+  assert.equal(await content(), "two orders!");
+  await project.run("up", "--replace", "./app.db", "--yes");
+  assert.equal(await content(), "three");
+  assert.match(await project.run("up"), /is up to date/);
+});
+
+test("an image's VOLUME outlives updates and drains, and a one-off command cannot write beside it", async () => {
+  await lab.run("create", "--name", "base", "tsswarm/demo:1");
+  await lab.run("commit", "--change", "VOLUME /var/lib/db", "base", "plain:1");
+  const flags = ["--stop-grace-period=1s", "--update-monitor=1s", "--constraint=node.role==worker"];
+  await lab.run("service", "create", "--name", "db", ...flags, "plain:1");
+  const exec = (script: string): Promise<string> => lab.run("exec", "db.1", "sh", "-c", script);
+  const nodeOf = async (): Promise<string> => (await exec("echo $TSSWARM_NODE_HOSTNAME")).trim();
+  await exec("echo -n a > /var/lib/db/rows");
+  await lab.run("service", "update", "--force", "db");
+  await exec("echo -n b >> /var/lib/db/rows");
+  const home = await nodeOf();
+  await lab.run("node", "drain", "--move-volumes", home);
+  assert.notEqual(await nodeOf(), home);
+  assert.equal((await exec("cat /var/lib/db/rows")).trim(), "ab");
+
+  const script = "cat /var/lib/db/rows; touch /var/lib/db/new";
+  const { code, stderr, stdout } = await lab.tsswarm("m1", ["service", "run", "db", "sh", "-c", script]);
+  assert.deepEqual([code, stdout], [1, "ab"]);
+  assert.match(stderr, /Read-only file system/);
+});

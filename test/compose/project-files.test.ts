@@ -22,14 +22,13 @@ services:
     image: tsswarm/demo:1
     read_only: true
     stop_grace_period: 0s
-    volumes: ["./conf:/conf:ro", "./extra:/conf/extra:ro", "./state.json:/etc/state.json"]
+    volumes: ["./conf:/conf:ro", "./extra:/conf/extra:ro"]
     deploy:
       placement: { constraints: [node.hostname==w1] }
       update_config: { monitor: 1s }
       rollback_config: { monitor: 1s }`,
   "conf/run": { text: "#!/bin/sh\necho one", mode: 0o755 },
   extra: { text: "extra\n", mode: 0o600, owner: 501 },
-  "state.json": "new\n",
 });
 const version = async (): Promise<string> => (await project.exec("web", "/conf/run")).trim();
 const storedOn = async (node: string): Promise<number> =>
@@ -37,14 +36,13 @@ const storedOn = async (node: string): Promise<number> =>
 const untilListed = (pattern: RegExp): Promise<true> =>
   eventually(async () => pattern.test((await lab.tsswarm("w1", ["node", "ls"])).stdout) || undefined);
 
-test("a deployer's files stay mounted through Docker's API and in a user namespace, with a copy for each task", async () => {
+test("a deployer's files stay mounted through Docker's API and in a user namespace", async () => {
   await project.useDeployer();
   await project.run("up", "--plan");
   assert.equal(await storedOn("m1"), 0);
   await project.run("up");
-  const script = `/conf/run; cat /conf/extra; stat -c %u:%a /conf/extra; touch /conf/new 2>/dev/null || echo read-only
-    echo used >>/etc/state.json; cat /etc/state.json`;
-  const expected = "one\nextra\n501:600\nread-only\nnew\nused\n";
+  const script = `/conf/run; cat /conf/extra; stat -c %u:%a /conf/extra; touch /conf/new 2>/dev/null || echo read-only`;
+  const expected = "one\nextra\n501:600\nread-only\n";
   assert.equal(await project.exec("web", script), expected);
   const api = new ApiClient(labNodePaths(lab.lab.name, "m1").socket);
   const { Spec, Version } = await api.ok<Inspected>("GET /services/shop_web");
@@ -82,7 +80,7 @@ test("an edit outlives the manager that received it, and a backup file restores 
   await lab.replaceHosts(["m1", "w1"]);
   await lab.run("image", "load", "--demo");
   await lab.run("system", "restore", "--apply", "--passphrase-file", passphrase, file);
-  assert.equal(await storedOn("w1"), 4);
+  assert.equal(await storedOn("w1"), 3);
   const nodes = await lab.run("node", "ls", "-q", "-f", "role=worker");
   await lab.run("node", "rm", "--force", ...nodes.trim().split("\n"));
   await lab.run("service", "rollback", "shop_web");

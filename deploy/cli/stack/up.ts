@@ -32,7 +32,11 @@ export function addUp(command: Command, context: Context): void {
       ]),
     )
     .option("--remove-orphans", "Remove services that are not in the Compose file or its enabled profiles")
-    .option("--replace <list>", "Replace the cluster's copy of a writable directory with the local one", collect)
+    .option(
+      "--replace <list>",
+      "Replace the cluster's copy of a writable directory or file with the local one",
+      collect,
+    )
     .action(async (flags: ProjectFlags & { readonly wait?: boolean }) => {
       const { build = true, prune = flags.removeOrphans, wait = false } = flags;
       const { deploy } = await import("./deploy.ts");

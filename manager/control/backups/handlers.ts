@@ -23,6 +23,7 @@ import { hostOf } from "../../volumes/copies.ts";
 import type { ClusterControl } from "../cluster-control.ts";
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import { findNode } from "../nodes/nodes.ts";
+import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
 import { addDestination, listDestinations, removeDestination, updateDestination } from "./destinations.ts";
 import { directoryVolumes, replaceVolume } from "./directories.ts";
 import { findDestination, findDestinations, repositoriesOf, repositoryOf } from "./find.ts";
@@ -34,6 +35,7 @@ import { cancelRestore, restoreVolume } from "./restore.ts";
 import { setSchedule } from "./schedule.ts";
 import type { BackupDeps } from "./types.ts";
 import { watchBackup } from "./watch.ts";
+import { boundFiles } from "../volumes/bound-files.ts";
 
 type BackupMethod = Extract<
   keyof ClusterControl,
@@ -46,7 +48,7 @@ type BackupMethod = Extract<
   | "replaceVolume"
 >;
 
-export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMethod> {
+export function backupHandlers(deps: BackupDeps & NodeQueryDeps): Pick<ClusterControl, BackupMethod> {
   const { clock, store } = deps;
   return {
     addBackupDestination: (request, context) => addDestination(deps, request, context),
@@ -63,8 +65,10 @@ export function backupHandlers(deps: BackupDeps): Pick<ClusterControl, BackupMet
     listBackups: (request, { signal }) => listBackups(deps, request, signal),
     restoreVolume: (request, { signal }) => restoreVolume(deps, request, signal),
     restoreVolumes: (request, { signal }) => restoreVolumes(deps, request, signal),
-    listDirectoryVolumes: ({ ref }) =>
-      Promise.try(() => ({ volumes: directoryVolumes(deps, store.view(), ref), files: [] })),
+    listDirectoryVolumes: async ({ ref: stack }, { signal }) => {
+      const view = store.view();
+      return { volumes: directoryVolumes(deps, view, stack), files: await boundFiles(deps, { stack, view }, signal) };
+    },
     replaceVolume: (request) => store.update((tx) => replaceVolume(deps, tx, request)),
     cancelVolumeRestore: ({ ref }, { signal }) => cancelRestore(deps, ref, signal),
     startRestoreTest: (request, { signal }) => startRestoreTest(deps, request, signal),

@@ -1,7 +1,8 @@
 // Chooses which of a service's mounts a `service run` gets. Templates select the data of the service's first slot.
+// Invariant: where the service keeps data, the command writes to that data or cannot write at all.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
-import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
@@ -14,6 +15,10 @@ import { stopAdvice } from "../volumes/stop-advice.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { liveService } from "../../store/lookups.ts";
+import { KEPT_LABEL } from "../../../proto/model/volume/anonymous.ts";
+import { isPrivateCopy } from "../../../proto/model/image/project-files.ts";
+import { isPlugin } from "../../../proto/model/volume/drivers.ts";
+import { isBlockDevice } from "../../../proto/model/volume/volume.ts";
 
 export interface RunMounts {
   readonly mounts: readonly Mount[];
@@ -35,7 +40,9 @@ export function runMounts(view: ReadTx, service: NormalizedService, withVolumes:
   const titleOf = (mount: Mount): string =>
     `${mount.type === Mount_Type.BIND ? "bind mount" : "volume"} ${sourceOf(mount) || mount.target}`;
   const exclusive = singleWriterMounts(spec).filter(({ source }) => !isSystemPath(source));
-  const omitted = withVolumes ? [] : exclusive;
+  const guarded = new Map(
+    (withVolumes ? [] : exclusive).map((mount) => [mount, isReadable(view, { ...mount, source: sourceOf(mount) })]),
+  );
   // The job waits for these itself.
   const isStopping = ({ desiredState, serviceId, serviceLabels }: NormalizedTask): boolean =>
     serviceLabels[STACK_LABEL] === spec.labels[STACK_LABEL] &&
@@ -50,13 +57,26 @@ export function runMounts(view: ReadTx, service: NormalizedService, withVolumes:
   });
   return {
     // Without `volumeSingleCopy`, a job gives no volume a home, and so has no say in its size or replicas.
-    mounts: spec.task.container.mounts
-      .filter((mount) => !omitted.includes(mount))
-      .map((mount) => ({ ...mount, source: sourceOf(mount), volumeSingleCopy: undefined })),
+    mounts: spec.task.container.mounts.map((mount) => {
+      const { target } = mount;
+      if (guarded.get(mount) === false) return Mount.create({ type: Mount_Type.TMPFS, target, readOnly: true });
+      // With the label, the volume would pass for an anonymous one of the job.
+      const { [KEPT_LABEL]: _origin, ...volumeLabels } = mount.volumeLabels;
+      const readOnly = mount.readOnly || guarded.has(mount) || isPrivateCopy(mount);
+      return { ...mount, source: sourceOf(mount), readOnly, volumeLabels, volumeSingleCopy: undefined };
+    }),
     claims,
-    notes: omitted.map(
-      (mount) =>
-        `${titleOf(mount)} is left out, because only one task may write to it: for the data in ${mount.target}, stop the service and use --with-volumes`,
+    notes: [...guarded].map(
+      ([mount, isMounted]) =>
+        `${titleOf(mount)} is ${isMounted ? "read-only" : "left out"}, because only one task may write to it: to write to ${mount.target}, stop the service and use --with-volumes`,
     ),
   };
+}
+
+/** A second node corrupts a block device's file system even by reading it, and any plugin may attach one. */
+function isReadable(view: ReadTx, mount: Mount): boolean {
+  if (mount.type !== Mount_Type.VOLUME) return true;
+  if (isPlugin(mount.volumeDriver) || isBlockDevice(mount.volumeOptions)) return false;
+  // A volume that was created by hand has options that the mount does not show.
+  return "device" in mount.volumeOptions || !view.volumes.byName(mount.source).some(({ shared }) => shared);
 }

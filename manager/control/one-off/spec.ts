@@ -17,6 +17,8 @@ import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { NAME_MAX } from "../validate/names.ts";
 import type { RunMounts } from "./mounts.ts";
+import { READ_ONLY_LABEL } from "../../../proto/model/volume/anonymous.ts";
+import { keepsAnonymousVolumes } from "../../volumes/anonymous-pass.ts";
 
 type EveryField<T> = { readonly [K in keyof Required<T>]: T[K] };
 
@@ -50,7 +52,9 @@ export function oneOffSpec(service: NormalizedService, run: Run): EveryField<Ser
   };
 }
 
-function taskOf({ id, spec: { labels, name, task } }: NormalizedService, run: Run): EveryField<TaskSpec> {
+function taskOf({ id, spec }: NormalizedService, run: Run): EveryField<TaskSpec> {
+  const { labels, name, task } = spec;
+  const container = containerOf(task.container, run);
   const placement: EveryField<Placement> = {
     ...inherit(task.placement, ["constraints", "platforms", "imagePlatforms", "preferences", "strategy"]),
     maxReplicasPerNode: 0,
@@ -60,7 +64,9 @@ function taskOf({ id, spec: { labels, name, task } }: NormalizedService, run: Ru
   };
   return {
     ...inherit(task, ["limits", "reservations", "discovery", "networkOf"]),
-    container: containerOf(task.container, run),
+    container: keepsAnonymousVolumes(spec)
+      ? { ...container, labels: { ...container.labels, [READ_ONLY_LABEL]: "" } }
+      : container,
     placement,
     networks: task.networks.map(({ driverOptions, target }) => ({ target, driverOptions, aliases: [], addresses: [] })),
     restart: RestartPolicy.create({ condition: RestartPolicy_Condition.NONE }),

@@ -34,6 +34,8 @@ import { checkImageVolumes, storageWarnings } from "./storage-warnings.ts";
 import { checkSidecars } from "./sidecars.ts";
 import { checkNotSplit } from "./split-data.ts";
 import { checkNoCopyDropped } from "./dropped-copies.ts";
+import { withKeptVolumesOf, withoutKeptVolumes } from "../../../proto/model/volume/anonymous.ts";
+import { anonymousVolumeWarnings, checkAnonymousVolumes } from "./anonymous-volumes.ts";
 
 type SpecRequest = Pick<CreateServiceRequest, "spec" | "imageVolumes">;
 
@@ -53,7 +55,10 @@ export function preparedSpec(
   if (request.spec === undefined) throw fieldError("spec", "a service needs a spec");
   if (before?.task.oneOff !== undefined)
     throw fieldError("spec", `${before.name} is a one-off command, which can be removed but not changed`);
-  const kept = withEarlierImages(withKeptSettings(normalizeServiceSpec(request.spec), before), before);
+  const kept = withEarlierImages(
+    withKeptSettings(withoutKeptVolumes(normalizeServiceSpec(request.spec)), before),
+    before,
+  );
   // An invalid policy must not pass for the empty one, which removes autoscaling.
   validateServiceSpec({ ...kept, autoscale: request.spec.autoscale });
   checkImageVolumes(request.imageVolumes);
@@ -62,7 +67,7 @@ export function preparedSpec(
     withEffectiveMounts(withEarlierSeeds(view, kept, before), { before, store }),
     before,
   );
-  return withEffectiveDigest(spec, { before, isResolved });
+  return withEffectiveDigest(withKeptVolumesOf(spec, before), { before, isResolved });
 }
 
 /** Throws if the spec, whose references are resolved, conflicts with other services, the hosts or its volumes. */
@@ -72,6 +77,7 @@ export function checkAgainstCluster(
   before?: NormalizedService,
 ): void {
   checkConflicts(view, id, spec);
+  checkAnonymousVolumes(spec, before?.spec);
   checkSidecars(view, spec, before?.spec);
   checkHostSysctls(view, spec, before?.spec);
   checkVolumeSizes(view, spec, before);
@@ -90,7 +96,8 @@ export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolum
     ...routeWarnings(view, spec),
     ...allowListWarnings(view, spec),
     ...logWarnings(view, spec),
-    ...storageWarnings(view, spec, imageVolumes),
+    ...storageWarnings(view, withoutKeptVolumes(spec)),
+    ...anonymousVolumeWarnings(spec, imageVolumes),
     ...homeWarnings(view, spec),
     ...dockerPathWarnings(spec.task.container),
   ];

@@ -1,13 +1,12 @@
-// Warns about valid mounts that can still lose data: two writers, storage that other nodes may lack, and anonymous
-// volumes. These follow from the spec alone. Warnings about actual volume locations come from manager/volumes.
+// Warns about valid mounts that can still lose data: two writers, and storage that other nodes may lack.
+// These follow from the spec alone. Warnings about actual volume locations come from manager/volumes.
 
 import { shortList } from "../../../proto/base/text.ts";
 import { type ImageVolumes, type Mount, Mount_Type, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
 import { meetsConstraints, parseConstraint } from "../../../proto/model/service/constraint.ts";
-import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX, anonymousPaths } from "../../../proto/model/image/volumes.ts";
+import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX } from "../../../proto/model/image/volumes.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { shortImageName } from "../../../proto/model/image/service-image.ts";
-import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
+import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { UP_LABEL } from "../../../proto/model/service/stack.ts";
 import { isOnFileServer, isSystemPath, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import { singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
@@ -18,13 +17,8 @@ import { checkList, checkText } from "../validate/fields.ts";
 /** Maximum mounts or paths listed in a warning. The rest are counted. */
 const NAMED_MAX = 3;
 
-/** `imageVolumes` is undefined when the client could not look them up. */
-export function storageWarnings(
-  view: ReadTx,
-  spec: NormalizedServiceSpec,
-  imageVolumes: ImageVolumes | undefined,
-): string[] {
-  return [...twoWriterWarnings(spec), ...sharedStorageWarnings(view, spec), ...anonymousWarnings(spec, imageVolumes)];
+export function storageWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
+  return [...twoWriterWarnings(spec), ...sharedStorageWarnings(view, spec)];
 }
 
 /** Throws InvalidArgument if the list or a path is too long. */
@@ -67,18 +61,6 @@ function isPinned(view: ReadTx, spec: NormalizedServiceSpec): boolean {
   const constraints = spec.task.placement.constraints.map(parseConstraint);
   if (constraints.length === 0) return false;
   return isPinnedByName(spec) || view.nodes.all().filter((node) => meetsConstraints(node, constraints)).length === 1;
-}
-
-/** Jobs often run the client tools of a database image, and are not expected to keep anything. */
-function anonymousWarnings(spec: NormalizedServiceSpec, volumes: ImageVolumes | undefined): string[] {
-  const { container } = spec.task;
-  const paths = isJob(spec) ? [] : anonymousPaths(container.mounts, volumes?.paths ?? []);
-  const [first] = paths;
-  if (first === undefined) return [];
-  return [
-    `image ${shortImageName(container)} stores data in ${listed(paths)} (VOLUME), where no named volume is mounted: ` +
-      `that data is lost whenever a task is replaced; to keep it, mount a volume there (type=volume,src=NAME,dst=${first})`,
-  ];
 }
 
 function mountTitle({ source, target, type }: Mount): string {

@@ -49,6 +49,7 @@ import { spreadWarnings, withDeclaredSharing } from "./split-data.ts";
 import { checkUnlistedSidecars } from "./sidecars.ts";
 import { changedMounts, checkNotSwitched } from "./data-changes.ts";
 import { renewForService } from "../stack/expiry.ts";
+import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 
 const CANARY_MAX = 100_000;
 
@@ -228,7 +229,8 @@ function changedService(
     splitsTraffic,
   }: Change & { readonly canary: number; readonly splitsTraffic?: boolean },
 ): NormalizedService {
-  const spec = withGatheredReplicas(service, checkedScaling(requested, service.spec));
+  // An earlier revision, or a deploy that was planned earlier, may lack a volume that is kept by now.
+  const spec = withKeptVolumesOf(withGatheredReplicas(service, checkedScaling(requested, service.spec)), service.spec);
   const { task } = service.spec;
   const { updateStatus: status } = service;
   if (!isRollback && hasSameSettings(spec, service.spec)) {

@@ -17,6 +17,7 @@ import { abandonedCopy, jobOf } from "../../volumes/backups/restores.ts";
 import { isByDeployer } from "../../volumes/backups/series.ts";
 import { currentCopies } from "../../volumes/backups/source.ts";
 import { hostOf } from "../../volumes/copies.ts";
+import type { NodeQueryDeps } from "../../control/nodes/query-nodes.ts";
 import type { TestPlan } from "../../volumes/restore-tests/plan.ts";
 import { checkTaskAccess } from "./changes.ts";
 import { checkLimitSettings } from "./limits.ts";
@@ -44,7 +45,7 @@ const OWN_METHODS = [
 type OwnHandlers = Pick<ClusterControl, (typeof OWN_METHODS)[number]>;
 
 /** `deps.store` is unguarded, because these handlers check the user in each transaction. */
-export function ownBackups(deps: BackupDeps, user: NormalizedUser): OwnHandlers {
+export function ownBackups(deps: BackupDeps & NodeQueryDeps, user: NormalizedUser): OwnHandlers {
   const handlers = backupHandlers({ ...deps, backupAccess: accessOf(deps, user) });
   return Object.fromEntries(OWN_METHODS.map((name) => [name, handlers[name]])) as OwnHandlers;
 }

@@ -29,6 +29,7 @@ import { modeOf } from "./mode.ts";
 import { normalizeServiceSpec } from "../objects.ts";
 import { FILES_ENTRY, PLANNED_DIGEST } from "../image/project-files.ts";
 import { declaredMounts } from "../volume/anonymous.ts";
+import { isBoundFile } from "../volume/bound-file.ts";
 
 interface Pair {
   readonly before: unknown;
@@ -114,7 +115,10 @@ function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly
 /** Shows project files by their path, which is the source, and a short version. */
 function withReadableFiles(mount: Mount): object {
   const { digest = "", files, subpath = "" } = mount.image ?? {};
-  if (files === undefined) return { ...mount, volumeSeed: mount.volumeSeed?.files?.path };
+  if (files === undefined) {
+    const seed = mount.volumeSeed?.files;
+    return { ...mount, volumeSeed: seed?.path, ...(isBoundFile(mount) && { version: seed?.content.slice(0, 12) }) };
+  }
   const { privateCopy } = files;
   const version = digest === PLANNED_DIGEST ? "new" : digest.replace("sha256:", "").slice(0, 12);
   const below = subpath.slice(FILES_ENTRY.length + 1);

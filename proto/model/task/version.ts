@@ -9,6 +9,7 @@ import { hasRouteTargets } from "../routes/targets.ts";
 import { clusterAttachments } from "./networks.ts";
 import { TaskState } from "./state.ts";
 import { declaredMounts } from "../volume/anonymous.ts";
+import { boundFileVersion } from "../volume/bound-file.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
@@ -50,7 +51,7 @@ function comparable(spec: NormalizedTaskSpec): object {
     volumeSingleCopy: undefined,
     volumePerNode: undefined,
     volumeStaysPlain: undefined,
-    volumeSeed: undefined,
+    volumeSeed: boundFileVersion(mount),
     volumeCreateSubpath: undefined,
   }));
   return { ...spec, container: { ...spec.container, mounts }, networks, placement: spec.placement.follows };

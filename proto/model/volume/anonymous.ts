@@ -12,6 +12,12 @@ import { isPlugin } from "./drivers.ts";
 /** Its value is "image" for a VOLUME, or "mount" for a mount without a source. */
 export const KEPT_LABEL = "tsswarm.anonymous";
 
+/**
+ * On a one-off command's container: its anonymous volumes are read-only. The service would keep its own, but no task has
+ * reported them yet.
+ */
+export const READ_ONLY_LABEL = "tsswarm.anonymous.read-only";
+
 /** A task's status has to hold the paths of all its volumes. */
 const PATH_LENGTH_MAX = 512;
 

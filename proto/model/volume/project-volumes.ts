@@ -1,12 +1,23 @@
-// The names of the volumes that `tsswarm up` creates for a project's directories and for anonymous volumes. A name can
+// The names of the volumes that `tsswarm up` creates for a project's directories, files and anonymous volumes. A name can
 // be decoded, so that it identifies its directory even when no file, service or reachable node does.
 
 const DIRECTORY = "dir.";
+const FILE = "file.";
 const ANONYMOUS = "anon.";
 
 /** Takes a path relative to the project: "./data/db" gives "dir.data.db", and "./conf.d" gives "dir.conf_x2e_d". */
 export function directoryKey(path: string): string {
   return DIRECTORY + encode(path.replace(/^\.\//, ""));
+}
+
+/** Like `directoryKey`: "./app.db" gives "file.app_x2e_db". */
+export function fileKey(path: string): string {
+  return FILE + directoryKey(path).slice(DIRECTORY.length);
+}
+
+export function fileOfVolume({ name, stack }: Readonly<Record<"name" | "stack", string>>): string | undefined {
+  const prefix = `${stack}_${FILE}`;
+  return name.startsWith(prefix) ? directoryOfKey(DIRECTORY + name.slice(prefix.length)) : undefined;
 }
 
 /** Returns undefined for any key that `directoryKey` does not produce. */

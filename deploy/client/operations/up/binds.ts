@@ -3,7 +3,7 @@
 import { errorText, isSwarmError } from "../../../../proto/base/errors.ts";
 import { isWithin } from "../../../../proto/base/path.ts";
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
-import { directoryKey, directoryOfVolume } from "../../../../proto/model/volume/project-volumes.ts";
+import { directoryKey, directoryOfVolume, fileOfVolume } from "../../../../proto/model/volume/project-volumes.ts";
 import { hasPlainStorage } from "../../../../proto/model/volume/sized.ts";
 import { own } from "../../../docker/compose/location.ts";
 import { type StackScope, fullName } from "../../../docker/compose/stack/scope.ts";
@@ -15,7 +15,11 @@ import type { LocalPaths } from "./local-paths.ts";
 import { volumeToReplace } from "./replace.ts";
 import type { ScannedFiles } from "./scan-files.ts";
 import { withSidecars } from "../../../docker/compose/up/sidecars.ts";
-import type { NormalizedService } from "../../../../proto/model/objects.ts";
+import type { BoundFileCopy } from "../../../../proto/gen/volumes.ts";
+import type { StackSpec } from "../../../../proto/gen/stacks.ts";
+import { type NormalizedService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { isSingleCopy } from "../../../../proto/model/volume/storage.ts";
+import { changedCopies, checkUnedited } from "./bound-files.ts";
 
 export interface ScannedBinds extends BindPlan {
   readonly local: LocalPaths;
@@ -23,6 +27,7 @@ export interface ScannedBinds extends BindPlan {
   readonly scans: ReadonlyMap<LocalSource, ScannedFiles>;
   /** The names of the existing volumes that get the local files again. */
   readonly replaced: readonly string[];
+  readonly fileCopies: readonly BoundFileCopy[];
 }
 
 type Scope = StackScope & { readonly local: LocalPaths };
@@ -35,21 +40,41 @@ export async function scanBinds(
 ): Promise<ScannedBinds | undefined> {
   const { local, model, stack } = scope;
   if (relativeBinds(model.services).length + replace.length === 0) return undefined;
-  const stored = (await directoryVolumes(client, stack)).filter(
+  const { files, volumes } = await directoryVolumes(client, stack);
+  const changed = changedCopies(files);
+  const stored = volumes.filter(
     ({ name, path }) => name === fullName(scope, directoryKey(path), own(model.volumes, directoryKey(path))),
   );
   // A node may be about to create the volume of a deployed service.
   const mounts = deployed.flatMap(({ spec }) => spec.task.container.mounts);
   const mounted = mounts.flatMap(({ source: name }) => directoryOfVolume({ name, stack }) ?? []);
+  const fileOf = (name: string): readonly string[] => [fileOfVolume({ name, stack }) ?? []].flat();
+  const storedFiles = [...files.map(({ volume }) => volume), ...mounts.map(({ source }) => source)].flatMap(fileOf);
+  // A checkout often lacks a file that only holds data, and a directory must not take its place.
+  const inspect: LocalPaths["inspect"] = (path) => {
+    const entry = local.inspect(path);
+    return entry.kind === "missing" && storedFiles.includes(path) ? { ...entry, kind: "file" } : entry;
+  };
+  const existing = [...new Set([...stored.map(({ path }) => path), ...mounted])];
   const plan = planBinds(
     { ...scope, model: withSidecars(scope) },
-    { ...local, existing: [...new Set([...stored.map(({ path }) => path), ...mounted])] },
+    { inspect, existing, changedFiles: changed.flatMap(({ volume }) => fileOf(volume)) },
   );
   const requested = replace.map((path) => scope.obstacles.attempt(() => volumeToReplace(path, plan, local)));
-  const replaced = stored.map(({ name }) => name).filter((name) => requested.includes(name));
+  const names = new Set([...stored.map(({ name }) => name), ...files.map(({ volume }) => volume)]);
+  const replaced = [...names].filter((name) => requested.includes(name));
   const replacedPaths = replaced.flatMap((name) => plan.volumes.get(name)?.path ?? []);
   const needed = [...plan.files.values()];
   for (const [name, source] of plan.volumes) {
+    if (source.isFile) {
+      if (local.inspect(source.path).kind === "file") needed.push(source);
+      if (!storedFiles.includes(source.path))
+        scope.notes.add(
+          source.at,
+          `${source.path} is stored in volume ${name}, which ties a single replica to its node: if the service only reads it, add :ro`,
+        );
+      continue;
+    }
     const volume = stored.find((each) => each.name === name);
     if (replaced.includes(name)) needed.push(source);
     else if (volume !== undefined) await noteLocalChanges({ source, volume, mounts }, { ...scope, model: plan.model });
@@ -66,7 +91,29 @@ export async function scanBinds(
   }
   for (const { name, path } of stored.filter((each) => !plan.volumes.has(each.name)))
     scope.notes.add(undefined, `volume ${name} keeps the data of ${path}, which no enabled service binds`);
-  return { ...plan, local, replaced, scans: await scanAll(needed, scope) };
+  const scans = await scanAll(needed, scope);
+  for (const [name, source] of plan.volumes) {
+    const scanned = replaced.includes(name) ? undefined : scans.get(source);
+    if (scanned) checkUnedited({ source, scanned, changed: changed.filter(({ volume }) => volume === name) }, scope);
+  }
+  return { ...plan, local, replaced, scans, fileCopies: files };
+}
+
+/** Also scans the directories that have a copy per node, because any node may still have to create its own. */
+export async function withPerNodeSeeds(
+  binds: ScannedBinds,
+  { services }: StackSpec,
+  scope: StackScope,
+): Promise<ScannedBinds> {
+  const { local, scans, volumes } = binds;
+  const sources = services
+    .map(({ spec }) => normalizeServiceSpec(spec))
+    .flatMap((spec) =>
+      spec.task.container.mounts.filter((mount) => hasPlainStorage(mount) && !isSingleCopy(spec, mount)),
+    )
+    .flatMap(({ source }) => volumes.get(source) ?? [])
+    .filter((source) => !scans.has(source) && local.inspect(source.path).kind === "directory");
+  return { ...binds, scans: new Map([...scans, ...(await scanAll([...new Set(sources)], { ...scope, local }))]) };
 }
 
 /** Returns whether the new volume needs a seed. */

@@ -13,7 +13,7 @@ import { deployedServices } from "../stack/deployed.ts";
 import { loadStack, readProject } from "../stack/load.ts";
 import type { PrepareRequest } from "../stack/prepare.ts";
 import { storedSourceOf } from "../stack/stored-source.ts";
-import { type ScannedBinds, scanBinds } from "./binds.ts";
+import { type ScannedBinds, scanBinds, withPerNodeSeeds } from "./binds.ts";
 import { localPaths } from "./local-paths.ts";
 
 /** The mounts in its spec are incomplete until `withStoredBinds`. */
@@ -38,9 +38,10 @@ export async function loadForUp(
   const deployed = await deployedServices(client, stack);
   if (request.prune !== true) noteOrphans(written, deployed);
   const local = localPaths(project.reading.directory, project.paths, client.signal);
-  const binds = await scanBinds(client, { ...written, model, local }, { deployed, replace });
-  const scope = { ...written, model: binds?.model ?? model };
+  const scanned = await scanBinds(client, { ...written, model, local }, { deployed, replace });
+  const scope = { ...written, model: scanned?.model ?? model };
   const converted = loadStack({ ...request, build }, onProgress, scope);
+  const binds = scanned && (await withPerNodeSeeds(scanned, converted.spec, scope));
   reportWarnings(onProgress, scope.notes.lines());
   for (const each of converted.builds)
     obstacles.attempt(() => consentedBuilds([each], { ...request, plan: false }, onProgress));

@@ -4,11 +4,16 @@ import type { FilesStored } from "./types.ts";
 import { type Mount, Mount_Type, type MountedImage } from "../../../../proto/gen/specs.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
-import { type NormalizedService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import {
+  type NormalizedService,
+  normalizeServiceSpec,
+  type NormalizedServiceSpec,
+} from "../../../../proto/model/objects.ts";
 import { DIRECTORY_LABEL } from "../../../../proto/model/volume/directory.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import type { ScannedBinds } from "./binds.ts";
 import { storeFiles } from "./store-files.ts";
+import { boundFileMount } from "./bound-files.ts";
 
 interface StoreRequest {
   readonly stack: StackSpec;
@@ -23,9 +28,8 @@ export async function withStoredBinds(
   onProgress: OnProgress<FilesStored>,
 ): Promise<StackSpec> {
   if (binds === undefined) return stack;
-  const images = deployed.flatMap(({ spec }) =>
-    spec.task.container.mounts.map((each) => each.image ?? each.volumeSeed),
-  );
+  const mounts = deployed.flatMap(({ spec }) => spec.task.container.mounts);
+  const images = mounts.map((each) => each.image ?? each.volumeSeed);
   const uploads = [...binds.scans].map(async ([source, scanned]) => {
     const { path } = source;
     const current = images.find((image) => image?.files?.path === path && image.files.content === scanned.content);
@@ -36,14 +40,19 @@ export async function withStoredBinds(
     return [source, { ...image, files: image.files && { ...image.files, replacedAtMs } }] as const;
   });
   const stored = new Map<unknown, MountedImage>(await Promise.all(uploads));
-  const completed = (mount: Mount): Mount => {
+  const completed = (mount: Mount, spec: NormalizedServiceSpec): Mount => {
     const image = stored.get(binds.files.get(mount.source));
-    if (image?.files !== undefined) {
-      const files = { ...image.files, privateCopy: !mount.readOnly };
-      return { ...mount, source: files.path, image: { ...image, files } };
-    }
+    if (image?.files !== undefined) return { ...mount, source: image.files.path, image };
     const volume = mount.type === Mount_Type.VOLUME ? binds.volumes.get(mount.source) : undefined;
     if (volume === undefined) return mount;
+    if (volume.isFile)
+      return boundFileMount(mount, {
+        spec,
+        path: volume.path,
+        seed: stored.get(volume),
+        deployed: mounts.filter(({ source }) => source === mount.source),
+        copies: binds.fileCopies.filter((copy) => copy.volume === mount.source),
+      });
     return {
       ...mount,
       volumeLabels: { ...mount.volumeLabels, [DIRECTORY_LABEL]: volume.path },
@@ -55,7 +64,13 @@ export async function withStoredBinds(
   const isScanned = ({ source }: Mount): boolean => !binds.files.has(source) || stored.has(binds.files.get(source));
   const services = stack.services.map((service) => {
     const spec = normalizeServiceSpec(service.spec);
-    return { ...service, spec: withMounts(spec, spec.task.container.mounts.filter(isScanned).map(completed)) };
+    return {
+      ...service,
+      spec: withMounts(
+        spec,
+        spec.task.container.mounts.filter(isScanned).map((mount) => completed(mount, spec)),
+      ),
+    };
   });
   return { ...stack, services };
 }

@@ -1,4 +1,4 @@
-// `up --replace`: replaces the cluster's copy of a writable directory with the local one.
+// `up --replace`: replaces the cluster's copy of a writable directory or file with the local one.
 
 import type { Replacement } from "./types.ts";
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
@@ -9,16 +9,18 @@ import type { BindPlan } from "../../../docker/compose/up/binds.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { followRestore } from "../volume/restore.ts";
 import type { LocalPaths } from "./local-paths.ts";
+import { fileOfVolume } from "../../../../proto/model/volume/project-volumes.ts";
 
 /** The name of the volume that a path of `--replace` stands for. Throws InvalidArgument. */
 export function volumeToReplace(path: string, { volumes }: BindPlan, { inspect }: LocalPaths): string {
   const { kind, real } = inspect(path);
-  const [name] = [...volumes].find(([, source]) => path !== "" && inspect(source.path).real === real) ?? [];
+  const [name, found] = [...volumes].find(([, source]) => path !== "" && inspect(source.path).real === real) ?? [];
   if (name === undefined) {
     const choices = [...volumes.values()].map((source) => source.path).join(", ") || "none";
-    throw invalid(`cannot replace "${path}": name one of the project's writable directories (${choices})`);
+    throw invalid(`cannot replace "${path}": name one of the project's writable directories or files (${choices})`);
   }
-  if (kind !== "directory")
+  if (found?.isFile && kind !== "file") throw invalid(`cannot replace ${path}: there is no such local file`);
+  if (!found?.isFile && kind !== "directory")
     throw invalid(`cannot replace ${path}: there is no such local directory; to empty the volume, create an empty one`);
   return name;
 }
@@ -41,6 +43,8 @@ export async function replaceVolume(
   { path, seed, volume }: Replacement,
   onProgress: OnProgress,
 ): Promise<void> {
+  // The tasks of this deploy replace a file themselves, on each node that has a copy.
+  if (fileOfVolume({ name: volume, stack: seed?.files?.stack ?? "" }) !== undefined) return;
   const control = await client.control();
   const { restore } = await control.replaceVolume({ volume, seed }, { signal: client.signal });
   const pending = `Replacing ${path} continues. To stop it, run "tsswarm volume restore ${volume} --cancel".`;

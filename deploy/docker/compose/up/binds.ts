@@ -2,18 +2,21 @@
 
 import { posix } from "node:path";
 import { cleanPath, isWithin } from "../../../../proto/base/path.ts";
-import { directoryKey, directoryOfKey } from "../../../../proto/model/volume/project-volumes.ts";
+import { directoryKey, directoryOfKey, fileKey } from "../../../../proto/model/volume/project-volumes.ts";
 import { isVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { ORIGIN, type SourceLocation, locationOf, mapNamed, own } from "../location.ts";
 import { type StackScope, fullName } from "../stack/scope.ts";
 import { INACTIVE, type Model, RELATIVE, type Service, type ServiceMount } from "../types.ts";
 import { type Layout, type LayoutRequest, type VolumePath, layoutOf, pathInProject } from "./layout.ts";
+import { FILES_ENTRY } from "../../../../proto/model/image/project-files.ts";
 
 export interface LocalSource {
   /** Relative to the project. */
   readonly path: string;
   readonly at: SourceLocation | undefined;
   readonly isWritable: boolean;
+  /** It is a file with a volume of its own. */
+  readonly isFile?: true;
   /** The paths in it that other mounts cover. */
   readonly mountPoints: readonly { readonly subpath: string; readonly isFile: boolean }[];
 }
@@ -26,7 +29,13 @@ export interface BindPlan {
   readonly volumes: ReadonlyMap<string, LocalSource>;
 }
 
-interface Planner extends StackScope, Layout, Pick<LayoutRequest, "inspect" | "existing"> {
+interface BindState extends Pick<LayoutRequest, "inspect" | "existing"> {
+  /** The files that tasks have written to, which stay in their volumes even if every bind is read-only. */
+  readonly changedFiles: readonly string[];
+}
+
+interface Planner extends StackScope, Layout, BindState {
+  readonly writtenFiles: ReadonlySet<string>;
   readonly files: Map<string, LocalSource>;
   readonly volumes: Map<string, LocalSource>;
   pathOf(mount: ServiceMount): string;
@@ -36,17 +45,31 @@ export function relativeBinds(services: Model["services"]): readonly ServiceMoun
   return Object.values(services ?? {}).flatMap(({ volumes = [] }) => volumes.filter((mount) => mount[RELATIVE]));
 }
 
-export function planBinds(scope: StackScope, state: Pick<LayoutRequest, "inspect" | "existing">): BindPlan {
+export function planBinds(scope: StackScope, state: BindState): BindPlan {
   const { model, reading } = scope;
   const { directory } = reading;
   const pathOf = ({ source = "" }: ServiceMount): string => pathInProject({ directory, path: source });
   const all = [...relativeBinds(model.services), ...relativeBinds(model[INACTIVE])];
   const binds = all.map((mount) => ({ path: pathOf(mount), isWritten: mount.read_only !== true }));
   const layout = layoutOf({ ...state, binds, directory });
-  const planner: Planner = { ...scope, ...state, ...layout, pathOf, files: new Map(), volumes: new Map() };
+  const written = binds.filter(({ isWritten }) => isWritten).map(({ path }) => layout.nameOf(path));
+  const writtenFiles = new Set(
+    [...written, ...state.changedFiles].filter((path) => state.inspect(path).kind === "file"),
+  );
+  const planner: Planner = {
+    ...scope,
+    ...state,
+    ...layout,
+    writtenFiles,
+    pathOf,
+    files: new Map(),
+    volumes: new Map(),
+  };
   const services = mapNamed(model.services, (service) => ({ ...service, volumes: plannedMounts(service, planner) }));
   const { files, volumes } = planner;
-  const used = Object.fromEntries([...volumes.values()].map(({ path }) => [directoryKey(path), {}]));
+  const used = Object.fromEntries(
+    [...volumes.values()].map(({ isFile, path }) => [isFile ? fileKey(path) : directoryKey(path), {}]),
+  );
   const mounted = Object.values(services).flatMap((service) => service.volumes);
   for (const key of Object.keys(model.volumes ?? {})) {
     const path = directoryOfKey(key);
@@ -87,6 +110,7 @@ function plannedMounts(service: Service, planner: Planner): readonly ServiceMoun
     reportBind(bind, { path, volume }, planner);
     if (volume !== undefined)
       return [volumeMount(bind, { ...volume, nested: readOnly ? nested : [] }, planner), ...innerMounts];
+    if (planner.writtenFiles.has(path)) return [fileMount(bind, path, planner)];
     const mountPoints = [...nested, ...inner.map(({ subpath }) => ({ subpath, isFile: false }))];
     const source = JSON.stringify([path, readOnly, mountPoints]);
     if (!planner.files.has(source))
@@ -135,6 +159,26 @@ function volumeMount(
   return { [ORIGIN]: bind[ORIGIN], type: "volume", source, target, read_only, volume: { nocopy: true, subpath } };
 }
 
+function fileMount(bind: ServiceMount, path: string, planner: Planner): ServiceMount {
+  const source = fileKey(path);
+  const name = fullName(planner, source, own(planner.model.volumes, source));
+  const at = locationOf(bind);
+  if (!isVolumeName(name)) planner.obstacles.add(at, `${path} gives no valid volume name: use a shorter path`);
+  if (name !== fullName(planner, source))
+    planner.obstacles.add(at, `the volume of ${path} cannot be external or have another name`);
+  if (!planner.volumes.has(name))
+    planner.volumes.set(name, { path, at, isWritable: true, isFile: true, mountPoints: [] });
+  const { read_only, target } = bind;
+  return {
+    [ORIGIN]: bind[ORIGIN],
+    type: "volume",
+    source,
+    target,
+    read_only,
+    volume: { nocopy: true, subpath: FILES_ENTRY },
+  };
+}
+
 function reportBind(
   bind: ServiceMount,
   { path, volume }: { readonly path: string; readonly volume: VolumePath | undefined },
@@ -145,12 +189,6 @@ function reportBind(
   const at = locationOf(bind);
   if (/shared|slave/.test(bind.bind?.propagation ?? ""))
     notes.add(at, `the propagation of ${path} is ignored: it needs a bind with an absolute path`);
-  if (kind === "file" && volume === undefined && bind.read_only !== true)
-    notes.add(
-      at,
-      `each task gets its own copy of ${path}, and writes are lost with the task: ` +
-        "if it holds certificates or a database, bind its directory instead; otherwise add :ro",
-    );
   if (kind !== "missing" || existing.includes(volume?.root ?? "") || planner.volumesIn(path).length > 0) return;
   if (bind.bind?.create_host_path !== true)
     obstacles.add(at, `${path} does not exist: create it, or set bind.create_host_path`);

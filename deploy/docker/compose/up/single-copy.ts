@@ -11,6 +11,7 @@ import { storageKindOf } from "../../../../proto/model/volume/storage.ts";
 import { locationOf } from "../location.ts";
 import type { StackScope } from "../stack/scope.ts";
 import type { Service } from "../types.ts";
+import { fileOfVolume } from "../../../../proto/model/volume/project-volumes.ts";
 
 export function withSingleCopies(
   spec: NormalizedServiceSpec,
@@ -30,12 +31,22 @@ export function withSingleCopies(
         note(mount, 'so replicas may not see what other services write: "tsswarm up" runs them all on one copy');
     return spec;
   }
-  if (spreads !== undefined)
-    for (const mount of local)
+  // Most writable files are configuration that lacks `:ro`, which must not pull tasks onto one node.
+  const isFile = ({ source: name }: Mount): boolean => fileOfVolume({ name, stack: scope.stack }) !== undefined;
+  const hasSeveral = (peakReplicas(spec) ?? 1) > 1;
+  const isApart = hasSeveral || spec.task.placement.constraints.length > 0;
+  const isSingle = (mount: Mount): boolean => spreads === undefined && !(isFile(mount) && isApart);
+  for (const mount of local)
+    if (spreads !== undefined)
       note(mount, `because of ${spreads}: to share the data, remove that or use a file server`);
+    else if (hasSeveral && isFile(mount) && !mount.readOnly)
+      note(
+        mount,
+        `because of its replicas: to share the file, list ${mount.target} under x-tsswarm.single_copy_volumes`,
+      );
   return withMounts(
     spec,
-    mounts.map((mount) => (local.includes(mount) ? { ...mount, volumeSingleCopy: spreads === undefined } : mount)),
+    mounts.map((mount) => (local.includes(mount) ? { ...mount, volumeSingleCopy: isSingle(mount) } : mount)),
   );
 }
 

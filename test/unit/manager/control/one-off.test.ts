@@ -97,8 +97,11 @@ for (const [source, count] of [
     const homes = () => fake.view.volumes.all().map(({ homeOf, name, nodeId }) => ({ homeOf, name, nodeId }));
     const before = homes();
     const without = await run(bench);
-    assert.deepEqual(without.task?.spec.container.mounts, []);
-    assert.match(without.notes.join(), /volume shop_(data|web-1) is left out/);
+    assert.deepEqual(
+      [without.task?.nodeId, without.task?.spec.container.mounts.map((mount) => [mount.source, mount.readOnly])],
+      [before[0]?.nodeId, [[before[0]?.name, true]]],
+    );
+    assert.match(without.notes.join(), /volume shop_(data|web-1) is read-only/);
     await assert.rejects(run(bench, { withVolumes: true }), /in use by task shop_web.1: .*scale shop_web=0/);
     fake.scale(id, 0);
     fake.settle();
@@ -120,6 +123,14 @@ for (const [source, count] of [
     fake.settle();
     assert.equal(fake.running(id).length, count);
   });
+
+test("a block device is replaced by a read-only directory, because a second mount would corrupt it", async () => {
+  const volumeOptions = { type: "ext4", device: "/dev/sdb" };
+  const job = await run(await benchWith({ mounts: [local("shop_data", { volumeOptions })] }));
+  const mounts = job.spec.task.container.mounts.map(({ readOnly, target, type }) => [type, target, readOnly]);
+  assert.deepEqual(mounts, [[Mount_Type.TMPFS, "/shop_data", true]]);
+  assert.match(job.notes.join(), /is left out.* --with-volumes/);
+});
 
 test("of a service and two jobs that want a volume at once, one runs at a time, on the same node", async () => {
   const bench = await benchWith({ mounts: [{ type: Mount_Type.VOLUME, source: "shop_data", target: "/data" }] });

@@ -88,29 +88,32 @@ test("shared storage warns unless it is a file server, or the service is global 
     assert.equal(await created(`${flags} web`), "", flags);
 });
 
-test("a VOLUME without a named mount warns, for images on the node and in a registry", async () => {
-  const warning = /^image \w+:latest stores data in \/var\/lib\/db \(VOLUME\).*dst=\/var\/lib\/db\)\n$/;
+test("several replicas are told of a VOLUME without a named mount, for images on the node and in a registry", async () => {
+  const warning = /^with several replicas, each task starts with a new volume at \/var\/lib\/db \(VOLUME\).*keep\n$/;
   const pinned = "--constraint node.id==n1";
   for (const flags of [
     "here",
     "remote",
     "--no-resolve-image here",
     "--mount dst=/var/lib/db here",
-    `${pinned} --mount type=bind,src=/srv,dst=/var/lib here`,
+    `${pinned} --mount type=bind,src=/srv,dst=/var/lib,per-node here`,
   ])
-    assert.match(await created(flags), warning, flags);
+    assert.match(await created(`--replicas 2 ${flags}`), warning, flags);
   for (const flags of [
-    "unknown",
-    "--no-resolve-image remote",
+    "here",
+    "--mode global here",
+    "--replicas 2 unknown",
+    "--replicas 2 --no-resolve-image remote",
+    "--replicas 2 --anonymous-volumes discard here",
     "--mode replicated-job here",
-    "--mount src=data,dst=/var/lib/db/ here",
-    "--mount src=data,dst=/var/lib remote",
-    "--mount type=tmpfs,dst=/var/lib/db here",
-    `${pinned} --mount type=bind,src=/srv,dst=/var/lib/db here`,
+    "--replicas 2 --mount src=data,dst=/var/lib/db/,per-node here",
+    "--replicas 2 --mount src=data,dst=/var/lib,per-node remote",
+    "--replicas 2 --mount type=tmpfs,dst=/var/lib/db here",
+    `--replicas 2 ${pinned} --mount type=bind,src=/srv,dst=/var/lib/db,per-node here`,
   ])
     assert.equal(await created(flags), "", flags);
   const run = commandsOf(new StackCluster());
-  await run("create -d --name db --mount src=data,dst=/var/lib/db remote");
+  await run("create -d --name db --replicas 2 --mount src=data,dst=/var/lib/db remote");
   assert.match(await run("update -d --mount-rm /var/lib/db db"), warning);
   assert.match(await run("update -d --image here db"), warning);
   assert.equal(await run("update -d --image unknown db"), "");
@@ -127,11 +130,7 @@ test("a stack deploy warns per service, and limits the list of paths", async () 
   const { warnings } = await cluster.send(withPaths(["/cache"]), { dryRun: true });
   assert.deepEqual(
     warnings.map((warning) => warning.split(" ", 5).join(" ")),
-    [
-      "service shop_web: update order start-first",
-      "service shop_web: tasks that use",
-      "service shop_web: image nginx:latest stores",
-    ],
+    ["service shop_web: update order start-first", "service shop_web: tasks that use"],
   );
   const many = Array.from({ length: 129 }, (_, index) => `/v${index}`);
   const tooMany = refusal("InvalidArgument", /image_volumes.paths has 129 items/);

@@ -12,12 +12,17 @@ test("each kind of relative bind gets its storage, and a second up changes nothi
   await project.up("--plan");
   assert.equal(project.uploads.size, 0);
   const output = await project.up();
-  assert.match(output, /yml:2: each task gets its own copy of \.\/acme.json.* lost with the task.* bind its directory/);
+  assert.match(output, /yml:2: \.\/acme.json is stored in volume shop_file.acme_x2e_json, .* add :ro/);
   assert.match(output, /\.\/none does not exist, so the service gets an empty directory/);
   assert.match(output, /\.\/new.d is stored in volume shop_dir.new_x2e_d, which starts empty/);
-  assert.deepEqual(project.mounts("web"), [...web.slice(0, 3), "shop_dir.new_x2e_d:/new"]);
+  assert.deepEqual(project.mounts("web"), [
+    web[0],
+    "shop_file.acme_x2e_json/files:/acme.json",
+    web[2],
+    "shop_dir.new_x2e_d:/new",
+  ]);
   const kinds = project.mountsOf("web").map(({ image, volumeNoCopy }) => [image?.files?.privateCopy, volumeNoCopy]);
-  assert.deepEqual(kinds.map(String), ["false,false", "true,false", "false,false", ",true"]);
+  assert.deepEqual(kinds.map(String), ["false,false", ",true", "false,false", ",true"]);
   assert.deepEqual([project.sent("web"), project.sent("db")], [["a"], ["b"]]);
   const again = await project.up();
   assert.match(again, /is up to date/);
@@ -118,7 +123,7 @@ test("a replacement needs a whole volume, a confirmation and a local directory, 
     assert.match(err, message);
     assert.equal(code, expected);
   };
-  await ends("db/a --yes", 1, /writable directories \(\.\/db\)/);
+  await ends("db/a --yes", 1, /writable directories or files \(\.\/db\)/);
   await ends("db/", 1, /deletes everything in volume shop_dir\.db.*add --yes/s);
   await ends("db --yes --plan", 0, /deletes everything in volume shop_dir\.db/);
   rmSync(`${project.dir}/db`, { recursive: true });
@@ -161,7 +166,10 @@ test("a file that was missing at first replaces its volume after a confirmation"
   const project = new BoundProject(t, { web: ["./app.ini:/app.ini"] });
   await project.up();
   project.write({ "app.ini": "" });
-  assert.match((await project.tryUp()).err, /from volume shop_dir.app_x2e_ini to a copy of \.\/app.ini.*add --yes/s);
+  assert.match(
+    (await project.tryUp()).err,
+    /from volume shop_dir.app_x2e_ini to .*volume shop_file.app_x2e_ini.*add --yes/s,
+  );
   await project.up("--yes");
   assert.deepEqual(project.mounts("web"), ["./app.ini:/app.ini"]);
 });
@@ -223,7 +231,7 @@ test("a single replica keeps its anonymous volumes, also after a failed lookup a
   project.imageVolumes = undefined;
   assert.match(await project.up(), /up to date/);
   project.edit({ db: { scale: 2, volumes: ["/own"] }, added: [] });
-  assert.match(await project.up(), /shop_added: the VOLUME paths of its image are unknown/);
+  await project.up();
   assert.deepEqual(project.mounts("db"), kept);
 });
 

@@ -46,10 +46,10 @@ test("all services find a written directory in one place, which no edit changes"
         kind: missing.includes(path) ? "missing" : "directory",
         real: realOf(path),
       });
-      const plan = planBinds(scope, { inspect, existing: [...existing] });
+      const plan = planBinds(scope, { inspect, existing: [...existing], changedFiles: [] });
       scope.obstacles.check();
       for (const { path } of plan.volumes.values()) existing.add(path);
-      assert.deepEqual(planBinds(scope, { inspect, existing: [...existing] }), plan);
+      assert.deepEqual(planBinds(scope, { inspect, existing: [...existing], changedFiles: [] }), plan);
       for (const [index, { mode, path }] of binds.entries()) {
         const mounts = plan.model.services?.[`s${index}`]?.volumes;
         if (mounts === undefined) continue;

@@ -1,0 +1,81 @@
+// Writes a project's file into its volume, and tells whether a task has changed it since. The record of what was written
+// is in the volume too, so that moves, replicas and backups keep the two together.
+// Invariant: only `up --replace` overwrites a file that a task has changed.
+
+import { createHash } from "node:crypto";
+import { constants } from "node:fs";
+import { type FileHandle, open, rename, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { unlessMissing } from "../../proto/base/disk.ts";
+import { syncDirectory } from "../../proto/base/durable.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
+import { BoundFileState } from "../../proto/gen/volumes.ts";
+import { FILES_ENTRY } from "../../proto/model/image/project-files.ts";
+import type { VolumeSeed } from "./request.ts";
+
+/** One line: the seed's content hash, when it was last replaced, and the fingerprint of the file that it wrote. */
+const RECORD = "seed";
+const RECORD_BYTES_MAX = 512;
+const TEMPORARY = "new";
+
+/** `data` is the directory that containers mount. Returns undefined if it has no file yet. */
+export async function boundFileState(data: string, signal: AbortSignal): Promise<BoundFileState | undefined> {
+  await using file = await openFile(join(data, FILES_ENTRY));
+  if (file === undefined) return undefined;
+  await using record = await openFile(join(data, RECORD));
+  const { buffer, bytesRead } = (await record?.read({ buffer: Buffer.alloc(RECORD_BYTES_MAX) })) ?? {};
+  const [content = "", replacedAtMs, size, hash] = buffer?.toString("utf8", 0, bytesRead).split(" ") ?? [];
+  // The size saves reading most databases.
+  const changed = size !== String((await file.stat()).size) || hash !== (await hashOf(file, signal));
+  return BoundFileState.create({ content, replacedAtMs: Number(replacedAtMs) || 0, changed });
+}
+
+/** Call it under the volume's lock. Containers that already run keep the file that they have mounted. */
+export async function updateBoundFile(data: string, { files, layers }: VolumeSeed, signal: AbortSignal): Promise<void> {
+  const { content = "", path = "", replacedAtMs = 0 } = files ?? {};
+  const state = await boundFileState(data, signal);
+  const isKept = state !== undefined && (state.changed || state.content === content);
+  if (isKept && replacedAtMs <= state.replacedAtMs) return;
+  await using source = layers?.[0] === undefined ? undefined : await openFile(join(layers[0], FILES_ENTRY));
+  if (source === undefined) throw preconditionError(`the project files of ${path} are not a regular file`);
+  const { gid, mode, size, uid } = await source.stat();
+  const record = [content, Math.max(replacedAtMs, state?.replacedAtMs ?? 0), size, await hashOf(source, signal)];
+  // After a crash between these two, the file counts as changed, which loses nothing.
+  await replace(data, FILES_ENTRY, async (file) => {
+    await writeFile(file, chunksOf(source), { signal });
+    await file.chown(uid, gid);
+    await file.chmod(mode & 0o777);
+  });
+  await replace(data, RECORD, (file) => file.writeFile(record.join(" ")));
+  await syncDirectory(data);
+}
+
+/** Another container may mount the whole volume, so no link in it is followed, and no FIFO is waited for. */
+async function openFile(path: string): Promise<FileHandle | undefined> {
+  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(unlessMissing);
+  if (file === undefined || (await file.stat()).isFile()) return file;
+  await file.close();
+  throw preconditionError(`${path} is not a regular file: remove it`);
+}
+
+async function replace(data: string, name: string, write: (file: FileHandle) => Promise<void>): Promise<void> {
+  const temporary = join(data, TEMPORARY);
+  await rm(temporary, { force: true });
+  await using file = await open(temporary, "wx", 0o600);
+  await write(file);
+  await file.sync();
+  await rename(temporary, join(data, name));
+}
+
+async function hashOf(file: FileHandle, signal: AbortSignal): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const chunk of chunksOf(file)) {
+    signal.throwIfAborted();
+    hash.update(chunk);
+  }
+  return hash.digest("hex");
+}
+
+function chunksOf(file: FileHandle): AsyncIterable<Uint8Array> {
+  return file.createReadStream({ start: 0, autoClose: false });
+}

@@ -1,0 +1,40 @@
+// Checks a service's setting for anonymous volumes, and that added replicas do not silently get empty ones.
+
+import { preconditionError } from "../../../proto/base/errors.ts";
+import { shortList } from "../../../proto/base/text.ts";
+import type { ImageVolumes } from "../../../proto/gen/specs.ts";
+import { anonymousPaths } from "../../../proto/model/image/volumes.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
+import { isKeptVolume } from "../../../proto/model/volume/anonymous.ts";
+import { isSingleReplica } from "../../../proto/model/volume/storage.ts";
+import { keepsAnonymousVolumes } from "../../volumes/anonymous-pass.ts";
+import { fieldError } from "../validate/fields.ts";
+
+const PATHS_SHOWN_MAX = 3;
+
+/** Throws InvalidArgument for an unknown setting, and FailedPrecondition if scaling would split the data. */
+export function checkAnonymousVolumes(spec: NormalizedServiceSpec, before: NormalizedServiceSpec | undefined): void {
+  const { anonymousVolumes: setting, name } = spec;
+  if (setting !== undefined && setting !== "keep" && setting !== "discard")
+    throw fieldError("anonymous_volumes", `it must be "keep" or "discard", not ${JSON.stringify(setting)}`);
+  if (setting !== undefined || before === undefined || !isSingleReplica(before) || isSingleReplica(spec)) return;
+  const paths = spec.task.container.mounts.filter(isKeptVolume).map(({ target }) => target);
+  if (paths.length === 0 || isGlobal(spec)) return;
+  throw preconditionError(
+    `service ${name} keeps data in ${shortList(paths, PATHS_SHOWN_MAX)}, which added replicas would start without: ` +
+      `run "tsswarm service update --anonymous-volumes keep ${name}" to give each replica its own, or use "discard" ` +
+      "if the data is disposable (in a stack file, x-tsswarm.anonymous_volumes)",
+  );
+}
+
+/** Says that a service with several replicas has Docker's meaning. `volumes` is undefined if they are unknown. */
+export function anonymousVolumeWarnings(spec: NormalizedServiceSpec, volumes: ImageVolumes | undefined): string[] {
+  if (isJob(spec) || spec.anonymousVolumes !== undefined || keepsAnonymousVolumes(spec)) return [];
+  const paths = anonymousPaths(spec.task.container.mounts, volumes?.paths ?? []);
+  if (paths.length === 0) return [];
+  return [
+    `with several replicas, each task starts with a new volume at ${shortList(paths, PATHS_SHOWN_MAX)} (VOLUME): ` +
+      "to keep each replica's, use --anonymous-volumes keep",
+  ];
+}

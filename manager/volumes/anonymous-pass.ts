@@ -1,0 +1,113 @@
+// Gives a name to the anonymous volumes that nodes report, so that they get a home (proto/model/volume/anonymous.ts).
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import { equalValues } from "../../proto/base/equal.ts";
+import { cleanPath } from "../../proto/base/path.ts";
+import { sha256Hex } from "../../proto/base/sha256.ts";
+import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { withMounts } from "../../proto/model/image/mounted-images.ts";
+import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
+import { isMigrated } from "../../proto/model/migrated.ts";
+import type { NormalizedService, NormalizedServiceSpec, NormalizedTask } from "../../proto/model/objects.ts";
+import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import {
+  KEPT_LABEL,
+  hasKeptVolumes,
+  isKeptVolume,
+  keptVolumePrefix,
+  withKeptMounts,
+  withKeptVolumesOf,
+} from "../../proto/model/volume/anonymous.ts";
+import { isSingleReplica } from "../../proto/model/volume/storage.ts";
+import { type Pass, type StepResult, visit } from "../pass.ts";
+import type { StoreEvent } from "../store/events.ts";
+import type { WriteTx } from "../store/tx.ts";
+
+/** How much of a path a volume's name shows. */
+const PATH_LENGTH_MAX = 64;
+
+export class AnonymousVolumePass implements Pass {
+  readonly name = "anonymous volumes";
+  readonly #dirtyServices = new Set<string>();
+  readonly #dirtyTasks = new Set<string>();
+
+  observe(event: StoreEvent): void {
+    if (event.kind === "task") {
+      if (event.action === "remove") this.#dirtyTasks.delete(event.object.id);
+      else if (event.object.status.container?.anonymousVolumes !== undefined) this.#dirtyTasks.add(event.object.id);
+    } else if (event.kind === "service" && event.action === "update" && event.old !== undefined) {
+      const { object, old } = event;
+      if (keepsAnonymousVolumes(object.spec) && !keepsAnonymousVolumes(old.spec)) this.#dirtyServices.add(object.id);
+    }
+  }
+
+  run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
+    // A manager of 0.4.0 would replace the tasks at the next deploy, so this waits until none can return.
+    if (!isMigrated(tx, 5)) return null;
+    const servicesSeen = visit(tx, this.#dirtyServices, (id) => {
+      const tasks = tx.tasks.byService(id);
+      for (const task of tasks) this.#dirtyTasks.add(task.id);
+      return tasks.length;
+    });
+    return visit(tx, this.#dirtyTasks, (id) => keepVolumes(tx, id, limit)) && servicesSeen ? null : now;
+  }
+}
+
+/** Several replicas are usually interchangeable, so they are tied to their nodes only on request. */
+export function keepsAnonymousVolumes(spec: NormalizedServiceSpec): boolean {
+  if (isJob(spec) || spec.anonymousVolumes === "discard") return false;
+  return spec.anonymousVolumes === "keep" || isGlobal(spec) || isSingleReplica(spec) || hasKeptVolumes(spec);
+}
+
+function keepVolumes(tx: WriteTx, id: string, limit: number): StepResult {
+  const task = tx.tasks.get(id);
+  const service = task && tx.services.get(task.serviceId);
+  if (task === undefined || service === undefined || service.pendingDelete || !keepsAnonymousVolumes(service.spec))
+    return 1;
+  // A successor that was created without the mount has a volume of its own, which is the one to keep.
+  if (tx.tasks.bySlot(task).some(({ generation }) => generation > task.generation)) return 1;
+  const { container } = task.spec;
+  const paths = task.status.container?.anonymousVolumes?.paths ?? [];
+  const ofService = service.spec.task.container.mounts;
+  const own = [...container.mounts.filter(isKeptVolume), ...paths.map((path) => keptMount(service, { task, path }))];
+  const kept = [...ofService.filter(isKeptVolume), ...own];
+  // The task gets only the volumes that its container has, and never a second name for one.
+  const isOwn = ({ target }: Mount): boolean => own.some((mount) => cleanPath(mount.target) === cleanPath(target));
+  const mounts = withKeptMounts(container.mounts, [...container.mounts.filter(isKeptVolume), ...kept.filter(isOwn)]);
+  const spec = withMounts(service.spec, withKeptMounts(ofService, kept));
+  if (spec.task.container.mounts.length > IMAGE_VOLUMES_MAX) return 1;
+  const { previousSpec, workingSpec } = service;
+  const named = {
+    task: { ...task, spec: { ...task.spec, container: { ...container, mounts } } },
+    service: {
+      ...service,
+      spec,
+      previousSpec: previousSpec && withKeptVolumesOf(previousSpec, spec),
+      workingSpec: workingSpec && withKeptVolumesOf(workingSpec, spec),
+    },
+  };
+  if (!tx.fits(limit, [named.task, named.service])) return "full";
+  if (!equalValues(mounts, container.mounts)) tx.tasks.update(named.task);
+  if (!equalValues(spec.task.container.mounts, ofService)) tx.services.update(named.service);
+  return 2;
+}
+
+/** The name depends on the task, so that it is never that of a volume which an earlier service left behind. */
+function keptMount(
+  { spec }: NormalizedService,
+  { path, task }: { readonly task: NormalizedTask; readonly path: string },
+): Mount {
+  const stack = spec.labels[STACK_LABEL];
+  const readable = path.replaceAll(/[^\w-]/g, ".").slice(1, PATH_LENGTH_MAX);
+  const isDeclared = task.spec.container.mounts.some(({ target }) => cleanPath(target) === path);
+  return Mount.create({
+    type: Mount_Type.VOLUME,
+    source: `${keptVolumePrefix(spec.name)}${readable}.${sha256Hex(task.id + path).slice(0, 8)}.{{.Task.Slot}}`,
+    target: path,
+    volumeLabels: {
+      [KEPT_LABEL]: isDeclared ? "mount" : "image",
+      ...(stack !== undefined && { [STACK_LABEL]: stack }),
+    },
+  });
+}

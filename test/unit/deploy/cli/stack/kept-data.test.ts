@@ -1,0 +1,117 @@
+// What `up` and `stack deploy` do with bound files, per-node directories and the volumes that managers have named.
+
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { withMounts } from "../../../../../proto/model/image/mounted-images.ts";
+import { Mount, Mount_Type } from "../../../../../proto/gen/specs.ts";
+import { reportAnonymousVolumes } from "../../../../support/clusters/anonymous-volumes.ts";
+import { BoundProject } from "./support/bound-project.ts";
+
+const BIND = ["./app.db:/app.db"];
+const MOUNT = ["shop_file.app_x2e_db/files:/app.db"];
+
+const taskIds = ({ cluster }: BoundProject): readonly string[] =>
+  cluster.fake.running(cluster.service("shop_web").id).map(({ id }) => id);
+
+/** Deploys one replica, whose node then reports a write to the file. */
+async function written(t: TestContext): Promise<BoundProject> {
+  const project = new BoundProject(t, { web: BIND }, { "app.db": "schema" });
+  await project.up();
+  const [{ source: volume, volumeSeed } = Mount.create()] = project.mountsOf("web");
+  const state = { content: volumeSeed?.files?.content ?? "", replacedAtMs: 0, changed: true };
+  const files = [{ volume, hostname: "a", state }];
+  project.control = { listDirectoryVolumes: () => Promise.resolve({ volumes: [], files }) };
+  return project;
+}
+
+for (const deploy of [{}, { replicas: 3 }, { mode: "global" }])
+  test(`an edit of an unchanged file replaces the tasks, which stay spread: ${JSON.stringify(deploy)}`, async (t) => {
+    const project = new BoundProject(t, { web: { volumes: BIND, deploy } }, { "app.db": "one" });
+    await project.up();
+    const before = taskIds(project);
+    project.write({ "app.db": "two" });
+    await project.up();
+    const tasks = project.cluster.fake.running(project.cluster.service("shop_web").id);
+    assert.ok(tasks.every(({ id }) => !before.includes(id)));
+    const nodes = Math.min(before.length, project.cluster.fake.view.nodes.all().length);
+    assert.deepEqual([project.mounts("web"), new Set(tasks.map(({ nodeId }) => nodeId)).size], [MOUNT, nodes]);
+  });
+
+test("a file that changed on both sides stops the deploy until it is replaced", async (t) => {
+  const project = await written(t);
+  assert.match(await project.up(), /is up to date/);
+  const before = taskIds(project);
+  project.write({ "app.db": "edited" });
+  const { code, err } = await project.tryUp();
+  assert.match(err, /nothing was changed:\n.*changed both here and in volume .* up --replace \.\/app.db/);
+  assert.deepEqual([code, taskIds(project), project.uploads.size], [1, before, 1]);
+  await project.up("--replace", "./app.db", "--yes");
+  assert.ok(project.mountsOf("web")[0]?.volumeSeed?.files?.replacedAtMs);
+  project.control = {};
+  assert.match(await project.up(), /is up to date/);
+});
+
+test("a written file stays in its volume without the local one and with :ro, and is not split", async (t) => {
+  const project = await written(t);
+  project.edit({ web: { volumes: BIND, deploy: { replicas: 3 } } });
+  assert.match((await project.tryUp()).err, /would start without it.*single_copy_volumes/);
+  project.edit({ web: BIND });
+  rmSync(`${project.dir}/app.db`);
+  assert.match(await project.up(), /is up to date/);
+  project.edit({ web: [`${BIND[0]}:ro`] });
+  await project.up();
+  assert.deepEqual(project.mounts("web"), [`${MOUNT[0]}:ro`]);
+});
+
+test("up asks before it replaces a task that has the private copy of 0.4.0", async (t) => {
+  const project = new BoundProject(t, { web: [`${BIND[0]}:ro`] }, { "app.db": "schema" });
+  await project.up();
+  const { fake } = project.cluster;
+  const [{ image, ...mount } = Mount.create({ type: Mount_Type.IMAGE })] = project.mountsOf("web");
+  const copy = image?.files && { ...image, files: { ...image.files, privateCopy: true } };
+  fake.updateService(project.cluster.service("shop_web").id, (spec) =>
+    withMounts(spec, [{ ...mount, readOnly: false, image: copy }]),
+  );
+  fake.settle();
+  project.edit({ web: BIND });
+  const { code, err, out } = await project.tryUp();
+  assert.match(`${code} ${out}${err}`, /^1 .*\/app.db moves to a volume/s);
+  await project.up("--yes");
+  assert.deepEqual(project.mounts("web"), MOUNT);
+});
+
+test("a global service has the seed of its directory after down and up, for nodes that join", async (t) => {
+  const project = new BoundProject(
+    t,
+    { web: { volumes: ["./conf:/conf"], deploy: { mode: "global" } } },
+    { "conf/a": "" },
+  );
+  await project.up();
+  const volumes = [
+    { name: "shop_dir.conf", path: "./conf", content: project.mountsOf("web")[0]?.volumeSeed?.files?.content ?? "" },
+  ];
+  project.control = { listDirectoryVolumes: () => Promise.resolve({ volumes, files: [] }) };
+  await project.cluster.remove();
+  await project.up();
+  assert.deepEqual(project.sent("web"), ["a"]);
+  assert.match(await project.up(), /is up to date/);
+});
+
+test("a stack keeps an image's volume through deploys and its removal, and asks before a mount hides it", async (t) => {
+  const project = new BoundProject(t, { web: {} });
+  await project.stackDeploy();
+  reportAnonymousVolumes(project.cluster.fake, "/data");
+  const [mounts, before] = [project.mounts("web"), taskIds(project)];
+  assert.match(mounts.join(), /^shop_web_anon\.data\./);
+  assert.match((await project.stackDeploy()).out, /is up to date/);
+  assert.deepEqual(taskIds(project), before);
+  await project.cluster.remove();
+  assert.equal((await project.stackDeploy()).code, 0);
+  project.imageVolumes = { paths: ["/data"] };
+  await project.up();
+  assert.deepEqual(project.mounts("web"), mounts);
+  project.edit({ web: ["data:/data"] }, "volumes: { data: {} }");
+  const { code, err, out } = await project.stackDeploy();
+  assert.match(`${code} ${out}${err}`, /^1 .*\/data changes from volume shop_web_anon.* its data stays behind/s);
+});

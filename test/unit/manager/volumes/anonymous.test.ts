@@ -1,0 +1,121 @@
+// A service's anonymous volumes get a name and a home once a node reports them.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
+import { effectivePolicy } from "../../../../proto/model/service/effective-policy.ts";
+import { TaskState } from "../../../../proto/model/task/state.ts";
+import { READ_ONLY_LABEL, isKeptVolume } from "../../../../proto/model/volume/anonymous.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
+import { reportAnonymousVolumes } from "../../../support/clusters/anonymous-volumes.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
+import { VolumeCluster } from "../../../support/clusters/volume-cluster.ts";
+import { Bench, service } from "../users/deployer/support/bench.ts";
+
+/** Creates the service `db`, whose image has the VOLUME /data. */
+async function created(flags = "") {
+  const cluster = new StackCluster();
+  const { fake } = cluster;
+  const run = async (line: string) => {
+    const words = ["service", ...line.split(" ").filter(Boolean)];
+    const outcome = await runCommand(words, { control: cluster.client, env: { DOCKER_CONFIG: "/nowhere" } });
+    fake.settle();
+    reportAnonymousVolumes(fake, "/data");
+    return outcome;
+  };
+  const ok = async (line: string): Promise<void> => {
+    const { code, err } = await run(line);
+    assert.equal(code, 0, err);
+  };
+  await ok(`create -d --no-resolve-image --name db ${flags} db:1`);
+  const tasks = () => fake.running(cluster.service("db").id);
+  const places = () =>
+    tasks().map(({ nodeId, spec }) => [nodeId, ...spec.container.mounts.map(({ source }) => source)]);
+  return { cluster, fake, run, ok, tasks, places };
+}
+
+for (const flags of ["", "--mount dst=/data", "--mode global", "--replicas 2 --anonymous-volumes keep"])
+  test(`each successor gets its slot's volume, and naming it replaces no task: ${flags}`, async () => {
+    const { cluster, fake, ok, places, tasks } = await created(flags);
+    const first = places().sort();
+    assert.match(first.join(), /db_anon\.data\.\w{8}\.\{\{\.Task\.Slot\}\}/);
+    await ok("update -d --constraint-add node.role!=nothing --label-add a=b db");
+    assert.equal(fake.tasksOf(cluster.service("db").id).length, first.length);
+    for (const line of [
+      "update -d --force db",
+      "update -d --no-resolve-image --image db:2 db",
+      "rollback -d db",
+      "rollback -d --to 1 db",
+    ]) {
+      await ok(line);
+      assert.deepEqual(places().sort(), first, line);
+    }
+    for (const task of tasks()) fake.report(task, TaskState.FAILED);
+    fake.settle();
+    assert.deepEqual(places().sort(), first);
+  });
+
+test("several replicas, and data that is declared disposable, stay free to move", async () => {
+  for (const flags of ["--replicas 2", "--anonymous-volumes discard"]) {
+    const { cluster } = await created(flags);
+    assert.deepEqual(cluster.service("db").spec.task.container.mounts, [], flags);
+  }
+});
+
+test("scaling needs a choice, and a choice can be taken back while the task runs", async () => {
+  const { cluster, ok, places, run } = await created();
+  const [first] = places();
+  assert.match((await run("scale -d db=3")).err, /keeps data in \/data.* --anonymous-volumes keep db/);
+  await ok("update -d --anonymous-volumes discard db");
+  assert.deepEqual(cluster.service("db").spec.task.container.mounts, []);
+  await ok("update -d --anonymous-volumes keep --replicas 2 db");
+  await ok("update -d --force db");
+  assert.deepEqual([places()[0], places().length], [first, 2]);
+});
+
+test("start-first does not put two writers on it", async () => {
+  const { cluster } = await created("--update-order start-first");
+  assert.equal(effectivePolicy(cluster.service("db").spec, undefined).updateOrder, "stop-first");
+});
+
+test("a task of 0.4.0 keeps its volume once the upgrade is finished, and then waits for its node", () => {
+  const cluster = new VolumeCluster();
+  const migrate = (migratedLevel: number): void => {
+    cluster.commit((tx) => tx.clusters.all().map((each) => tx.clusters.update({ ...each, migratedLevel })));
+    cluster.settle();
+  };
+  migrate(4);
+  const { id, nodeId } = cluster.start("db", []);
+  reportAnonymousVolumes(cluster, "/data");
+  assert.deepEqual(cluster.first("db").spec.container.mounts, []);
+  migrate(5);
+  assert.deepEqual([cluster.first("db").id, cluster.first("db").spec.container.mounts.map(isKeptVolume)], [id, [true]]);
+  cluster.lose(nodeId);
+  cluster.settle();
+  assert.match(cluster.reasonOf("db"), /db_anon\.data/);
+});
+
+test("a deployer can update and run such a service, but cannot choose the volume through its label", async () => {
+  const bench = await Bench.open();
+  await bench.createAsAdmin(service({}));
+  bench.fake.settle();
+  const run = async () => {
+    const { jobId } = await bench.ci.runService(RunServiceRequest.create({ ref: "shop_web" }), LOCAL);
+    return bench.fake.service(jobId).spec.task.container;
+  };
+  assert.ok(READ_ONLY_LABEL in (await run()).labels);
+  reportAnonymousVolumes(bench.fake, "/data");
+  const { id, meta, spec } = bench.service("shop_web");
+  const { container } = spec.task;
+  const [kept = Mount.create({ type: Mount_Type.VOLUME })] = container.mounts;
+  const forged = { ...container, mounts: [{ ...kept, source: "bank_data" }] };
+  await bench.ci.updateService(
+    { id, version: meta.version, spec: { ...spec, task: { ...spec.task, container: forged } } },
+    LOCAL,
+  );
+  assert.deepEqual(bench.service("shop_web").spec.task.container.mounts, [kept]);
+  const mounts = (await run()).mounts.map(({ readOnly, source }) => [source, readOnly]);
+  assert.deepEqual(mounts, [[kept.source.replace("{{.Task.Slot}}", "1"), true]]);
+});
