@@ -120,14 +120,3 @@ export function removalWarnings(spec: NormalizedServiceSpec): readonly string[] 
     (text) => `service ${spec.name}: ${text}`,
   );
 }
-
-/** A 0.3.0 client drops the newer settings of the schedules when it writes a spec back. */
-export function withScheduleSettingsOf(
-  before: NormalizedServiceSpec,
-  requested: NormalizedServiceSpec,
-): NormalizedServiceSpec {
-  const known = backupSchedulesOf(before).map(({ cron, destination, keep, volume }) =>
-    BackupSchedule.create({ cron, destination, keep, volume }),
-  );
-  return equalValues(known, requested.backups?.schedules) ? { ...requested, backups: before.backups } : requested;
-}

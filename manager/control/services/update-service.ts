@@ -27,7 +27,7 @@ import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { spreadVolumesAfter, withGatheredReplicas } from "../../volumes/spread.ts";
 import { authorOf } from "../author.ts";
-import { backupWarnings, rollbackWarnings, withScheduleSettingsOf } from "../backups/schedule.ts";
+import { backupWarnings, rollbackWarnings } from "../backups/schedule.ts";
 import { withExistingFiles } from "../secrets/references.ts";
 import { withKeptVariables } from "../secrets/variables.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
@@ -128,12 +128,12 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
   };
 }
 
-/** Restores what older clients drop when they write a spec back. */
+/** Restores what a client may drop when it writes a spec back. */
 function withDroppedSettings(
   { knowsApparmor, knowsUserns, spec }: UpdateRequest,
   before: NormalizedServiceSpec,
 ): NormalizedServiceSpec | undefined {
-  const requested = spec && withScheduleSettingsOf(before, withKeptNetworking(normalizeServiceSpec(spec), before));
+  const requested = spec && withKeptNetworking(normalizeServiceSpec(spec), before);
   if (requested === undefined) return undefined;
   const {
     composeLifecycle = before.task.composeLifecycle,

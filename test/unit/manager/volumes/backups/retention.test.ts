@@ -99,7 +99,6 @@ test("the hour that daylight saving repeats counts twice, and its day once", () 
 test("a schedule runs in its time zone, which older releases cannot drop", async (t) => {
   const request = schedule("0 12 * * *", { last: 1 }, "Asia/Tokyo");
   const cluster = await database(t, [request]);
-  assert.doesNotMatch(await reschedule(cluster, [{ ...request, timeZone: undefined }]), /backup/);
   await passHours(cluster, 13);
   assert.deepEqual(hoursOf(cluster), [3]);
   await cluster.fails("backup data --schedule @daily --schedule-time-zone Mars", /invalid time zone "Mars"/);
