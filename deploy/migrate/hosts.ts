@@ -3,7 +3,6 @@
 import { withDeadline } from "../../proto/base/abort.ts";
 import { errorText, exhausted, hasReason, isSwarmError, preconditionError, rewrap } from "../../proto/base/errors.ts";
 import type { LocalService } from "../../proto/gen/local.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
 import { isDown, nodeName } from "../../proto/model/node.ts";
 import { type NormalizedNode, normalizeNode } from "../../proto/model/objects.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
@@ -32,7 +31,6 @@ export interface DockerCall {
   readonly sendsHelper?: boolean;
 }
 
-const LEVEL = 4;
 /** Covers an election or a daemon restart. A database may be stopped meanwhile. */
 const OUTAGE_MS = 30_000;
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
@@ -47,7 +45,6 @@ export async function findHosts(client: OperationClient): Promise<readonly Host[
   const hosts = await all(nodes, async (node): Promise<Host> => {
     const host = { node, name: nodeName(node), daemon: undefined, docker: undefined };
     if (isDown(node) || node.description.engineVersion === "") return { ...host, problem: "its tsswarm node is down" };
-    if (isTooOld(node)) return { ...host, problem: `its tsswarm is older than ${firstReleaseOfLevel(LEVEL)}` };
     const reached = { ...host, daemon: onNode(node.id), problem: "" };
     try {
       const info = await docker<DockerInfo>(client, reached, "GET /info");
@@ -61,10 +58,6 @@ export async function findHosts(client: OperationClient): Promise<readonly Host[
     }
   });
   return hosts.sort((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-export function isTooOld({ description }: NormalizedNode): boolean {
-  return levelOfVersion(description.engineVersion) < LEVEL;
 }
 
 /** Calls the host's daemon, again after an outage. Errors name the host. */

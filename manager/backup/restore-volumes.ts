@@ -3,7 +3,6 @@
 
 import { VolumeMove_Phase } from "../../proto/gen/volume-moves.ts";
 import type { Store } from "../store/store.ts";
-import { mayReportVolumes } from "../volumes/epochs/conflicts.ts";
 import { withKnownEpochs } from "../volumes/epochs/follow.ts";
 import { isEpochJob } from "../volumes/epochs/jobs.ts";
 
@@ -15,6 +14,6 @@ export async function dropVolumeWork(draft: Store): Promise<void> {
   for (const { id } of volumeMoves.all().filter(({ phase }) => phase < VolumeMove_Phase.COMPLETE))
     await draft.update((tx) => tx.volumeMoves.remove(id));
   for (const copy of withKnownEpochs(draft.view())) await draft.update((tx) => tx.volumes.update(copy));
-  for (const node of draft.view().nodes.all().filter(mayReportVolumes))
+  for (const node of draft.view().nodes.all())
     await draft.update((tx) => tx.nodes.update({ ...node, volumesUnreported: true }));
 }

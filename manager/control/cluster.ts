@@ -8,7 +8,6 @@ import type { RootRotationRequest } from "../../proto/gen/ca-rotation.ts";
 import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
 import { type ClusterSpec, NodeRole } from "../../proto/gen/specs.ts";
-import { CA_ROTATION } from "../../proto/model/ca-rotation.ts";
 import type { NormalizedCluster } from "../../proto/model/objects.ts";
 import { storedEncryption } from "../../proto/model/network/encryption.ts";
 import { storedAcme } from "../../proto/model/routes/acme.ts";
@@ -27,7 +26,6 @@ import { checkEncryptionSettings, nextKeyGeneration } from "./networks/encryptio
 import type { TunnelDeps } from "./networks/tunnel.ts";
 import { redactFor } from "./redact.ts";
 import { checkRouterSettings } from "./routes/settings.ts";
-import { checkEveryNode } from "./services/older-nodes.ts";
 import { fieldError } from "./validate/fields.ts";
 import { checkNewPools } from "./validate/pools.ts";
 import { checkVersion } from "./versions.ts";
@@ -82,7 +80,6 @@ export async function updateCluster(
       if (token.revokedBy === "" && (token.role === NodeRole.MANAGER ? rotateManagerToken : rotateWorkerToken))
         tx.joinTokens.update(revoked(token, "a rotation"));
     if (startRotation === undefined) return;
-    checkEveryNode(tx, CA_ROTATION);
     startRotation(tx, theCluster(tx));
   });
   return redactFor(context, "cluster", theCluster(store.view()));

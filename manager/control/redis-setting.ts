@@ -5,15 +5,12 @@ import { SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { RedisSetting, type SetRedisRequest, type SetRedisResponse } from "../../proto/gen/redis.ts";
 import { type RecordSink, DAY_MS } from "../../proto/model/redis/sink.ts";
-import { REDIS, REDIS_WORKER_URL } from "../../proto/model/features.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { normalizeRedisSetting } from "../../proto/model/objects.ts";
 import { parseRedisUrl, redisAddress } from "../../proto/model/redis/url.ts";
 import { checkWorkerUrl } from "../../proto/model/redis/worker-url.ts";
 import { CA_BUNDLE } from "../../proto/base/size-limits.ts";
 import type { Store } from "../store/store.ts";
-import type { ReadTx } from "../store/tx.ts";
 import { fieldError } from "./validate/fields.ts";
 
 const RETENTION_DAYS = 30;
@@ -42,7 +39,6 @@ export async function setRedis(
   const first = RedisSetting.create({ id: newId(random), clusterId: cluster.id, retentionMs: RETENTION_DAYS * DAY_MS });
   const setting = normalizeRedisSetting(changed(before ?? first, request));
   checkWorkerUrl(setting);
-  if (before?.workerUrl === undefined && setting.workerUrl !== undefined) checkNodesSupport(store.view());
   if ((request.url ?? request.workerUrl ?? request.caPem) !== undefined) await redis?.check(setting, signal);
   await store.update((tx) => {
     if (tx.redisSettings.all()[0]?.meta.version !== before?.meta.version)
@@ -51,15 +47,6 @@ export async function setRedis(
     else tx.redisSettings.update(setting);
   });
   return { warnings: warningsOf({ before, after: setting }, request) };
-}
-
-function checkNodesSupport(view: ReadTx): void {
-  const { level, what } = REDIS_WORKER_URL;
-  for (const { engineVersion, hostname } of view.nodes.all().map((node) => node.description))
-    if (levelOfVersion(engineVersion) === REDIS.level)
-      throw preconditionError(
-        `${what} needs every node at tsswarm ${firstReleaseOfLevel(level)} or later; ${hostname} runs ${engineVersion}: upgrade it first`,
-      );
 }
 
 function warningsOf(

@@ -16,8 +16,7 @@ import type {
 } from "../../proto/gen/dispatcher.ts";
 import type { RoutersService } from "../../proto/gen/routes.ts";
 import type { NodeTunnel } from "../../proto/gen/tunnel-control.ts";
-import { NODE_KEYS, nodeTrust } from "../../proto/model/ca-rotation.ts";
-import { LOG_CONFIG } from "../../proto/model/features.ts";
+import { nodeTrust } from "../../proto/model/ca-rotation.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
@@ -129,7 +128,8 @@ export class Dispatcher {
           const periodMs = this.#life.beat(session.nodeId);
           return {
             periodMs,
-            allowsJsonLogs: store.supports(LOG_CONFIG),
+            // Nodes of 0.4.0 write no JSON logs until they get this.
+            allowsJsonLogs: true,
             isFallbackRouter: fallback.has(session.nodeId),
           };
         }),
@@ -247,7 +247,7 @@ export class Dispatcher {
         announced = new Set(open.map((each) => each.streamId));
         const isMoving = this.#options.hasMovingTasks?.(store.view(), node) === true ? true : undefined;
         const [cluster] = store.view().clusters.all();
-        const trust = cluster && cluster.needsLevel >= NODE_KEYS.level ? nodeTrust(cluster.rootCa) : undefined;
+        const trust = cluster && nodeTrust(cluster.rootCa);
         const isReported =
           reported?.node === node &&
           reported.managers === this.#managers &&

@@ -36,11 +36,11 @@ export async function reportVolumes(
       const nodeId = sessionNode();
       const left = storeReports(tx, nodeId, due ?? withAbsent(tx, nodeId, request));
       outdated = request.volumes.filter((report) => isReplaced(tx, nodeId, report)).map(({ name }) => name);
-      if (left === undefined || (left.length === 0 && request.complete?.through === "")) endReport(tx, nodeId);
+      if (left.length === 0 && request.complete?.through === "") endReport(tx, nodeId);
       return left;
     });
-  } while (rest !== undefined && rest.length > 0);
-  return { stored: rest !== undefined, ...(outdated.length > 0 ? { outdated: { names: outdated } } : {}) };
+  } while (rest.length > 0);
+  return { stored: true, ...(outdated.length > 0 ? { outdated: { names: outdated } } : {}) };
 }
 
 function isReplaced(tx: ReadTx, nodeId: string, { disk, name }: VolumeReport): boolean {

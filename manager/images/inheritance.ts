@@ -6,7 +6,6 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole } from "../../proto/gen/specs.ts";
 import type { ImageOpen } from "../../proto/gen/streams.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
-import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { imageNeeds } from "../store/image-needs.ts";
 import { type LocalName, localNames } from "./names.ts";
@@ -18,8 +17,6 @@ export interface Handover {
   readonly image: ImageOpen;
 }
 
-/** Older nodes would take an inherited tag for their own. */
-const INHERITING_LEVEL = 4;
 /** With two, the name also survives the loss of an heir that is the leader. */
 const HEIRS = 2;
 
@@ -67,7 +64,7 @@ export class NameInheritance {
       const cost = (node: NormalizedNode): number =>
         holders.includes(node) ? 0 : 1 + Number(node.description.diskNearlyFull);
       return managers
-        .filter((node) => !taken.includes(node) && levelOfVersion(node.description.engineVersion) >= INHERITING_LEVEL)
+        .filter((node) => !taken.includes(node))
         .sort((a, b) => cost(a) - cost(b))
         .slice(0, Math.max(0, HEIRS - heirs.length));
     };

@@ -8,7 +8,6 @@ import type { Random } from "../../proto/base/random.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { repositoryOfImage } from "../../proto/model/image/reference.ts";
-import { levelOfVersion } from "../../proto/model/levels.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { imageDigestOf } from "../../proto/model/image/service-image.ts";
@@ -36,8 +35,6 @@ const COLLECT_MS = 500;
 const COPIES_AT_ONCE = 2;
 const RETRY_FIRST_MS = 2_000;
 const RETRY_MAX_MS = 5 * 60_000;
-/** Nodes from this level on keep needed images when they prune. */
-const KEEPING_LEVEL = 3;
 
 export class ImageCopier {
   readonly #options: ImageCopierOptions;
@@ -145,7 +142,6 @@ export class ImageCopier {
         counts.get(id) ?? 0,
         description.diskNearlyFull,
         description.platform?.architecture !== holder.description.platform?.architecture,
-        levelOfVersion(description.engineVersion) < KEEPING_LEVEL,
         spec.availability === NodeSpec_Availability.DRAIN,
         role !== NodeRole.MANAGER,
       ].map(Number);

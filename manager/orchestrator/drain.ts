@@ -6,9 +6,8 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
-import { DRAIN_STANDBYS, STANDBYS } from "../../proto/model/features.ts";
 import { isDown } from "../../proto/model/node.ts";
-import { DRAIN_CAUSE, movesStopFirst, usesStandby } from "../../proto/model/service/move-plan.ts";
+import { DRAIN_CAUSE } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
 import { isServing, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
@@ -113,7 +112,7 @@ export class DrainPass implements Pass {
     if (slot.outgoing?.id === id && !isSuspended(slot, service)) return 1;
     const givenUpAt = isDrained ? portsGivenUpAt(tx, found) : Infinity;
     if (givenUpAt > run.now && givenUpAt < Infinity) this.#wakes.set(id, givenUpAt);
-    const needsEviction = givenUpAt <= run.now || hasNoStandby(tx, found);
+    const needsEviction = givenUpAt <= run.now || hasNoStandby(found);
     if (!needsEviction || isHeldByVolume(tx, service, task)) return this.#move(tx, found, run);
     if (mayEvict) this.#evictions.evict(tx, found, run);
     else this.#evictions.add(id);
@@ -141,15 +140,12 @@ function portsGivenUpAt(tx: ReadTx, { task, service, slot }: Found): UnixMs {
 }
 
 /** Whether the task can leave only by eviction. */
-function hasNoStandby(tx: WriteTx, { task, service }: Found): boolean {
+function hasNoStandby({ task, service }: Found): boolean {
   if (isPlaceholder(task)) return false;
   if (isJob(service.spec)) return true;
-  const hasAddress = hasStaticAddress(service, task);
   // The others move once they run. Another drain may have just stopped a predecessor, and a successor that waits for
   // its address could lose its room.
-  if (!isServing(task)) return !hasStarted(task) && task.replaces === "" && !hasAddress;
-  if (usesStandby(service.spec)) return false;
-  return hasAddress ? !tx.allows(STANDBYS) : movesStopFirst(service.spec) && !tx.allows(DRAIN_STANDBYS);
+  return !isServing(task) && !hasStarted(task) && task.replaces === "" && !hasStaticAddress(service, task);
 }
 
 /** Whether the task stays until this pass moves it. One that is not needed yet is simply replaced. */

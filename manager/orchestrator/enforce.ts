@@ -10,7 +10,6 @@ import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { isDown } from "../../proto/model/node.ts";
 import { disconnectDeadline } from "../../proto/model/service/disconnect.ts";
-import { STANDBYS } from "../../proto/model/features.ts";
 import { DRAIN_CAUSE, VOLUME_CAUSE, usesStandby } from "../../proto/model/service/move-plan.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
@@ -130,7 +129,7 @@ export class EnforcePass implements Pass {
 function reservesRoom(tx: WriteTx, service: NormalizedService, task: NormalizedTask): boolean {
   const node = tx.nodes.get(task.nodeId);
   if (node === undefined || !isForceDrained(node) || !isServing(task) || isJob(service.spec)) return false;
-  return hasStaticAddress(service, task) && tx.allows(STANDBYS);
+  return hasStaticAddress(service, task);
 }
 
 /** Whether the task stays on an unsuitable node until a successor is possible. Only `drain --force` overrides this. */

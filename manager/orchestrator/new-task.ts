@@ -4,7 +4,6 @@
 import { assert } from "../../proto/base/assert.ts";
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { Task, TaskStatus } from "../../proto/gen/objects.ts";
-import { STANDBYS } from "../../proto/model/features.ts";
 import { type NormalizedService, type NormalizedTask, normalizeTask } from "../../proto/model/objects.ts";
 import { isMoveCause, usesStandby } from "../../proto/model/service/move-plan.ts";
 import { TaskState, isServing, wantsToRun } from "../../proto/model/task/state.ts";
@@ -125,7 +124,7 @@ export function replaceTask(
     usesStandby(service.spec) ||
     isHeldByVolume(tx, service, old);
   // A move without a cause is forced. Any other move to a new version waits until that version is prepared.
-  const isUntried = ofUpdate !== "" && options.cause !== undefined && tx.allows(STANDBYS);
+  const isUntried = ofUpdate !== "" && options.cause !== undefined;
   const runsOn = isServing(old) && (isUntried || (options.startFirst === true && mayRunOn));
   // The predecessor of a running task can stop, even if the succeed pass has not reached it yet.
   const done = runsOn ? slot?.outgoing : old;

@@ -12,12 +12,9 @@ import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { tunnelObstacle } from "../../proto/model/network/tunnel-use.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
-import { ROUTES } from "../../proto/model/routes/features.ts";
 import { USERNS_PRIVATE } from "../../proto/model/task/userns.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
-import { VOLUME_SUPPORT } from "../../proto/model/volume/features.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
-import { PORT_ADDRESS } from "../../proto/model/network/features.ts";
 import { type Arrivals, withArrivals } from "./arrivals.ts";
 import { rejectedByEncryption } from "./encryption.ts";
 import type { NodeLoad } from "./node-load.ts";
@@ -105,11 +102,7 @@ function leavesRoom(arrivals: Arrivals, others: readonly Filter[]): Filter {
 
 /** On a node without tasks, these decide whether it could ever run the task. */
 export function capabilityFilters(task: NormalizedTask, needs: Omit<NodeNeeds, "service">): readonly Filter[] {
-  const level = Math.max(
-    levelForTask(task.spec),
-    task.routeTargets === undefined ? 1 : ROUTES.level,
-    task.ports.some(({ hostIp }) => hostIp !== undefined) ? PORT_ADDRESS.level : 1,
-  );
+  const level = levelForTask(task.spec);
   const filters = [formatLevelFilter(level), ...nodeFilters(needs), btrfs(task), volumeDrivers(task), resources(task)];
   return filters.flatMap((filter) => filter ?? []);
 }
@@ -245,21 +238,16 @@ function encryption(network: string | undefined): Filter | undefined {
 function btrfs({ spec }: NormalizedTask): Filter | undefined {
   const sized = spec.container.mounts.find((mount) => sizedOptionsOf(mount) !== undefined);
   if (sized === undefined) return undefined;
-  const rejection = (node: NormalizedNode): Rejection =>
-    levelOfVersion(node.description.engineVersion) < VOLUME_SUPPORT.level &&
-    node.description.volumeSupport === undefined
-      ? rejectedByLevel(node, VOLUME_SUPPORT.level)
-      : rejectedByBtrfs(node, sized.source || sized.target);
   return {
     accepts: ({ node }) => hasBtrfs(node),
     reason: (count) => `no btrfs for a volume with a size on ${nodes(count)}`,
-    refusals: ({ node }) => (hasBtrfs(node) ? [] : [rejection(node)]),
+    refusals: ({ node }) => (hasBtrfs(node) ? [] : [rejectedByBtrfs(node, sized.source || sized.target)]),
   };
 }
 
-/** Whether the node can have volumes with a size. Its support is not stored if it registered during an upgrade. */
+/** Whether the node can have volumes with a size. */
 export function hasBtrfs({ description }: NormalizedNode): boolean {
-  return description.volumeSupport?.btrfs ?? levelOfVersion(description.engineVersion) >= VOLUME_SUPPORT.level;
+  return description.volumeSupport?.btrfs === true;
 }
 
 function volumeDrivers({ spec }: NormalizedTask): Filter | undefined {

@@ -3,7 +3,6 @@
 import { DoctorFinding_Severity, type NetworkDoctorResponse } from "../../proto/gen/control.ts";
 import type { Risk } from "../../proto/gen/readiness.ts";
 import type { HostChecks, StreamFrame } from "../../proto/gen/streams.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
 import { isDown, nodeName, nodeNameOf } from "../../proto/model/node.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { type NodeQueryDeps, queryEach, queryNode } from "../control/nodes/query-nodes.ts";
@@ -11,7 +10,6 @@ import { compareText } from "../control/text.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { broken, named, unknown, unprotected } from "./risk.ts";
 
-const DOCTOR_LEVEL = 4;
 const DOCTOR_MS = 60_000;
 const FAILURES_MAX = 40;
 
@@ -50,12 +48,7 @@ export function networkRisks(view: ReadTx, { findings, nodes }: NetworkDoctorRes
 }
 
 async function checkHost(deps: NodeQueryDeps, node: NormalizedNode, signal: AbortSignal): Promise<HostChecks | Risk> {
-  const [name, version] = [nodeName(node), node.description.engineVersion];
-  if (version !== "" && levelOfVersion(version) < DOCTOR_LEVEL)
-    return unknown(`unchecked/old-node/${name}`, {
-      detail: `node ${name} runs tsswarm ${version}, which cannot check its host for the leader`,
-      remedy: `upgrade it to ${firstReleaseOfLevel(DOCTOR_LEVEL)} or later`,
-    });
+  const name = nodeName(node);
   const received: HostChecks[] = [];
   const take = (frame: StreamFrame["frame"]): boolean => {
     if (frame?.$case === "hostChecks") received.push(frame.value);

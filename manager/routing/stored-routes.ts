@@ -3,10 +3,8 @@
 import { sha256Hex } from "../../proto/base/sha256.ts";
 import type { RouteConfig } from "../../proto/gen/route-specs.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
-import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { NormalizedNode, NormalizedService } from "../../proto/model/objects.ts";
 import { routeName, routesOf } from "../../proto/model/routes/routes.ts";
-import { ROUTES } from "../../proto/model/routes/features.ts";
 import { meetsConstraints, parseConstraint } from "../../proto/model/service/constraint.ts";
 
 /** 128 bits, so that a deployer cannot choose a path whose ID is that of another route. */
@@ -24,7 +22,6 @@ export function liveRoutes(service: NormalizedService | undefined): readonly Rou
 
 /** Whether the node answers for routes while there are any. */
 export function isRouter(node: NormalizedNode, constraints: readonly string[]): boolean {
-  if (levelOfVersion(node.description.engineVersion) < ROUTES.level) return false;
   return meetsConstraints(node, constraints.map(parseConstraint));
 }
 

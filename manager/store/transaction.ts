@@ -7,6 +7,7 @@ import { deepFreeze } from "../../proto/base/freeze.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { Feature, FeatureFinder } from "../../proto/model/feature-finder.ts";
 import { features } from "../../proto/model/features.ts";
+import { OLDEST_LEVEL } from "../../proto/model/levels.ts";
 import { type StoreEvent, eventOf } from "./events.ts";
 import { approximateBytes } from "./size.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
@@ -100,6 +101,8 @@ export class Transactions {
 
   /** Ends the transaction and returns its writes. */
   close(): readonly StoreEvent[] {
+    // No list says which fields the releases before the oldest supported one lack, so any write locks them out.
+    if (this.changeCount > 0) this.#raiseLevel(OLDEST_LEVEL);
     this.#open = false;
     return this.#eventsSince(0);
   }
@@ -138,8 +141,13 @@ export class Transactions {
     if (this.#tables.needsLevel >= feature.level) return;
     const rejection = this.#levels.gate.rejection(feature);
     if (rejection !== undefined) throw preconditionError(rejection);
+    this.#raiseLevel(feature.level);
+  }
+
+  #raiseLevel(needsLevel: number): void {
+    if (this.#tables.needsLevel >= needsLevel) return;
     const [cluster] = this.#tables.rows.cluster.all();
-    if (cluster !== undefined) this.tx.clusters.update({ ...cluster, needsLevel: feature.level });
+    if (cluster !== undefined) this.tx.clusters.update({ ...cluster, needsLevel });
   }
 
   #nested<T>(action: () => T): T {
@@ -221,7 +229,7 @@ export class Transactions {
     // Writing the cluster object must not lower the format level that the state needs.
     const needed = found.filter((feature) => this.#allows(feature)).map((feature) => feature.level);
     const cluster = admitted as Objects["cluster"];
-    return { ...admitted, needsLevel: Math.max(cluster.needsLevel, this.#tables.needsLevel, ...needed) };
+    return { ...admitted, needsLevel: Math.max(OLDEST_LEVEL, cluster.needsLevel, this.#tables.needsLevel, ...needed) };
   }
 
   #stamped<T extends Objects[Kind]>(object: T, createdAtMs: UnixMs): T {

@@ -3,7 +3,6 @@
 // no node, so it works with workers of any version.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import type {
   NormalizedNode,
   NormalizedService,
@@ -20,9 +19,6 @@ import { isReplacedSince } from "./epochs/blocked.ts";
 import { followRejoined } from "./rejoined.ts";
 import { missesSingleCopy, storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf, writtenBy } from "./uses.ts";
-
-/** Poll interval for the upgrade of the last manager, for which the store has no event. */
-export const UPGRADE_CHECK_MS = 5_000;
 
 export class HomePass implements Pass {
   readonly name = "homes";
@@ -48,8 +44,6 @@ export class HomePass implements Pass {
     const servicesSeen = visit(tx, this.#dirtyServices, (id) =>
       tx.services.get(id)?.spec.task.container.mounts.length === 0 ? 1 : this.#mark(tx.tasks.byService(id)),
     );
-    if (!tx.allows(VOLUME_HOMES))
-      return servicesSeen ? (this.#dirtyTasks.size > 0 ? now + UPGRADE_CHECK_MS : null) : now;
     const nodesSeen = visit(tx, this.#dirtyNodes, (id) => {
       const copies = tx.nodes.get(id) === undefined ? tx.volumes.byNode(id) : [];
       for (const copy of copies) this.#dirtyCopies.add(copy.id);

@@ -1,8 +1,6 @@
 // What passes need to assign volume jobs to nodes. Each pass removes its own jobs, and the dispatcher writes their status.
 
 import { VolumeJob, VolumeJobStatus } from "../../proto/gen/volume-jobs.ts";
-import { VOLUME_JOBS } from "../../proto/model/volume/features.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../proto/model/levels.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { ENGINE_PACKAGES, type VolumeEngine } from "../../proto/model/volume/jobs.ts";
@@ -32,14 +30,9 @@ export function removeJobsOf(tx: WriteTx, ownerId: string): void {
   for (const { id } of tx.volumeJobs.byOwner(ownerId)) tx.volumeJobs.remove(id);
 }
 
-/** Explains why the node cannot run jobs, or jobs that need `engine`. Returns undefined if it can. */
-export function whyUnsupported(node: NormalizedNode, engine?: VolumeEngine): string | undefined {
-  const { engineVersion, volumeSupport } = node.description;
-  const release = firstReleaseOfLevel(VOLUME_JOBS.level);
-  if (levelOfVersion(engineVersion) < VOLUME_JOBS.level && volumeSupport === undefined)
-    return `node ${nodeName(node)} runs a release older than ${release}; upgrade it`;
-  // The store omits a node's support until the cluster uses this release's format. The job then reports what is missing.
-  if (engine === undefined || volumeSupport?.[engine] !== false) return undefined;
+/** Explains why the node cannot run jobs that need `engine`. Returns undefined if it can. */
+export function whyUnsupported(node: NormalizedNode, engine: VolumeEngine | undefined): string | undefined {
+  if (engine === undefined || node.description.volumeSupport?.[engine] !== false) return undefined;
   const kernel = engine === "btrfs" ? " and use a kernel with btrfs" : "";
   return `node ${nodeName(node)} lacks ${engine}; install the package ${ENGINE_PACKAGES[engine]} there${kernel}`;
 }

@@ -2,10 +2,8 @@
 
 import { equalValues } from "../../proto/base/equal.ts";
 import type { ReportVolumesRequest, VolumeReport } from "../../proto/gen/volumes.ts";
-import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { awaitsActivation } from "../../proto/model/volume/epoch.ts";
-import { VOLUME_STACK_LABEL } from "../../proto/model/volume/features.ts";
 import { VOLUMES_MAX } from "../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
@@ -37,16 +35,8 @@ export function withAbsent(
   return [...volumes, ...absent];
 }
 
-/**
- * Stores as many reports as fit in the transaction and returns the rest. While any manager is too old, stores nothing
- * and returns undefined.
- */
-export function storeReports(
-  tx: WriteTx,
-  nodeId: string,
-  reports: readonly VolumeReport[],
-): readonly VolumeReport[] | undefined {
-  if (!tx.allows(VOLUME_HOMES)) return undefined;
+/** Stores as many reports as fit in the transaction and returns the rest. */
+export function storeReports(tx: WriteTx, nodeId: string, reports: readonly VolumeReport[]): readonly VolumeReport[] {
   const node = tx.nodes.get(nodeId);
   if (node === undefined) return [];
   const isFull = tx.volumes.byNode(nodeId).length >= RECORDS_MAX;
@@ -76,7 +66,7 @@ function storeReport(
     if (!tx.fits(CHANGES_MAX, [other])) return false;
     putCopies(tx, [other]);
   }
-  const stack = tx.allows(VOLUME_STACK_LABEL) ? report.stack?.slice(0, STACK_LENGTH_MAX) : undefined;
+  const stack = report.stack?.slice(0, STACK_LENGTH_MAX);
   const directory =
     stack === undefined
       ? undefined

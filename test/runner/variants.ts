@@ -1,22 +1,19 @@
 // The parts that run more than once: for each earlier release, and for each HAProxy.
 
 import { HAPROXY_VARIABLE } from "../../deploy/config-file.ts";
-import { levelOfVersion } from "../../proto/model/levels.ts";
+import { OLDEST_LEVEL } from "../../proto/model/levels.ts";
 import { NEWEST_HAPROXY } from "../http/support/programs.ts";
 import { RELEASES, UPGRADE_FROM, releasesNamed } from "../releases/releases.ts";
 import { cachePath } from "../support/setup-cache.ts";
 import { type FileList, type Scope, type Variant, isListed } from "./part.ts";
 
-/** Files in `from-VERSION` upgrade from that release, those in `before-VERSION` from earlier ones, and others from all. */
+/** Only the preceding release can be upgraded node by node. The others have one test, which stops all daemons. */
 export function upgradeVariants(): readonly Variant[] {
   return releasesNamed().map(({ level, version }) => ({
     suffix: `-from-${version}`,
     env: { [UPGRADE_FROM]: version },
     isCore: version === RELEASES.at(-1)?.version,
-    has: (file) => {
-      const [, relation, named = ""] = /\/(from|before)-([\d.]+)\//.exec(file) ?? [];
-      return relation === undefined || (relation === "from" ? named === version : level < levelOfVersion(named));
-    },
+    has: (file) => file.endsWith("/together.test.ts") === level < OLDEST_LEVEL,
   }));
 }
 

@@ -1,17 +1,17 @@
-// This version restores an earlier release's backup. The reverse works as long as no new kind of data was stored.
+// This version restores an earlier release's backup. The earlier release rejects one of a migrated cluster.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { VERSION } from "../../proto/model/levels.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
-import { withoutInForce } from "./support/inspected.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
 const mixed = await MixedLab.open({ name: "back", managers: 1, workers: 1 });
 const file = (of: string): string => `${mixed.lab.scratch}/${of}.backup`;
 const LEAVE = ["swarm", "leave", "--force"];
 
-async function services(by: Command, node: string): Promise<string> {
-  return withoutInForce(await by(node, "service", "inspect", "web", "nightly"));
+function services(by: Command, node: string): Promise<string> {
+  return by(node, "service", "inspect", "web", "nightly");
 }
 
 await mixed.earlier("m1", "network", "create", "-d", "overlay", "app");
@@ -30,10 +30,11 @@ test("a backup of the earlier release is restored by this version", async () => 
   assert.equal(await services(mixed.current, "w1"), before);
 });
 
-test("a backup of this version is restored by the earlier release", async () => {
+test("a backup of this version is rejected by the earlier release, which names the version to install", async () => {
   await mixed.current("w1", "system", "backup", "--output", file("current"));
-  await mixed.current("w1", ...LEAVE);
-  await mixed.replace("w1", "earlier");
-  await mixed.earlier("w1", "system", "restore", file("current"));
-  assert.equal(await services(mixed.earlier, "w1"), before);
+  await mixed.earlier("m1", ...LEAVE);
+  await assert.rejects(
+    mixed.earlier("m1", "system", "restore", file("current")),
+    new RegExp(`install ${VERSION} or later`),
+  );
 });

@@ -1,5 +1,4 @@
-// An earlier release's task containers are listed after the upgrade. Standalone containers survive a downgrade, even to
-// 0.1.0, which does not support them.
+// An earlier release's task containers are listed after the upgrade. Standalone containers survive a downgrade.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -32,8 +31,6 @@ test("standalone containers keep running after a downgrade, with their files and
   await mixed.replace("w1", "current");
   assert.equal(await run("inspect", "-f", "{{.State.Pid}}", "runs"), pid);
   assert.equal(await run("start", "-a", "ended"), "4\n");
-  // 0.1.0 has removed the bridge.
-  await run("restart", "-t", "0", "runs");
   await eventually(
     () => mixed.lab.http("m1", `http://${mixed.lab.address("w1")}:8080/`),
     () => "its port answers",

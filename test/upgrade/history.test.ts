@@ -1,4 +1,4 @@
-// Manager history in a cluster with an earlier release (0.1.0 records none), and across a temporary downgrade.
+// Manager history in a cluster with an earlier release, and across a temporary downgrade.
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";

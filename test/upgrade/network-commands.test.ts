@@ -9,7 +9,7 @@ const mixed = await MixedLab.open({ name: "netcmd", managers: 1, workers: 0 });
 async function checkCommands(command: Command): Promise<void> {
   const network = (...words: string[]): Promise<string> => command("m1", "network", ...words);
   const listed = (): Promise<string> => network("ls", "-f", "type=custom", "--format", "{{.Name}} {{.Scope}}");
-  for (const scope of mixed.from.level < 2 ? ["swarm"] : ["swarm", "local"]) {
+  for (const scope of ["swarm", "local"]) {
     const flags = scope === "local" ? ["--scope", scope] : ["-d", "overlay"];
     const id = await network("create", ...flags, "one");
     await network("create", ...flags, "two");

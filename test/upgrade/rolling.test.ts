@@ -1,13 +1,10 @@
-// Upgrades a cluster of an earlier release node by node under client load. No call fails, no task is replaced, every
+// Upgrades a cluster of the preceding release node by node under client load. No call fails, no task is replaced, every
 // spec reads the same, and both CLI versions work throughout.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { eventually } from "../cluster/support/timeouts.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
-import { savedTableLeadsTo } from "../cluster/support/saved-table.ts";
-import { withoutInForce } from "./support/inspected.ts";
 import { Load } from "./support/load.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
@@ -45,12 +42,6 @@ async function makeServices(): Promise<void> {
   await create("kept", ...limits, ...store, DEMO, "sh", "-c", "echo 1 >>/rows/starts; exec sleep 100000");
   await create(NIGHTLY, "--mode", "replicated-job", "--schedule", "* * * * *", DEMO, "true");
   for (const name of NAMES) await lab.untilRunning(name, SERVICES[name]);
-  // 0.1.0 saves a change after two seconds, and not on shutdown (docs/guide/upgrade.md).
-  const web = await lab.untilRunning("web", SERVICES.web);
-  await eventually(
-    () => (mixed.nodes.every((node) => savedTableLeadsTo(lab.lab, node, web)) ? true : undefined),
-    () => "every node has written its network table",
-  );
 }
 
 /** The running containers by task, which must not change. */
@@ -64,7 +55,7 @@ async function running(): Promise<readonly string[]> {
 
 /** The full inspect output. For the job, only the requested settings, because its output counts its runs. */
 async function inspected(by: Command, node: string): Promise<string> {
-  const whole = withoutInForce(await by(node, "service", "inspect", ...NAMES));
+  const whole = await by(node, "service", "inspect", ...NAMES);
   return whole + (await by(node, "service", "inspect", "--format", "{{json .Spec}}", NIGHTLY));
 }
 
@@ -143,7 +134,7 @@ test("no call failed, by published port or by name", async (t) => {
       toMs: Number(to) * 1_000 + 999,
     }),
   );
-  // Name lookups fail while a 0.1.0 daemon is down, and while a node is being downgraded to it.
+  // Name lookups fail if a busy host takes longer to start a daemon than resolvers wait.
   const unexplained = calls.filter(
     (call) => !mixed.gaps.some((gap) => gap.node === call.node && call.fromMs <= gap.toMs && call.toMs >= gap.fromMs),
   );

@@ -2,7 +2,6 @@
 
 import type { KernelCheck } from "../../../native/index.ts";
 import type { Context } from "../context.ts";
-import { olderNodesWarning } from "../swarm/isolation.ts";
 
 /** Short, so that `doctor` still responds when there is no leader. */
 const WAIT_MS = 2_000;
@@ -14,7 +13,7 @@ export async function checkIsolation(context: Context): Promise<readonly KernelC
     const { spec } = await control.getCluster({}, { signal: context.signal, timeoutMs: WAIT_MS });
     const problem =
       spec?.networkIsolation === true
-        ? await olderNodesWarning(context)
+        ? undefined
         : 'services that share no network can reach each other; run "tsswarm swarm update --network-isolation"';
     const detail = problem ?? "tasks are reachable only through their networks and published ports";
     return [{ name: "isolation", ok: problem === undefined, detail, optional: true }];

@@ -1,8 +1,6 @@
 // The `tsswarm route` commands. Routes are changed through their services.
 
 import type { Command } from "commander";
-import { ROUTE_MAINTENANCE } from "../../../proto/model/routes/features.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { setRouteMaintenance } from "../../client/operations/route/maintenance.ts";
 import { type Context, print } from "../context.ts";
 import { FORMAT_HELP, collectFilter } from "../options.ts";
@@ -73,7 +71,6 @@ function addMaintenance(parent: Command, context: Context): void {
       .description(description)
       .argument("<route...>")
       .action(async (refs: readonly string[]) => {
-        await requireFeature(context, ROUTE_MAINTENANCE);
         await forEachRef(context, refs, async (ref) => {
           await setRouteMaintenance(context, { ref, enabled: mode === "on" }, printing(context));
           print(context, ref);

@@ -5,7 +5,6 @@ import { SwarmError, errorText, preconditionError } from "../../../proto/base/er
 import { systemRandom } from "../../../proto/base/random.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { type BuildJob, CACHE_NAMESPACE_ARG, PREVIEW } from "../../../proto/model/image/build-job.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
 import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
 import { progressMode } from "../build/progress/display.ts";
 import { solve } from "../build/solve.ts";
@@ -14,8 +13,6 @@ import { type Context, warn } from "../context.ts";
 import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../../client/operations/service/images.ts";
 import { postponeExpiry } from "../../client/operations/stack/expiry.ts";
-
-const PREVIEW_LEVEL = 4;
 
 /** Returns the images by name. Services run exactly these images, even if a registry has others with the same names. */
 export async function buildImages(
@@ -30,10 +27,6 @@ export async function buildImages(
   const info = await local.info({}, { signal });
   if (!info.isManager)
     throw preconditionError('This node is not a swarm manager: deploy on one, or run "tsswarm swarm init"');
-  if (plan && levelOfVersion(info.description?.engineVersion ?? "") < PREVIEW_LEVEL)
-    throw preconditionError(
-      `a preview with --build needs tsswarm ${firstReleaseOfLevel(PREVIEW_LEVEL)} or later on this manager, because older versions move the images' tags: upgrade it, or omit --build`,
-    );
   const output: Output = plan ? { kind: "preview", planId: newId(systemRandom) } : IMAGE;
   for (const { service, image: name, job } of builds) {
     if (!plan) await postponeExpiry(context, stack);

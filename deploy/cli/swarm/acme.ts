@@ -7,9 +7,7 @@ import { AcmeConfig, AcmeDns } from "../../../proto/gen/route-specs.ts";
 import { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { checkAcmeDns } from "../../../proto/model/routes/acme-dns.ts";
 import { ACME_CA_BYTES_MAX, checkAcme, checkEabKey } from "../../../proto/model/routes/acme.ts";
-import { ACME_DNS, ROUTER_SETTINGS } from "../../../proto/model/routes/features.ts";
 import { parseHost } from "../../../proto/model/routes/hosts.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { type Context, warn } from "../context.ts";
 import { collect } from "../options.ts";
@@ -66,7 +64,6 @@ export function addAcmeUpdateFlags(command: Command): Command {
 export async function readAcme(context: Context, options: AcmeOptions): Promise<AcmeChange | undefined> {
   if (!Object.keys(options).some((key) => key.startsWith("acme"))) return undefined;
   const dns = Object.keys(options).some((key) => key.startsWith("acmeDns")) ? readDns(options) : undefined;
-  await requireFeature(context, dns === undefined ? ROUTER_SETTINGS : ACME_DNS);
   if (options.acmeOff === true) return { settings: AcmeConfig.create(), dns: AcmeDns.create() };
   const { acmeAgreeTos, acmeCa, acmeDirectory, acmeEabKeyFile, acmeEabKid, acmeEmail } = options;
   if (acmeEabKeyFile === undefined && (acmeEabKid ?? "") !== "")

@@ -5,8 +5,6 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import { asUtf8 } from "../../../proto/base/text-file.ts";
 import type { GetUnlockKeyResponse } from "../../../proto/gen/autolock.ts";
 import { InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
-import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { retry } from "../../client/follow.ts";
 import { pendingWarning, untilRewrapped } from "../../client/operations/swarm/autolock.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
@@ -26,7 +24,6 @@ export function addAutolockCommands(command: Command, context: Context): void {
     .option("-q, --quiet", "Only display the key")
     .option("--rotate", "Rotate the unlock key")
     .action(async ({ quiet, rotate }: { readonly quiet?: true; readonly rotate?: true }) => {
-      await requireFeature(context, AUTOLOCK);
       if (rotate) await changeCluster(context, () => ({ rotateUnlockKey: true }));
       if (rotate && !quiet) print(context, "Successfully rotated manager unlock key.\n");
       const status = await (rotate ? readAfterChange(context) : readStatus(context));

@@ -1,8 +1,6 @@
 // Explains what `swarm update --network-isolation` changed.
 
-import { unisolatedNodesWarning } from "../../../proto/model/network/isolation.ts";
-import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, print } from "../context.ts";
 
 const ON = [
   "Network isolation is on. Connected nodes are applying it to running tasks, and other nodes will when they reconnect.",
@@ -13,14 +11,6 @@ const NAMES =
   'Running tasks keep their interface names until they are replaced, as by "tsswarm service update --force SERVICE".';
 
 /** Call it after the setting was stored. */
-export async function reportIsolation(context: Context, isOn: boolean): Promise<void> {
+export function reportIsolation(context: Context, isOn: boolean): void {
   print(context, [...(isOn ? ON : OFF), NAMES].join("\n"));
-  const warning = isOn ? await olderNodesWarning(context) : undefined;
-  if (warning !== undefined) warn(context, `WARNING: ${warning}`);
-}
-
-export async function olderNodesWarning(context: Context): Promise<string | undefined> {
-  const control = await context.control();
-  const { nodes } = await collectPages(control.listNodes({ filters: [] }, { signal: context.signal }));
-  return unisolatedNodesWarning(nodes);
 }

@@ -2,9 +2,7 @@
 
 import type { Command } from "commander";
 import { RaftSettings } from "../../../proto/gen/specs.ts";
-import { RAFT_SETTINGS } from "../../../proto/model/autolock/features.ts";
 import { type Context, warn } from "../context.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { parseIntegerFlag, validatedBy } from "../options.ts";
 
 export interface RaftOptions {
@@ -34,10 +32,9 @@ export function changedRaft(before: RaftSettings | undefined, options: RaftOptio
   };
 }
 
-/** Warns if one of the flags is given. Throws FailedPrecondition if the daemon is too old to store it. */
-export async function checkRaftFlags(context: Context, options: RaftOptions): Promise<void> {
+/** Warns if one of the flags is given. */
+export function warnOfRaftFlags(context: Context, options: RaftOptions): void {
   if (changedRaft(undefined, options) === undefined) return;
-  await requireFeature(context, RAFT_SETTINGS);
   warn(
     context,
     "WARNING: --max-snapshots and --snapshot-interval have no effect: managers take snapshots automatically and keep two.",

@@ -4,10 +4,8 @@ import type { Command } from "commander";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
-import { JOIN_TOKENS } from "../../../proto/model/features.ts";
 import { joinTokenState } from "../../../proto/model/stored-join-token.ts";
 import { type Context, print } from "../context.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { labelTexts } from "../../client/describe/labels.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
@@ -35,7 +33,6 @@ export async function createJoinToken(
   context: Context,
   limits: JoinTokenLimits,
 ): Promise<{ readonly id: string; readonly token: string; readonly expiresAtMs: number }> {
-  await requireFeature(context, JOIN_TOKENS);
   const { labels = {}, lifetimeMs, uses = 0 } = limits;
   const role = limits.role === "manager" ? NodeRole.MANAGER : NodeRole.WORKER;
   const control = await context.control();

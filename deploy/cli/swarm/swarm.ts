@@ -12,7 +12,7 @@ import { addSwitch, collect, validatedBy } from "../options.ts";
 import { addAcmeUpdateFlags, changeAcme, readAcme } from "./acme.ts";
 import { LONG_TIMEOUT_MS } from "../../../proto/rpc/limits.ts";
 import { addAutolockCommands, reportAutolock, unlockKeyText } from "./autolock.ts";
-import { checkRaftFlags } from "./raft-flags.ts";
+import { warnOfRaftFlags } from "./raft-flags.ts";
 import { warnOfDefaultLogFlags } from "./default-log.ts";
 import { untilEncryptionApplied } from "./encryption.ts";
 import { addTunnelKey } from "./tunnel-key.ts";
@@ -84,7 +84,7 @@ export function addSwarm(command: Command, context: Context): void {
       const spec = { ...changedCluster(ClusterSpec.create({ name: "default" }), options), ...poolsOf(options) };
       const { listenAddr, advertiseAddr, dataPathAddr, forceNewCluster = false } = options;
       warnOfDefaultLogFlags(context, options);
-      await checkRaftFlags(context, options);
+      warnOfRaftFlags(context, options);
       const availability = availabilityOf(options.availability);
       const request = { listenAddr, advertiseAddr, dataPathAddr, availability, spec, forceNewCluster };
       const made = await local.swarmInit(request, { signal });

@@ -5,8 +5,6 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { implementationName } from "../../../proto/model/network/encryption.ts";
-import { ENCRYPTION } from "../../../proto/model/network/features.ts";
-import { requireFeature } from "../../client/compatibility.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { failureOf, untilTunnelKeysRotated } from "../../client/operations/swarm/tunnel.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -21,7 +19,6 @@ export function addTunnelKey(command: Command, context: Context): void {
     .option("--rotate", "Make every node replace its key")
     .action(async ({ detach = false, rotate = false }: { detach?: boolean; rotate?: boolean }) => {
       if (detach && !rotate) throw invalid("--detach requires --rotate");
-      await requireFeature(context, ENCRYPTION);
       await (rotate ? rotateKeys(context, { detach }) : listKeys(context));
     });
 }

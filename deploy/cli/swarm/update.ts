@@ -20,7 +20,7 @@ import { type EncryptionOptions, addEncryptionFlags, encryptionOf, untilEncrypti
 import { reportIsolation } from "./isolation.ts";
 import { type ManagerOptions, changedManagers } from "./managers.ts";
 import { type PoolOptions, hasPoolFlags, poolRequestOf } from "./pools.ts";
-import { type RaftOptions, addRaftFlags, changedRaft, checkRaftFlags } from "./raft-flags.ts";
+import { type RaftOptions, addRaftFlags, changedRaft, warnOfRaftFlags } from "./raft-flags.ts";
 import { type RedisOptions, redisRequest } from "./redis.ts";
 import { type RouterOptions, addRouterFlags, changedRouter, untilRouterFlagsApplied } from "./router.ts";
 import { type WebhookOptions, addWebhookFlags, changeWebhooks, readWebhooks } from "./webhook-flags.ts";
@@ -121,7 +121,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   });
   await checkRequests(context, "updateCluster", [{ spec: onDefaults }]);
   warnOfDefaultLogFlags(context, options);
-  await checkRaftFlags(context, options);
+  warnOfRaftFlags(context, options);
   const webhooks = await readWebhooks(context, options);
   const acme = await readAcme(context, options);
   const control = await context.control();
@@ -160,7 +160,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
   await untilRouterFlagsApplied(context, options);
   if ((dashboardRoute ?? "none") !== "none" || options.routerRedirectAdd !== undefined)
     await showProgress(context, { quiet: false }, (on) => untilServed(context, { serviceIds: [""] }, on));
-  if (options.networkIsolation !== undefined) await reportIsolation(context, options.networkIsolation);
+  if (options.networkIsolation !== undefined) reportIsolation(context, options.networkIsolation);
 }
 
 export async function changeSettings(context: Context, options: SwarmUpdateOptions): Promise<void> {

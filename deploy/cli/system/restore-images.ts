@@ -1,20 +1,12 @@
 // Loads the images that a backup of the cluster's state includes.
 
 import type { RepositoryRequest } from "../../../proto/gen/local.ts";
-import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { type Context, print, warn } from "../context.ts";
-
-const IMAGES_LEVEL = 4;
 
 /** Returns the images that could not be loaded, after warning about each. It can be repeated. */
 export async function loadBackupImages(context: Context, request: RepositoryRequest): Promise<readonly string[]> {
   const { signal } = context;
   const local = await context.local();
-  const { version } = await local.version({}, { signal });
-  if (levelOfVersion(version) < IMAGES_LEVEL) {
-    warn(context, `WARNING: this daemon runs ${version}, which loads no images from a backup.`);
-    return [];
-  }
   const failed: string[] = [];
   for await (const { error, name } of local.loadBackupImages(request, { signal })) {
     if (error === "") print(context, `Loaded image ${name}`);

@@ -2,8 +2,6 @@
 
 import type { Command } from "commander";
 import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
-import { RESTORE_HOLD } from "../../../proto/model/features.ts";
-import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
 import { normalizeNetwork } from "../../../proto/model/objects.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
@@ -92,11 +90,7 @@ async function restore(context: Context, file: string | undefined, options: Opti
     ? { backup: await readBackup(source, header, context.stdin), missingImages: [] }
     : await fetchBackup(context, source, header);
   const local = await context.local();
-  const { version } = await local.version({}, { signal: context.signal });
-  const hasStatus = levelOfVersion(version) >= RESTORE_HOLD.level;
-  const isHeld = !header.apply && hasStatus;
-  if (!header.apply && !isHeld)
-    warn(context, `WARNING: this daemon runs ${version}, which removes the tasks that differ from the backup at once.`);
+  const isHeld = !header.apply;
   const missing = [...missingImages];
   for await (const restored of local.restoreCluster(backup, { signal: context.signal })) {
     const { addr, missingFiles = "", nodeId, unlockKey = "" } = restored;
@@ -105,8 +99,8 @@ async function restore(context: Context, file: string | undefined, options: Opti
     if (unlockKey !== "") print(context, unlockKeyText(unlockKey));
   }
   await retry(context, () => warnOfEmptySecrets(context));
-  if (hasStatus) warnOfUnconfirmedUsers(context, await retry(context, () => restoreStatus(context)));
-  if (hasStatus) await retry(context, () => warnOfLostEncryption(context, { isHeld }));
+  warnOfUnconfirmedUsers(context, await retry(context, () => restoreStatus(context)));
+  await retry(context, () => warnOfLostEncryption(context, { isHeld }));
   if (isHeld) await printHold(context);
   if (missing.length > 0) throw preconditionError(`the state is restored, but without ${missing.join(", ")}`);
 }

@@ -1,8 +1,6 @@
 // Warns of users who wait for an admin's confirmation after a restore or a forced new cluster.
 
 import type { RestoreStatus } from "../../../proto/gen/restore.ts";
-import { USERS } from "../../../proto/model/features.ts";
-import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { type Context, warn } from "../context.ts";
 
 export function warnOfUnconfirmedUsers(context: Context, { unconfirmedUsers }: RestoreStatus): void {
@@ -17,10 +15,7 @@ export function warnOfUnconfirmedUsers(context: Context, { unconfirmedUsers }: R
   );
 }
 
-/** An older daemon has no users. */
 export async function warnAfterForcedInit(context: Context): Promise<void> {
   const { signal } = context;
-  const { version } = await (await context.local()).version({}, { signal });
-  if (levelOfVersion(version) < USERS.level) return;
   warnOfUnconfirmedUsers(context, await (await context.control()).getRestore({}, { signal }));
 }

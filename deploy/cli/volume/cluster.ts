@@ -54,11 +54,10 @@ export function addHomeCommands(command: Command, context: Context): void {
     .argument("<volume>")
     .argument("<node>")
     .option("--service <string>", "Only change the home of this service")
-    .option("-f, --force", "Assume that a node older than 0.3.0 has the volume")
-    .action(async (name: string, node: string, options: { service?: string; force?: boolean }) => {
+    .action(async (name: string, node: string, options: { service?: string }) => {
       const control = await context.control();
-      const { force = false, service: serviceRef = "" } = options;
-      const request = { name, nodeRef: await nodeRef(context, node), serviceRef, force };
+      const { service: serviceRef = "" } = options;
+      const request = { name, nodeRef: await nodeRef(context, node), serviceRef, force: false };
       const { hostname, services, warnings } = await control.useVolume(request, { signal });
       print(context, `Volume ${name} on node ${hostname} is now the home of ${services.join(", ")}.`);
       warnAll(context, warnings);

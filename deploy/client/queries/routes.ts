@@ -1,6 +1,5 @@
 // Fetches the state of the routes, and describes it for the `route` commands and for those that wait for a route.
 
-import { isSwarmError } from "../../../proto/base/errors.ts";
 import { RouteConfig, RouteConfig_Tls, type RouterConfig } from "../../../proto/gen/route-specs.ts";
 import {
   type CertificateStatus,
@@ -10,11 +9,9 @@ import {
   type RouterStatus,
 } from "../../../proto/gen/routes.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
-import { ROUTES } from "../../../proto/model/routes/features.ts";
 import { closedPortsText } from "../../../proto/model/routes/closed-ports.ts";
 import { isRedirect, siteName } from "../../../proto/model/routes/routes.ts";
 import type { OperationClient } from "../operation.ts";
-import { requireFeature } from "../compatibility.ts";
 
 /** One host of a route. */
 export interface Site {
@@ -33,12 +30,7 @@ export interface Routing {
 /** No IDs mean all routes. */
 export async function fetchRouting(client: OperationClient, serviceIds: readonly string[]): Promise<Routing> {
   const control = await client.control();
-  const pages = await Array.fromAsync(control.listRoutes({ serviceIds }, { signal: client.signal })).catch(
-    async (error: unknown) => {
-      if (isSwarmError(error, "FailedPrecondition")) await requireFeature(client, ROUTES);
-      throw error;
-    },
-  );
+  const pages = await Array.fromAsync(control.listRoutes({ serviceIds }, { signal: client.signal }));
   return routingOf(pages);
 }
 

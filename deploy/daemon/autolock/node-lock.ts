@@ -13,8 +13,6 @@ import { readTextIfExists } from "../../../proto/base/optional-files.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { because } from "../../../proto/base/reason.ts";
 import { DiskLock, type LockFile } from "../../../proto/model/autolock/disk-lock.ts";
-import { AUTOLOCK } from "../../../proto/model/autolock/features.ts";
-import { raiseStateLevel } from "../host/state-level.ts";
 
 const CREDENTIAL = "tsswarm-unlock-key";
 
@@ -91,8 +89,6 @@ function lockFile(stateDir: string): LockFile {
     path,
     read: () => readTextIfExists(path),
     write: async (text) => {
-      // An older daemon would take encrypted files for corrupt ones.
-      await raiseStateLevel(stateDir, AUTOLOCK.level);
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       await writeAtomic(path, text, { sync: true, exclusive: true });
     },

@@ -1,10 +1,10 @@
 // Checks the hosts that a group of stacks needs.
 
-import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
+import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import type { OperationClient } from "../../client/operation.ts";
 import { type DockerNode, isLive } from "../docker-types.ts";
-import { type Host, all, isTooOld, onHost } from "../hosts.ts";
+import { type Host, all, onHost } from "../hosts.ts";
 import type { MovedService } from "../record.ts";
 import type { Cluster, Swarm } from "../survey.ts";
 import type { Findings } from "./findings.ts";
@@ -27,7 +27,7 @@ export async function checkHosts(
   { clusters, services }: { readonly clusters: Clusters; readonly services: readonly MovedService[] },
   { differences, obstacles }: Findings,
 ): Promise<void> {
-  const { cluster, hosts, swarm } = clusters;
+  const { cluster, swarm } = clusters;
   const ports = services.flatMap(({ spec }) => spec.endpoint.ports).filter(({ publishedPort }) => publishedPort !== 0);
   const tasks = swarm.tasks.filter(({ ServiceID }) => services.some(({ dockerId }) => dockerId === ServiceID));
   const hasVolumes = services.some(({ volumes }) => volumes.length > 0);
@@ -39,9 +39,6 @@ export async function checkHosts(
     if (problem !== undefined && (hasTasks || (node.Status.State === "ready" && ports.some(isIngressPort))))
       obstacles.add(`host ${node.Description.Hostname}: ${problem}: add it to tsswarm, or remove it from the swarm`);
   }
-  for (const { name, node } of hosts)
-    if (node.spec.role === NodeRole.MANAGER && isTooOld(node))
-      obstacles.add(`host ${name}: upgrade this manager first`);
   for (const { spec } of cluster.services)
     for (const port of spec.endpoint.ports.map(printPort).filter((each) => ports.map(printPort).includes(each)))
       obstacles.add(`port ${port}: tsswarm's service ${spec.name} publishes it: change or remove that`);

@@ -15,14 +15,13 @@ import { withMeta } from "../../../proto/model/service/stack.ts";
 import { backupSubject } from "../../../proto/model/volume/backup-health.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { checkErrorOf } from "../../../proto/model/volume/damage.ts";
-import { BACKUPS, SFTP } from "../../../proto/model/volume/features.ts";
 import type { NormalizedBackupDestination } from "../../../proto/model/volume/objects.ts";
 import { isSftp } from "../../../proto/model/volume/sftp.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { checkNoRehearsal } from "../../../proto/model/recovery.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { whyLocked, whyTooOld } from "../../volumes/backups/jobs.ts";
+import { whyLocked } from "../../volumes/backups/jobs.ts";
 import { isRestoring } from "../../volumes/backups/restores.ts";
 import { isRunning } from "../../volumes/backups/runs.ts";
 import { redactFor } from "../redact.ts";
@@ -51,7 +50,6 @@ export async function addDestination(
   // Fail before a repository is created.
   checkNoRehearsal(deps.store.view());
   checkNew(deps.store.view());
-  await requireSupport(deps, requested);
   const repository = await repositoriesOf(deps).connect(requested, passphrase, context.signal);
   const destination = withMeta({
     ...BackupDestination.create({ id: newId(deps.random), name, passphrase }),
@@ -75,7 +73,6 @@ export async function updateDestination(
   const passphrase = request.passphrase === "" ? before.passphrase : request.passphrase;
   const requested = withRequested(before.repository ?? BackupRepository.create(), request);
   checkDestination({ name, passphrase, repository: requested });
-  await requireSupport(deps, requested);
   const repository = await repositoriesOf(deps).connect(requested, passphrase, context.signal);
   const destination = await deps.store.update((tx) => {
     const current = findDestination(tx, name);
@@ -136,12 +133,6 @@ function withRequested(stored: BackupRepository, request: BackupDestinationReque
   return { ...stored, url, ssh, ...Object.fromEntries(replaced.map((key) => [key, requested[key]])) };
 }
 
-/** Fails before the repository is changed. The error of `require` names the managers to upgrade. */
-async function requireSupport({ store }: BackupDeps, repository: BackupRepository): Promise<void> {
-  const feature = isSftp(repository) ? SFTP : BACKUPS;
-  if (!store.supports(feature)) await store.update((tx) => tx.require(feature));
-}
-
 function checkUnshared(view: ReadTx, { name, repository }: Pick<BackupDestination, "name" | "repository">): void {
   const other = view.backupDestinations
     .all()
@@ -186,10 +177,6 @@ function responseOf(
     ...(url.startsWith("/") && view.nodes.count() > 1
       ? [`every manager, and every node that backs up or restores a volume, must mount the same storage at ${url}`]
       : []),
-    ...view.nodes
-      .all()
-      .flatMap((node) => whyTooOld(node, destination) ?? [])
-      .slice(0, NAMES_MAX),
   ];
   return { destination: redactFor(context, "backupDestination", destination), warnings };
 }

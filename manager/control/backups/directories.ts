@@ -4,8 +4,6 @@ import { invalid, notFound, preconditionError } from "../../../proto/base/errors
 import { ListedBackup, type RestoreVolumeResponse } from "../../../proto/gen/backup-control.ts";
 import type { DirectoryVolume, ReplaceVolumeRequest } from "../../../proto/gen/volumes.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
-import { DIRECTORY_VOLUMES } from "../../../proto/model/volume/features.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { beginRestore } from "../../volumes/backups/begin-restore.ts";
@@ -48,9 +46,6 @@ export function replaceVolume(deps: BackupDeps, tx: WriteTx, request: ReplaceVol
     throw preconditionError(
       `the node of volume ${volume} was removed: to start again from the directory, run "tsswarm volume forget ${volume}"`,
     );
-  const { level } = DIRECTORY_VOLUMES;
-  if (levelOfVersion(node.description.engineVersion) < level)
-    throw preconditionError(`upgrade ${copy.hostname} to ${firstReleaseOfLevel(level)} to replace volume ${volume}`);
   return beginRestore(tx, {
     backup: ListedBackup.create({ volume, stack }),
     seed,

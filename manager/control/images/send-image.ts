@@ -8,7 +8,6 @@ import { SendImageMessage, type SendImageRequest } from "../../../proto/gen/cont
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ImageOpen } from "../../../proto/gen/streams.ts";
 import { familiarReference, parseImageReference } from "../../../proto/model/image/reference.ts";
-import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
@@ -39,8 +38,6 @@ const DIGEST = /^sha256:[0-9a-f]{64}$/;
 /** Maximum nodes that fetch the image concurrently. */
 const CONCURRENCY_MAX = 32;
 const REFS_MAX = 1_000;
-/** Older nodes would fetch the image instead. */
-const REMOVING_LEVEL = 4;
 
 /** Throws NotFound for an unknown node and InvalidArgument for an invalid image name or digest. */
 export async function* sendImage(
@@ -83,11 +80,7 @@ export async function* sendImageToNode(
     return;
   }
   if (imageRights?.takesPart(node.id) === false) {
-    yield end("it has not reported that it can fetch images from other nodes; it may run an older tsswarm");
-    return;
-  }
-  if (image.removal !== undefined && levelOfVersion(node.description.engineVersion) < REMOVING_LEVEL) {
-    yield end("it runs an older tsswarm, which cannot remove images for the cluster");
+    yield end("it has not reported that it can fetch images from other nodes");
     return;
   }
   const release = imageRights?.send(node.id, image.digest);

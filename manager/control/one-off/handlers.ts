@@ -10,7 +10,7 @@ import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { CredentialState } from "../../../proto/model/image/registry-credentials.ts";
 import { type NormalizedService, normalizeService, normalizeServiceSpec } from "../../../proto/model/objects.ts";
-import { ONE_OFF, isOneOff } from "../../../proto/model/service/one-off.ts";
+import { isOneOff } from "../../../proto/model/service/one-off.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
@@ -41,7 +41,6 @@ export function runService(
   context: CallContext,
 ): Promise<RunServiceResponse> {
   return deps.store.update((tx) => {
-    tx.require(ONE_OFF);
     const service = findService(tx, request.ref);
     checkRunnable(tx, service);
     const jobId = newId(deps.random);

@@ -3,9 +3,7 @@
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { REDIS_DRIVER } from "../../../proto/model/task/log-driver.ts";
-import { LOG_CONFIG } from "../../../proto/model/features.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { nodesBelow } from "./older-nodes.ts";
 
 /** The store omits what older managers cannot hold. */
 export function omittedLogWarnings(
@@ -21,7 +19,5 @@ export function logWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[]
   if (container.logDriver === REDIS_DRIVER && view.redisSettings.count() === 0)
     return ["the cluster has no Redis: logs stay on the nodes until 'tsswarm swarm update --redis-url-stdin' sets one"];
   if (container.logConfig === undefined) return [];
-  if (nodesBelow(view, LOG_CONFIG.level).length > 0)
-    return ["nodes that are not upgraded ignore this log driver or log option"];
   return [];
 }

@@ -24,7 +24,6 @@ import { usageWarnings } from "../networks/usage.ts";
 import { invalidField, fieldError } from "../validate/fields.ts";
 import { checkRouteConflicts } from "../routes/conflicts.ts";
 import { checkSources } from "../routes/sources.ts";
-import { checkPortCount } from "./older-nodes.ts";
 import { UP_LABEL } from "../../../proto/model/service/stack.ts";
 
 /**
@@ -86,7 +85,6 @@ export function checkConflicts(view: ReadTx, id: string, spec: NormalizedService
 export function checkClaims(view: ReadTx, id: string, spec: NormalizedServiceSpec): void {
   checkRouteConflicts(view, id, spec);
   checkReservedPorts(view, spec, view.services.get(id)?.spec);
-  checkPortCount(view, id, spec);
   checkDnsNames(view, id, spec);
   const attachments = spec.task.networks.filter(({ addresses }) => addresses.length > 0);
   const published = spec.endpoint.ports.filter(({ publishedPort }) => publishedPort !== 0);

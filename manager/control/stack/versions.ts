@@ -13,7 +13,6 @@ import {
   OMISSION_TEXTS,
   Omission,
   Outcome,
-  STACK_VERSIONS,
   STORED_BYTES_MAX,
 } from "../../../proto/model/service/stack-versions.ts";
 import { DeploymentState, hasEnded, withMeta } from "../../../proto/model/service/stack.ts";
@@ -33,11 +32,10 @@ interface NewVersion {
 
 /** Files that cannot be stored never fail a deploy. */
 export function addStackVersion(tx: WriteTx, { stack, warnings }: Draft, request: NewVersion): void {
-  const { deployment, fingerprints } = request;
-  const source = tx.allows(STACK_VERSIONS) ? request.source : undefined;
+  const { deployment, fingerprints, source } = request;
   const earlier = tx.stackVersions.byStack(stack);
   if (source === undefined && earlier.length === 0) return;
-  const omission = omissionOf(tx, { ...request, source });
+  const omission = omissionOf(tx, request);
   if (source !== undefined && omission !== Omission.NONE)
     warnings.push(`the stack's files are not stored, because ${OMISSION_TEXTS[omission]}`);
   const version = StackVersion.create({

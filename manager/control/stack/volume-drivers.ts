@@ -6,7 +6,6 @@ import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService } from "../../../proto/model/objects.ts";
 import { PLUGIN_GUIDE, isPlugin } from "../../../proto/model/volume/drivers.ts";
-import { whyUnsupported } from "../../volumes/jobs.ts";
 import { type NodeQueryDeps, queryEach, queryNode } from "../nodes/query-nodes.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import type { Draft } from "./draft.ts";
@@ -57,7 +56,6 @@ async function driversOf(
   node: NormalizedNode,
   signal: AbortSignal,
 ): Promise<readonly string[] | undefined> {
-  if (whyUnsupported(node) !== undefined) return [];
   if (isDown(node)) return node.description.volumeSupport?.drivers;
   let drivers: readonly string[] | undefined;
   const take = (frame: StreamFrame["frame"]): boolean => {

@@ -8,7 +8,6 @@ import { isDown } from "../../../proto/model/node.ts";
 import type { RecordSink } from "../../../proto/model/redis/sink.ts";
 import { minuteSeries } from "../../../proto/model/monitoring/redis-stats.ts";
 import { HOUR_MS, averageBySteps } from "../../../proto/model/monitoring/stats.ts";
-import { levelOfVersion, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
 import { type NodeQueryDeps, queryNode } from "../nodes/query-nodes.ts";
@@ -32,7 +31,6 @@ interface StatsQuery {
   readonly turns: RedisReadLimiter | undefined;
 }
 
-const STATS_LEVEL = 2;
 /**
  * How long a dead node that is not yet marked down delays the response. The short timeout is for current stats, which
  * take a second to measure, and for ranges of up to an hour.
@@ -83,9 +81,6 @@ async function fromNode(
   const found = new Gathered();
   if (node === undefined) return found;
   if (isDown(node)) return "is down";
-  const version = node.description.engineVersion;
-  if (version !== "" && levelOfVersion(version) < STATS_LEVEL)
-    return `runs a tsswarm older than ${firstReleaseOfLevel(STATS_LEVEL)}`;
   const take = (frame: StreamFrame["frame"]): boolean => {
     if (frame?.$case === "figuresOldestMs") found.oldestMs = frame.value;
     return frame?.$case !== "figures" || found.add(frame.value);

@@ -7,7 +7,6 @@ import { authorOf } from "../author.ts";
 import { checkList, checkNumber, fieldError } from "../validate/fields.ts";
 import { type ExecDeps, checkedInput, enterTask, readOpen } from "./exec.ts";
 
-const LEVEL = 4;
 /** They all fit in the audit entry. */
 const PORTS_MAX = 64;
 const TEXT_LENGTH_MAX = 4_095;
@@ -23,11 +22,7 @@ export async function* copyFiles(
   const { action, path } = open.kind.value;
   checkNumber({ path: "copy.action", value: action }, { min: CopyOpen_Action.STAT, max: CopyOpen_Action.WRITE });
   if (path.length > TEXT_LENGTH_MAX) throw fieldError("copy.path", `a path has at most ${TEXT_LENGTH_MAX} bytes`);
-  yield* enterTask(
-    deps,
-    { open, input: checkedInput(frames), needs: { what: "cp with a task", level: LEVEL } },
-    signal,
-  );
+  yield* enterTask(deps, { open, input: checkedInput(frames) }, signal);
 }
 
 export async function* portForward(
@@ -42,8 +37,7 @@ export async function* portForward(
   checkList({ path: "forward.ports", value: ports }, PORTS_MAX, (port) => checkNumber(port, { min: 1, max: 65_535 }));
   const user = authorOf(deps.store.view(), context, undefined);
   const open: StreamOpen = { taskId, kind: { $case: "forward", value: { ports, user } } };
-  const needs = { what: "port-forward", level: LEVEL };
-  yield* enterTask(deps, { open, input: connectionFrames(frames), needs }, context.signal);
+  yield* enterTask(deps, { open, input: connectionFrames(frames) }, context.signal);
 }
 
 async function* connectionFrames(frames: AsyncIterator<StreamFrame>): AsyncGenerator<StreamFrame> {

@@ -1,9 +1,8 @@
 // Connects a client to a node's Docker API through the node's agent. The client gets full access to that node.
 
 import { abortable } from "../../../proto/base/abort.ts";
-import { preconditionError, unavailable } from "../../../proto/base/errors.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
@@ -11,8 +10,6 @@ import { authorOf } from "../author.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { fieldError } from "../validate/fields.ts";
 import { type TaskStreams, checkedInput } from "./exec.ts";
-
-const DIAL_LEVEL = 3;
 
 export async function* dialNode(
   deps: { readonly leaderId?: string; readonly store: Store; readonly streams: TaskStreams },
@@ -27,11 +24,6 @@ export async function* dialNode(
   const node = findNode(view, kind.value.node);
   const name = nodeName(node);
   if (isDown(node)) throw unavailable(`node ${name} is down; see \`tsswarm node ls\``);
-  const version = node.description.engineVersion;
-  if (version !== "" && levelOfVersion(version) < DIAL_LEVEL)
-    throw preconditionError(
-      `node ${name} runs tsswarm ${version}, and reaching it through a manager needs ${firstReleaseOfLevel(DIAL_LEVEL)} or later: upgrade it, or run the command on that node`,
-    );
   const value = { node: node.id, user: authorOf(view, context, deps.leaderId) };
   const open: StreamOpen = { taskId: "", kind: { $case: "api", value } };
   yield* deps.streams.connect(

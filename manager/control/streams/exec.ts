@@ -3,7 +3,6 @@
 import { preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { ExecOpen, StreamFrame, StreamOpen, TerminalSize } from "../../../proto/gen/streams.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
@@ -60,16 +59,10 @@ export async function readOpen(
 interface Entry {
   readonly open: StreamOpen;
   readonly input: AsyncIterable<StreamFrame>;
-  /** Set if older nodes do not serve the stream. */
-  readonly needs?: { readonly what: string; readonly level: number };
 }
 
 /** Every stream into a running task goes through these checks. */
-export function enterTask(
-  deps: ExecDeps,
-  { input, needs, open }: Entry,
-  signal: AbortSignal,
-): AsyncIterable<StreamFrame> {
+export function enterTask(deps: ExecDeps, { input, open }: Entry, signal: AbortSignal): AsyncIterable<StreamFrame> {
   const task = findTask(deps.store.view(), open.taskId);
   deps.admitExec?.(task, open);
   const name = taskName(task);
@@ -80,11 +73,6 @@ export function enterTask(
   const node = deps.store.view().nodes.get(task.nodeId);
   if (node === undefined) throw unavailable(`the node of task ${name} was removed from the cluster`);
   if (isDown(node)) throw unavailable(`node ${nodeName(node)}, which runs task ${name}, is down`);
-  const version = node.description.engineVersion;
-  if (needs !== undefined && version !== "" && levelOfVersion(version) < needs.level)
-    throw preconditionError(
-      `${needs.what} needs tsswarm ${firstReleaseOfLevel(needs.level)} or later on node ${nodeName(node)}, which runs ${version}: upgrade it first`,
-    );
   const target = { nodeId: node.id, nodeName: nodeName(node) };
   return deps.streams.connect(target, { open: { ...open, taskId: task.id }, input }, signal);
 }

@@ -3,7 +3,6 @@
 import { invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ForgetVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
-import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
@@ -24,12 +23,9 @@ import { hasStarted, usesOf } from "../../volumes/uses.ts";
 import { findNode, isNodeNamed } from "../nodes/nodes.ts";
 import { resolve } from "../resolve.ts";
 import { stopAdvice } from "./stop-advice.ts";
-import { reportsVolumes } from "./use.ts";
 
 export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolumeRequest): VolumeHomeResponse {
   checkVolumeName(name);
-  // The error names the manager to upgrade.
-  if (!tx.allows(VOLUME_HOMES)) tx.require(VOLUME_HOMES);
   const found = findHome(tx, name, nodeRef);
   checkNoOperation(tx, name, ["activation"]);
   const home = awaitsActivation(found) ? { ...found, activation: undefined } : found;
@@ -38,7 +34,7 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
   const node = tx.nodes.get(nodeId);
   const tasks = node === undefined ? [] : tasksOn(tx, home);
   if (!isDown(node)) checkUnused(tx, tasks, home);
-  const isNeverReported = node?.status.state === NodeStatus_State.READY && reportsVolumes(node) && !home.reported;
+  const isNeverReported = node?.status.state === NodeStatus_State.READY && !home.reported;
   const isGone = node === undefined || home.missing || isNeverReported;
   const alternatives = alternativesOf(tx, found);
   if (!dryRun) {

@@ -25,7 +25,6 @@ import { lostHomes } from "../../volumes/remedies/lost-homes.ts";
 import { type NodeQueryDeps, queryEach, queryNode } from "../nodes/query-nodes.ts";
 import { compareText } from "../text.ts";
 import { STATUSES, statusOf } from "./status.ts";
-import { reportsVolumes } from "./use.ts";
 
 /** Timeout for a node to list and measure its volumes. */
 const RESPONSE_TIMEOUT_MS = 10_000;
@@ -90,8 +89,6 @@ async function query(
     warning: `node ${nodeName(node)} ${why}`,
   });
   if (isDown(node)) return incomplete("is down: its volumes are shown as last reported, without sizes or labels");
-  if (!reportsVolumes(node))
-    return incomplete("is older than 0.3.0: only volumes that its tasks used are shown, without sizes or labels");
   const take = (frame: StreamFrame["frame"]): boolean => {
     if (frame?.$case === "volumes") for (const volume of frame.value.volumes) volumes.set(volume.name, volume);
     return volumes.size <= VOLUMES_MAX;

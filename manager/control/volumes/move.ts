@@ -14,7 +14,6 @@ import { newId } from "../../../proto/model/ids.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { diskStateOf, lineageOf } from "../../../proto/model/volume/epoch.ts";
-import { GROUP_MOVES, VOLUME_JOBS } from "../../../proto/model/volume/features.ts";
 import { isMoveActive, volumesText, CANCELLED } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
@@ -23,8 +22,6 @@ import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, hostOf, isHome } from "../../volumes/copies.ts";
 import { checkNoOperation } from "../../volumes/epochs/busy.ts";
-import { whyUnsupported } from "../../volumes/jobs.ts";
-import { whyNotTogether } from "../../volumes/moves/copy-jobs.ts";
 import { type MoveGroup, groupsOn } from "../../volumes/moves/group.ts";
 import { failMove, isReversible } from "../../volumes/moves/outcome.ts";
 import { arrivalOf } from "../../volumes/moves/readiness.ts";
@@ -48,15 +45,13 @@ export async function moveVolume(
   const view = deps.store.view();
   if (arrivedOn(view, request) !== undefined) return { plan: { volumes: [] } };
   return {
-    plan: { volumes: await plannedVolumes(deps, [checked(view, request, deps.store.supports(GROUP_MOVES))], signal) },
+    plan: { volumes: await plannedVolumes(deps, [checked(view, request)], signal) },
   };
 }
 
 /** A client can repeat its request: it gets the move in progress, or one that only waits for the tasks to run. */
 export function startMove(tx: WriteTx, request: Request, id: string): NormalizedVolumeMove {
   checkVolumeName(request.name);
-  // The error names the manager to upgrade.
-  if (!tx.allows(VOLUME_JOBS)) tx.require(VOLUME_JOBS);
   const { id: targetId } = findNode(tx, request.nodeRef);
   const same = movesOf(tx, request).find(({ targetNodeId }) => targetNodeId === targetId);
   if (same !== undefined) return same;
@@ -71,7 +66,7 @@ export function startMove(tx: WriteTx, request: Request, id: string): Normalized
 function requestedMove(tx: WriteTx, request: Request, id: string): NormalizedVolumeMove {
   const target = arrivedOn(tx, request);
   if (target === undefined) {
-    const { group, target: node } = checked(tx, request, tx.allows(GROUP_MOVES));
+    const { group, target: node } = checked(tx, request);
     return newMove(group, { id, now: tx.atMs, target: node });
   }
   const volumes = [request.name];
@@ -124,11 +119,7 @@ function whyInterrupts({ members }: MoveGroup): string | undefined {
   return name && `that would stop a one-off command: wait until it has exited, or run "tsswarm service rm ${name}"`;
 }
 
-function checked(
-  tx: ReadTx,
-  request: Request,
-  allowsGroups: boolean,
-): { readonly group: MoveGroup; readonly target: NormalizedNode } {
+function checked(tx: ReadTx, request: Request): { readonly group: MoveGroup; readonly target: NormalizedNode } {
   const { name, nodeRef } = request;
   const target = findNode(tx, nodeRef);
   const source = sourceOf(tx, request);
@@ -145,8 +136,7 @@ function checked(
     explainLost(tx, copyOn(tx, source, name)) ??
     whyStuck(tx, group) ??
     whyInterrupts(group) ??
-    whyUnfit(tx, group, target) ??
-    whyNotTogether(group.volumes, allowsGroups);
+    whyUnfit(tx, group, target);
   if (reason === undefined) return { group, target };
   throw preconditionError(`cannot move ${volumesText(group.volumes)} to ${nodeName(target)}: ${reason}`);
 }
@@ -154,8 +144,6 @@ function checked(
 /** The home or, for a volume that has none, the only current copy. */
 function sourceOf(tx: ReadTx, { fromRef, name }: Request): NormalizedNode {
   const from = fromRef === "" ? undefined : findNode(tx, fromRef);
-  const unsupported = from && whyUnsupported(from);
-  if (unsupported !== undefined) throw preconditionError(`cannot move volume ${name}: ${unsupported}`);
   let copies = tx.volumes.byName(name).filter(({ nodeId }) => from === undefined || nodeId === from.id);
   const preferences: readonly ((copy: (typeof copies)[number]) => boolean)[] = [
     isHome,

@@ -9,9 +9,7 @@ import { because } from "../../../proto/base/reason.ts";
 import { shortList } from "../../../proto/base/text.ts";
 import type { RemoveResponse } from "../../../proto/gen/control.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { firstReleaseOfLevel } from "../../../proto/model/levels.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { VOLUME_REMOVAL } from "../../../proto/model/volume/features.ts";
 import { isPrimary } from "../../../proto/model/volume/replica-health.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
@@ -117,7 +115,7 @@ function checkRemovable(view: ReadTx, name: string, copies: readonly NormalizedV
       );
     if (copy.stack === undefined)
       throw preconditionError(
-        `remove ${name}: upgrade node ${host} and the managers to tsswarm ${firstReleaseOfLevel(VOLUME_REMOVAL.level)} or later`,
+        `remove ${name}: node ${host} has not reported which stack its copy belongs to: try again`,
       );
   }
 }

@@ -2,8 +2,6 @@
 
 import { notFound, preconditionError } from "../../../proto/base/errors.ts";
 import type { UseVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
-import { VOLUME_HOMES } from "../../../proto/model/features.ts";
-import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { awaitsActivation, lineageOf } from "../../../proto/model/volume/epoch.ts";
@@ -22,21 +20,16 @@ import { servicesOn } from "../../volumes/replicas/desired.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { findService } from "../services/services.ts";
 
-export function reportsVolumes({ description }: NormalizedNode): boolean {
-  return levelOfVersion(description.engineVersion) >= VOLUME_HOMES.level;
-}
-
-export function useVolume(tx: WriteTx, { force, name, nodeRef, serviceRef }: UseVolumeRequest): VolumeHomeResponse {
+export function useVolume(tx: WriteTx, { name, nodeRef, serviceRef }: UseVolumeRequest): VolumeHomeResponse {
   checkVolumeName(name);
-  tx.require(VOLUME_HOMES);
   const node = findNode(tx, nodeRef);
   const hostname = nodeName(node);
-  const copy = usableCopy(tx, node, { name, force });
+  const copy = usableCopy(tx, node, name);
   const services = chosenServices(tx, node, { name, serviceRef });
   checkNoOperation(tx, name, ["activation"]);
   const isOutdated = !awaitsActivation(copy) && whyBlocked(tx, copy) !== undefined;
   const replaced = replacedHomes(tx, copy, services);
-  if (isOutdated || (reportsVolumes(node) && replaced.some(({ activation, disk }) => (activation ?? disk)?.lineage)))
+  if (isOutdated || replaced.some(({ activation, disk }) => (activation ?? disk)?.lineage))
     activateCopy(tx, copy, { services, now: tx.atMs, ...(awaitsActivation(copy) ? copy.activation : {}) });
   // A home without data would be released as unused.
   else putCopies(tx, withHome(tx, { ...copy, hasData: true }, services));
@@ -66,11 +59,7 @@ function replacedHomes(
   );
 }
 
-function usableCopy(
-  tx: ReadTx,
-  node: NormalizedNode,
-  { force, name }: Pick<UseVolumeRequest, "force" | "name">,
-): NormalizedVolumeCopy {
+function usableCopy(tx: ReadTx, node: NormalizedNode, name: string): NormalizedVolumeCopy {
   const copy = copyOn(tx, node, name);
   const where = `node ${nodeName(node)}`;
   if (copy.shared)
@@ -79,15 +68,10 @@ function usableCopy(
     throw preconditionError(
       `volume ${name} on ${where} is a replica: promote it with "tsswarm volume failover ${name} --node ${nodeArgument(tx, copy)}"`,
     );
-  if (copy.missing || (copy.retirement !== undefined && !copy.reported && reportsVolumes(node)))
+  if (copy.missing || (copy.retirement !== undefined && !copy.reported))
     throw preconditionError(`volume ${name} is missing from ${where}: ${adviceFor(tx, { ...copy, missing: true })}`);
   if (tx.volumes.get(copy.id) !== undefined) return copy;
-  if (reportsVolumes(node))
-    throw notFound(`${where} has no volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
-  if (force) return { ...copy, hasData: true };
-  throw preconditionError(
-    `${where} is older than 0.3.0 and does not report its volumes: if it has volume ${name}, add --force`,
-  );
+  throw notFound(`${where} has no volume ${name}: "tsswarm volume ls --cluster" lists the copies`);
 }
 
 /** Selects the services that have a home for the volume, including removed ones, and those that need one. */

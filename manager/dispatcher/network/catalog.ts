@@ -4,7 +4,6 @@
 import { never } from "../../../proto/base/assert.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
-import { isEncrypted, knowsEncryption } from "../../../proto/model/network/encryption.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { type Entry, entryId } from "../../../proto/model/network/entry-id.ts";
 import { changesHttpEndpoints, httpEndpoint, withoutClosedPorts } from "../../routing/entries.ts";
@@ -62,8 +61,6 @@ export class NetworkCatalog {
   readonly #announced = new Set<string>();
   /** Node ids. */
   readonly #goneHosts = new Set<string>();
-  /** The ids of nodes that do not know encryption. A node that changes its version opens a new stream. */
-  readonly #olderNodes = new Set<string>();
   /** Entries are built on demand and cached until they change. */
   readonly #entries = new Map<EntryKey, Entry>();
   #path: PathMtu;
@@ -76,7 +73,6 @@ export class NetworkCatalog {
     this.#nodeKeys = new Set(nodes.all().map(({ id }): EntryKey => `node/${id}`));
     this.#path = pathMtu(nodes.all());
     this.#tunnels = tunnelEntries(view(), this.#path.tunnel);
-    for (const { description, id } of nodes.all()) if (!knowsEncryption(description)) this.#olderNodes.add(id);
     for (const network of networks.all()) if (network.spec.ingress) this.#ingress.add(network.id);
     for (const service of services.all()) this.#placeService(service.id, service);
     for (const each of [...tasks.all(), ...attachments.all()]) this.#placeTask(each.id, endpointLocation(each));
@@ -103,8 +99,6 @@ export class NetworkCatalog {
       case "cluster":
         return equalValues(event.old?.spec, object.spec) ? [] : [this.#every("node"), this.#every("network")];
       case "node":
-        if (gone || knowsEncryption(object.description)) this.#olderNodes.delete(object.id);
-        else this.#olderNodes.add(object.id);
         if (gone) this.#nodeKeys.delete(`node/${object.id}`);
         else this.#nodeKeys.add(`node/${object.id}`);
         return this.#observeNode(object.id);
@@ -187,8 +181,7 @@ export class NetworkCatalog {
 
   #concerns(nodeId: string, { kind, id }: EntryName): boolean {
     const knows = (networkId: string): boolean =>
-      (this.#ingress.has(networkId) || this.#members.get(networkId)?.nodes.has(nodeId) === true) &&
-      !this.#isWithheld(nodeId, networkId);
+      this.#ingress.has(networkId) || this.#members.get(networkId)?.nodes.has(nodeId) === true;
     switch (kind) {
       case "node":
         return true;
@@ -205,13 +198,6 @@ export class NetworkCatalog {
       default:
         return never(kind);
     }
-  }
-
-  /** An older node would ignore `encrypted` and send in clear. Without the entry, it cannot attach to the network. */
-  #isWithheld(nodeId: string, networkId: string): boolean {
-    if (!this.#olderNodes.has(nodeId)) return false;
-    const { clusters, networks } = this.#view();
-    return isEncrypted(networks.get(networkId)?.spec, clusters.all()[0]?.spec);
   }
 
   #make(key: EntryKey): Entry | undefined {

@@ -2,7 +2,6 @@
 // take precedence over the catalog's. Nodes that cannot report entries keep their current table.
 
 import type { ServiceEntry } from "../../../proto/gen/networks.ts";
-import { knowsEncryption } from "../../../proto/model/network/encryption.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf, isUnidentified, keptTasks, unreportedNodes } from "../../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
@@ -47,12 +46,6 @@ export class KeptEntries implements EntrySource {
 
   entryFor(nodeId: string, key: EntryKey): Entry | undefined {
     const kept = this.#entries.get(key);
-    if (
-      kept?.entry.$case === "network" &&
-      kept.entry.value.encrypted &&
-      !knowsEncryption(this.#view().nodes.get(nodeId)?.description)
-    )
-      return undefined;
     if (kept !== undefined) return kept.nodeIds === "all" || kept.nodeIds.has(nodeId) ? kept.entry : undefined;
     const entry = this.#catalog.entryFor(nodeId, key);
     if (this.#claims.size === 0 || entry?.$case !== "service") return entry;

@@ -1,7 +1,6 @@
 // Moves the volume homes of a restored backup to where the data was last written, in cases that the home pass misses:
 // the newer task has stopped, as after a power failure, or its service was recreated with a different ID.
 
-import { VOLUME_HOMES } from "../../../proto/model/features.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf, keptTasks, mayMoveHome } from "../../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
@@ -22,7 +21,7 @@ export function followKeptTasks(tx: WriteTx, limit: number): boolean {
     if (!isRecreated && !mayMoveHome(task)) continue;
     const node = tx.nodes.get(task.nodeId);
     const service = liveServiceNamed(tx, task.serviceName);
-    const names = service === undefined || !tx.allows(VOLUME_HOMES) ? [] : lastWrittenBy(tx, task, { service, kept });
+    const names = service === undefined ? [] : lastWrittenBy(tx, task, { service, kept });
     const copies = (node === undefined ? [] : names.map((name) => copyOn(tx, node, name)))
       .filter((copy) => !copy.shared && !isReplacedSince(tx, copy, task))
       .flatMap((copy) => withHome(tx, { ...copy, hasData: true }, [task.serviceName]));

@@ -3,10 +3,7 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
 import type { BackupDestination } from "../../../proto/gen/backups.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
-import type { NormalizedNode } from "../../../proto/model/objects.ts";
-import { SFTP } from "../../../proto/model/volume/features.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hasFailed } from "../jobs.ts";
@@ -20,13 +17,6 @@ export function whyLocked({ name, passphrase, repository }: BackupDestination): 
   return `destination ${name} was restored without its secrets: set them with "tsswarm volume destination update ${name}"`;
 }
 
-/** Undefined if the node's release can use the destination. An older node rejects its location. */
-export function whyTooOld(node: NormalizedNode, destination: BackupDestination | undefined): string | undefined {
-  if (destination?.repository?.ssh === undefined || levelOfVersion(node.description.engineVersion) >= SFTP.level)
-    return undefined;
-  return `node ${nodeName(node)} cannot use ${SFTP.what}: upgrade it to ${firstReleaseOfLevel(SFTP.level)} or later`;
-}
-
 export function noDestinationText(name: string): string {
   return `backup destination ${name} does not exist: an admin can add it with "tsswarm volume destination add"`;
 }
@@ -36,9 +26,7 @@ export function failureOf(tx: ReadTx, job: NormalizedVolumeJob, now: UnixMs): st
   const node = tx.nodes.get(job.nodeId);
   if (node === undefined) return "its node was removed from the cluster";
   const host = nodeName(node);
-  const work = job.work?.value;
-  const destination = work && "destinationId" in work ? tx.backupDestinations.get(work.destinationId) : undefined;
-  if (hasFailed(job)) return whyTooOld(node, destination) ?? `on node ${host}: ${job.status.error}`;
+  if (hasFailed(job)) return `on node ${host}: ${job.status.error}`;
   if (isDown(node)) return `node ${host} went down`;
   if (now < stallsAtMs(job)) return undefined;
   return `node ${host} made no progress for ${humanDuration(STALL_MS).toLowerCase()}: check its log, and that it reaches the destination`;

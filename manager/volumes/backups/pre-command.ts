@@ -2,15 +2,12 @@
 
 import type { BackupState } from "../../../proto/gen/backups.ts";
 import type { TaskCommand } from "../../../proto/gen/volume-jobs.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isOutdated } from "../../../proto/model/task/outdated.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
-import { PRE_COMMAND } from "../../../proto/model/volume/features.ts";
 import { mountedBy } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { hostOf } from "../copies.ts";
 import { schedulesOfRun } from "./runs.ts";
 import { liveTasksOn, ownersOf } from "./users.ts";
 
@@ -45,7 +42,5 @@ export function preCommandOf(tx: ReadTx, state: BackupState, copy: NormalizedVol
   // An earlier version may have privileges that the deployer who wrote the command lacks.
   if (run.stack !== "" && isOutdated(tx, task, service))
     return cannot(`task ${taskName(task)} is outdated; finish the service's update, or roll it back`);
-  if (levelOfVersion(tx.nodes.get(copy.nodeId)?.description.engineVersion ?? "") < PRE_COMMAND.level)
-    return cannot(`upgrade node ${hostOf(tx, copy)} to tsswarm ${firstReleaseOfLevel(PRE_COMMAND.level)} or later`);
   return { command: { taskId: task.id, args: wanted.args, timeoutMs: wanted.timeoutMs || DEFAULT_TIMEOUT_MS } };
 }

@@ -5,7 +5,6 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { VolumeRestore_Phase as Phase } from "../../../proto/gen/backups.ts";
 import type { ActivateWork } from "../../../proto/gen/volume-jobs.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { GUARDED_RESTORES } from "../../../proto/model/volume/features.ts";
 import type { NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import type { NewId } from "../../pass.ts";
@@ -15,7 +14,7 @@ import { activateCopy, plannedActivation } from "../epochs/activate.ts";
 import { whyBlocked } from "../epochs/blocked.ts";
 import { activationErrorOf } from "../epochs/jobs.ts";
 import { WITHDRAWN } from "../epochs/withdraw.ts";
-import { createJob, hasFailed, hasSucceeded, removeJobsOf, whyUnsupported } from "../jobs.ts";
+import { createJob, hasFailed, hasSucceeded } from "../jobs.ts";
 import { reservationFailure } from "./restore-reservations.ts";
 import { type RestoreStep, abandonedCopy, isLost, jobOf } from "./restores.ts";
 
@@ -33,16 +32,10 @@ export interface Installation {
 export function beginInstall(tx: WriteTx, installation: Installation, copy: NormalizedVolumeCopy): void {
   const { now, restore } = installation;
   const { id, overwrite, services } = restore;
-  const options = { stagedId: id, overwrite, services, now };
-  const activation = plannedActivation(tx, copy, options);
+  const activation = plannedActivation(tx, copy, { stagedId: id, overwrite, services, now });
   const warnings = jobOf(tx, restore, "restore")?.status.warnings ?? [];
   tx.volumeRestores.update({ ...restore, phase: Phase.INSTALLING, phaseAtMs: now, epoch: activation.epoch, warnings });
-  if (tx.allows(GUARDED_RESTORES)) assign(tx, installation, activation);
-  else {
-    // An older manager may become the leader, and expects the homes to have moved already.
-    removeJobsOf(tx, id);
-    activateCopy(tx, copy, options);
-  }
+  assign(tx, installation, activation);
 }
 
 export function install(tx: WriteTx, installation: Installation): RestoreStep {
@@ -100,7 +93,7 @@ function outrank(tx: WriteTx, { now, restore }: Installation, { epoch, lineage }
   const kept = abandonedCopy(tx, restore);
   const node = kept && tx.nodes.get(kept.nodeId);
   if (kept === undefined || node === undefined || !isLost(tx, restore.nodeId)) return false;
-  if ((whyBlocked(tx, kept) ?? whyUnsupported(node)) !== undefined) return false;
+  if (whyBlocked(tx, kept) !== undefined) return false;
   activateCopy(tx, kept, { services: kept.homeOf, now, assigned: { lineage, epoch: epoch + 1 } });
   return true;
 }

@@ -1,22 +1,16 @@
 // Keeps standalone containers, which only their node knows, off the copies that a restore replaces.
 
 import type { VolumeRestore } from "../../../proto/gen/backups.ts";
-import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
-import { GUARDED_RESTORES } from "../../../proto/model/volume/features.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
 import type { NewId } from "../../pass.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { createJob, hasFailed } from "../jobs.ts";
 import { affectedNodes } from "./restores.ts";
 
-/** An older node cannot reserve a volume, but does not install over a running container either. */
 export function unreservedNodes(tx: WriteTx, restore: VolumeRestore): readonly NormalizedNode[] {
-  if (!tx.allows(GUARDED_RESTORES)) return [];
-  return affectedNodes(tx, restore)
-    .filter(({ description }) => levelOfVersion(description.engineVersion) >= GUARDED_RESTORES.level)
-    .filter((node) => reservationOn(tx, restore, node) === undefined);
+  return affectedNodes(tx, restore).filter((node) => reservationOn(tx, restore, node) === undefined);
 }
 
 export function reserve(tx: WriteTx, restore: VolumeRestore, newId: NewId): void {

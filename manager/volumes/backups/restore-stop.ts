@@ -8,7 +8,6 @@ import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
-import { GUARDED_RESTORES } from "../../../proto/model/volume/features.ts";
 import type { NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import { whyHeldBack } from "./restore-download.ts";
@@ -35,7 +34,6 @@ function isStagingSeed(tx: WriteTx, { id }: NormalizedVolumeRestore): boolean {
 
 /** Says why the task could not be stopped and started again. */
 export function whyNotStoppable(tx: WriteTx, task: NormalizedTask): string | undefined {
-  if (!tx.allows(GUARDED_RESTORES)) return "stop its service first, or upgrade every manager to use --stop";
   if (restoreHoldOf(tx) !== undefined) return 'apply the restored state first, with "tsswarm system restore --apply"';
   const node = tx.nodes.get(task.nodeId);
   if (node === undefined || node.spec.availability === NodeSpec_Availability.ACTIVE) return undefined;

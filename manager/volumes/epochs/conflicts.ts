@@ -3,8 +3,6 @@
 
 import { shortList } from "../../../proto/base/text.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
-import { VOLUME_HOMES } from "../../../proto/model/features.ts";
-import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
@@ -18,14 +16,9 @@ import { homedMounts } from "../uses.ts";
 
 const NAMED_MAX = 3;
 
-/** A node that has not described itself yet is the one that restores the state. */
-export function mayReportVolumes({ description: { engineVersion } }: NormalizedNode): boolean {
-  return engineVersion === "" || levelOfVersion(engineVersion) >= VOLUME_HOMES.level;
-}
-
 /** Says why no home can be trusted yet. Only the restore's hold waits for nodes that are down. */
 export function awaitedReports(tx: ReadTx): string | undefined {
-  const awaited = tx.nodes.byVolumeState("unreported").filter((node) => !isDown(node) && mayReportVolumes(node));
+  const awaited = tx.nodes.byVolumeState("unreported").filter((node) => !isDown(node));
   if (awaited.length === 0) return undefined;
   return `the restore is waiting for a volume report from ${shortList(awaited.map(nodeName).sort(), NAMED_MAX)}`;
 }

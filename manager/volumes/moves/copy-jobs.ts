@@ -5,7 +5,6 @@ import { isReason } from "../../../proto/base/reason.ts";
 import { VolumeJobStatus_State } from "../../../proto/gen/volume-jobs.ts";
 import { VolumeMove_Phase } from "../../../proto/gen/volume-moves.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
-import { GROUP_MOVES } from "../../../proto/model/volume/features.ts";
 import { stagedIdOf } from "../../../proto/model/volume/jobs.ts";
 import { isBeforeCommit } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
@@ -30,17 +29,13 @@ export function stagedIdFor({ id, volumes }: NormalizedVolumeMove, volume: strin
   return index === 0 ? id : `${id}-${index}`;
 }
 
-const OLDER_MANAGER = "a manager older than 0.4.0 cannot move several volumes together";
-
-/** A leader of 0.3.0 gives all volumes the same staged copy, which must then never be used. */
+/** A move that 0.3.0 stored gives all volumes the same staged copy, which must never be used. */
 export function whyMixedUp(tx: WriteTx, move: NormalizedVolumeMove): string | undefined {
   if (move.volumes.length === 1) return undefined;
   const isShared = tx.volumeJobs.byOwner(move.id).some((job) => stagedIdOf(job) !== stagedIdFor(move, job.volume));
-  return isShared ? `${OLDER_MANAGER}: start the move again` : whyNotTogether(move.volumes, tx.allows(GROUP_MOVES));
-}
-
-export function whyNotTogether(volumes: readonly string[], allowsGroups: boolean): string | undefined {
-  return allowsGroups || volumes.length === 1 ? undefined : `${OLDER_MANAGER}: upgrade every manager`;
+  return isShared
+    ? "a manager older than 0.4.0 began to copy them into one directory: start the move again"
+    : undefined;
 }
 
 /** Returns the move with a new job for each volume. Its phase says whether they are final. */

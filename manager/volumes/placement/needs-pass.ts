@@ -4,12 +4,10 @@ import type { UnixMs } from "../../../proto/base/clock.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
-import { VOLUME_PLACEMENT } from "../../../proto/model/volume/features.ts";
 import { type Pass, type StepResult, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyId, isHome } from "../copies.ts";
-import { UPGRADE_CHECK_MS } from "../home-pass.ts";
 import { writtenBy } from "../uses.ts";
 import { needsOf, slotsOn, unmetNeed } from "./rule.ts";
 
@@ -32,8 +30,6 @@ export class NeedsPass implements Pass {
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
     for (const name of this.#services) for (const { id } of tx.volumes.byServiceName(name)) this.#copies.add(id);
     this.#services.clear();
-    if (this.#copies.size === 0) return null;
-    if (!tx.allows(VOLUME_PLACEMENT)) return now + UPGRADE_CHECK_MS;
     return visit(tx, this.#copies, (id) => record(tx, id, limit)) ? null : now;
   }
 }

@@ -3,10 +3,8 @@
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { RestoreTestSpec } from "../../../proto/gen/backup-specs.ts";
 import { RestoreTestRun } from "../../../proto/gen/restore-tests.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../../proto/model/levels.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
-import { RESTORE_TESTS } from "../../../proto/model/volume/features.ts";
 import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import type { NewId } from "../../pass.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -54,10 +52,6 @@ export function planTest(tx: ReadTx, request: TestRequest, newId: NewId): TestPl
     limits: request.limits,
   });
   const hostname = nodeName(node);
-  if (levelOfVersion(node.description.engineVersion) < RESTORE_TESTS.level)
-    throw preconditionError(
-      `node ${hostname} runs a release older than ${firstReleaseOfLevel(RESTORE_TESTS.level)}: upgrade it`,
-    );
   const value = {
     snapshotId,
     destinationId: destination.id,

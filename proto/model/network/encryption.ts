@@ -4,9 +4,7 @@ import type { NodeDescription } from "../../gen/objects.ts";
 import type { ClusterSpec, NetworkSpec } from "../../gen/specs.ts";
 import { type TunnelSupport, TunnelSupport_Implementation } from "../../gen/tunnel.ts";
 import { DEFAULTS } from "../defaults.ts";
-import { levelOfVersion } from "../levels.ts";
 import { ENCRYPTED_OPTION, OVERLAY_DRIVER } from "./driver.ts";
-import { ENCRYPTION } from "./features.ts";
 
 type Driven = Pick<NetworkSpec, "driver" | "options">;
 type Settings = Pick<ClusterSpec, "encryptDataPath" | "tunnelPort">;
@@ -37,11 +35,6 @@ export function storedEncryption(requested: Settings, before: Settings = {}): Se
 /** Bytes that WireGuard adds to each packet, which depends on the address family outside the tunnel. */
 export function tunnelOverhead(dataPathAddr: string): number {
   return dataPathAddr.includes(":") ? 80 : 60;
-}
-
-/** An older node would treat an encrypted network as a plain one. */
-export function knowsEncryption(description: Pick<NodeDescription, "engineVersion"> | undefined): boolean {
-  return levelOfVersion(description?.engineVersion ?? "") >= ENCRYPTION.level;
 }
 
 export function implementationName(support: TunnelSupport | undefined): string {

@@ -2,12 +2,10 @@
 
 import type { NodeDescription } from "../../gen/objects.ts";
 import { TunnelSupport_Implementation } from "../../gen/tunnel.ts";
-import { firstReleaseOfLevel } from "../levels.ts";
 import { nodeName } from "../node.ts";
 import type { NormalizedNetwork, NormalizedNode } from "../objects.ts";
 import { keptTasks } from "../restore.ts";
-import { hasWireGuard, isEncrypted, knowsEncryption } from "./encryption.ts";
-import { ENCRYPTION } from "./features.ts";
+import { hasWireGuard, isEncrypted } from "./encryption.ts";
 import { isBehindNat, seemsBehindNat } from "./nat.ts";
 
 type View = Parameters<typeof keptTasks>[0] & { readonly networks: { all(): readonly NormalizedNetwork[] } };
@@ -27,11 +25,6 @@ export function tunnelObstacle(
 ): { readonly message: string; readonly remedy: string } | undefined {
   const { description } = node;
   const name = nodeName(node);
-  if (!knowsEncryption(description))
-    return {
-      message: `runs ${description.engineVersion || "an older version"}`,
-      remedy: `upgrade node ${name} to tsswarm ${firstReleaseOfLevel(ENCRYPTION.level)} or later`,
-    };
   if (hasWireGuard(description)) return undefined;
   if (description.tunnel === undefined)
     return { message: "has not reported whether it has WireGuard", remedy: `bring node ${name} back, or remove it` };
@@ -49,9 +42,9 @@ export function tunnelProblem(node: NormalizedNode): string | undefined {
   return obstacle && `node ${nodeName(node)} ${obstacle.message}: ${obstacle.remedy}`;
 }
 
-/** A report that is only missing does not count, because it is stored a moment after the format level rises. */
+/** A report that is only missing does not count, because the node sends it when it next registers. */
 export function cannotEncrypt({ description }: NormalizedNode): boolean {
-  return !knowsEncryption(description) || lacksWireGuard(description);
+  return lacksWireGuard(description);
 }
 
 /** Explains why a transfer may fail, with the fix. Undefined unless the source is behind NAT and they have no tunnel. */

@@ -39,12 +39,12 @@ if fault truncate; then head -c 20 | sh -c "$command"; else sh -c "$command"; fi
   dpkg: `
 ! fault dpkg-lock || { echo "dpkg: error: dpkg frontend lock was locked by another process with pid 7" >&2; exit 2; }
 [ -s "$3" ] || exit 2
-echo "half-configured 0.3.0" > "$ROOT/dpkg-status"
+echo "half-configured 0.4.0" > "$ROOT/dpkg-status"
 change install
 echo "Setting up tsswarm"
 ! fault install || { echo "dpkg: No space left on device" >&2; exit 1; }
 ln -sf "$ROOT/tsswarm" "$ROOT/usr/bin/tsswarm"
-echo "installed 0.3.0" > "$ROOT/dpkg-status"`,
+echo "installed 0.4.0" > "$ROOT/dpkg-status"`,
   rpm: `cat "$ROOT/rpm-version"`,
   dnf: `
 case $4 in *.rpm) [ -s "$4" ] ;; *) false ;; esac || exit 1
@@ -52,7 +52,7 @@ change install
 mkdir -p "$ROOT/usr/lib/tsswarm/deploy"
 ln -sf "$ROOT/tsswarm" "$ROOT/usr/bin/tsswarm"
 ! fault install || { echo "cpio: No space left on device" >&2; exit 1; }
-echo "0.3.0-1 " > "$ROOT/rpm-version"`,
+echo "0.4.0-1 " > "$ROOT/rpm-version"`,
   systemctl: `
 [ "$1" != daemon-reload ] || exit 0
 change start
@@ -102,7 +102,7 @@ export class FakeSshHost {
     for (const [name, script] of Object.entries(PROGRAMS)) this.write(`tools/${name}`, COMMON + script);
     this.write("tsswarm", COMMON + TSSWARM);
     this.write("machine", "x86_64\n");
-    this.write("version", "0.3.0");
+    this.write("version", "0.4.0");
   }
 
   /** Returns the absolute path. */
@@ -133,7 +133,7 @@ export class FakeSshHost {
   }
 
   /** Writes a package with a name that says nothing about it, and returns its path. */
-  deb({ architecture = "amd64", name = "tsswarm", version = "0.3.0" } = {}): string {
+  deb({ architecture = "amd64", name = "tsswarm", version = "0.4.0" } = {}): string {
     const control = Buffer.from(`Package: ${name}\nVersion: ${version}\nArchitecture: ${architecture}\n`);
     const member = (title: string, data: Buffer): Buffer[] => [
       Buffer.from(`${title.padEnd(48)}${String(data.length).padEnd(10)}\`\n`),
@@ -149,7 +149,7 @@ export class FakeSshHost {
   }
 
   archive({ cpu = "x64" } = {}): string {
-    const dir = `tsswarm-0.3.0-linux-${cpu}/`;
+    const dir = `tsswarm-0.4.0-linux-${cpu}/`;
     const members = [
       { path: dir, type: "5" },
       { path: `${dir}install.sh`, data: Buffer.from(INSTALL_SH) },

@@ -37,13 +37,13 @@ export class RoutingCluster {
   readonly routers: Routers = new Routers(() => this.feed.routers);
   feed: NetworkFeed = this.#newFeed();
 
-  /** Has the nodes n1 and n2, an older node "old", and the service s1 with these routes. */
+  /** Has the nodes n1 and n2, and the service s1 with these routes. */
   static async open(routes: readonly RouteConfig[] = [route("shop.test")]): Promise<RoutingCluster> {
     const cluster = new RoutingCluster();
     const { store } = cluster;
     store.subscribe((commit) => cluster.feed.observe(commit));
     await addCluster(store);
-    for (const [id, engineVersion] of Object.entries({ n1: VERSION, n2: VERSION, old: "0.2.0" }))
+    for (const [id, engineVersion] of Object.entries({ n1: VERSION, n2: VERSION }))
       await addNode(store, id, { description: NodeDescription.create({ hostname: id, engineVersion }) });
     const ingress = Network.create({ id: "ingress", spec: { name: "ingress", driver: "overlay", ingress: true } });
     await store.update((tx) => tx.networks.create(normalizeNetwork(ingress)));

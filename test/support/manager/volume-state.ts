@@ -10,12 +10,14 @@ import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto
 import { addCluster, addNode, memoryStore, webSpec } from "./cluster-state.ts";
 import { ManualClock } from "../time/manual-clock.ts";
 
-/** Nodes n1 and n2 run this release, and "old" runs 0.2.0. Each hostname is host-<id>. */
+/** Has the nodes n1 and n2. Each hostname is host-<id>. */
 export async function volumeStore(): Promise<Store> {
   const store = memoryStore(new ManualClock());
   await addCluster(store);
-  for (const [id, engineVersion] of Object.entries({ n1: VERSION, n2: VERSION, old: "0.2.0" }))
-    await addNode(store, id, { description: { ...NodeDescription.create(), hostname: `host-${id}`, engineVersion } });
+  for (const id of ["n1", "n2"])
+    await addNode(store, id, {
+      description: { ...NodeDescription.create(), hostname: `host-${id}`, engineVersion: VERSION },
+    });
   return store;
 }
 

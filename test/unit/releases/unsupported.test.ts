@@ -7,11 +7,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
 import { newKeyAndRequest } from "../../../agent/identity/csr.ts";
 import { checkManagerRelease } from "../../../agent/identity/manager-release.ts";
 import { openClient } from "../../../deploy/client/open.ts";
+import { decodeBackup } from "../../../manager/backup/format.ts";
+import { draftStore } from "../../../manager/membership/initial-state.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { linkSockets } from "../../../proto/base/socket-links.ts";
 import { NodeCaService } from "../../../proto/gen/ca.ts";
@@ -19,13 +22,16 @@ import { ControlService, UpdateServiceRequest, UpdateServiceResponse } from "../
 import { LocalService, VersionResponse } from "../../../proto/gen/local.ts";
 import { NodeDescription } from "../../../proto/gen/objects.ts";
 import { OLDEST_LEVEL, VERSION, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
+import { levelOfStored } from "../../../proto/model/stored-changes.ts";
 import { LEVEL_HEADER } from "../../../proto/rpc/caller.ts";
 import { unixChannel } from "../../../proto/rpc/channel.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { RpcServer, localCaller, sameAccess } from "../../../proto/rpc/server.ts";
+import { backupOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
 import { LOCAL, ManagerGroup, never } from "../../support/manager/manager-group.ts";
+import { ManualClock } from "../../support/time/manual-clock.ts";
 
 const OLDEST = firstReleaseOfLevel(OLDEST_LEVEL);
 const TOO_OLD = RELEASES.filter(({ level }) => level < OLDEST_LEVEL);
@@ -135,3 +141,12 @@ test("a node that is too old can neither join nor register, and a node accepts n
   assert.throws(() => checkManagerRelease("m1", { certificatePem: root.certificatePem }), REJECTED);
   await group.close();
 });
+
+for (const { commit, version } of TOO_OLD)
+  test(`the first write to the state of ${version} locks that release out, but not the preceding one`, async () => {
+    const { index, state } = await decodeBackup(Readable.from([backupOf(commit)]));
+    const store = draftStore(new ManualClock(), { bytes: state, index });
+    await store.update((tx) => tx.nodes.update(tx.nodes.all()[0]));
+    assert.equal(store.view().clusters.all()[0]?.needsLevel, OLDEST_LEVEL);
+    assert.equal(levelOfStored(Buffer.concat([...store.save()])), OLDEST_LEVEL);
+  });

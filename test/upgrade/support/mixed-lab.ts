@@ -5,9 +5,9 @@ import assert from "node:assert/strict";
 import { nodeOf } from "../../../deploy/lab/lab.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { VERSION, levelOfVersion } from "../../../proto/model/levels.ts";
+import { OLDEST_LEVEL } from "../../../proto/model/levels.ts";
 import { type Release, buildRelease } from "../../releases/build.ts";
-import { type EarlierRelease, releasesNamed } from "../../releases/releases.ts";
+import { type EarlierRelease, releasesNamed, RELEASES, UPGRADE_FROM } from "../../releases/releases.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { type Ran, runProgram } from "../../cluster/support/program.ts";
 import { type TestLab, openTestLab } from "../../cluster/support/test-lab.ts";
@@ -22,10 +22,8 @@ const ELECTIONS_MAX = 20;
 
 export interface MixedLabOptions {
   readonly name: string;
-  /** A version or commit. Defaults to TSSWARM_UPGRADE_FROM, or else the newest release. */
-  readonly release?: string;
-  /** Considers only releases before this version. */
-  readonly before?: string;
+  /** Starts from a release that may not run beside this one: that of TSSWARM_UPGRADE_FROM, or else the newest. */
+  readonly isUnsupported?: boolean;
   readonly managers: number;
   readonly workers: number;
 }
@@ -55,9 +53,11 @@ export class MixedLab {
 
   /** Creates the lab with the earlier release's CLI. `name` has at most 6 letters. */
   static async open(options: MixedLabOptions): Promise<MixedLab> {
-    const { before = VERSION, managers, name, workers } = options;
-    const from = releasesNamed(options.release).findLast(({ level }) => level < levelOfVersion(before));
-    assert.ok(from !== undefined, `this test needs a release before ${before}`);
+    const { isUnsupported = false, managers, name, workers } = options;
+    const from = isUnsupported
+      ? releasesNamed().findLast(({ level }) => level < OLDEST_LEVEL)
+      : RELEASES.find(({ level }) => level === OLDEST_LEVEL);
+    assert.ok(from !== undefined, `${UPGRADE_FROM} names no release for this test`);
     const release = await buildRelease(from.commit);
     const up = async (lab: { readonly name: string }): Promise<void> => {
       const size = ["--managers", `${managers}`, "--workers", `${workers}`, "--dispatcher-heartbeat", HEARTBEAT];
@@ -90,7 +90,7 @@ export class MixedLab {
 
   /** Restarts a daemon of this version. */
   restart(node: string): Promise<void> {
-    return this.#swap(node, "current", { losesNames: false });
+    return this.#swap(node, "current");
   }
 
   /**
@@ -113,22 +113,21 @@ export class MixedLab {
   /** Stops the node's daemon gracefully, starts the chosen version on the same state, and waits until it responds. */
   async replace(node: string, by: "earlier" | "current"): Promise<void> {
     await this.lab.stop(node);
-    if (by === "current") return this.lab.start(node);
+    await (by === "current" ? this.lab.start(node) : this.startEarlier(node));
+  }
+
+  async startEarlier(node: string): Promise<void> {
     const start = [`${this.#release.binDir}/tsswarm`, "lab", "start", "--name", this.lab.lab.name, node];
     succeeded(start, await runProgram(start));
   }
 
-  /** From 0.2.0 on, DNS has a gap only if a busy host takes longer than resolvers wait. */
-  async #swap(
-    node: string,
-    by: "earlier" | "current",
-    { losesNames } = { losesNames: this.from.level < 2 },
-  ): Promise<void> {
+  /** DNS has a gap only if a busy host takes longer than resolvers wait. */
+  async #swap(node: string, by: "earlier" | "current"): Promise<void> {
     const fromMs = systemClock.now();
     await this.replace(node, by);
     const isLong = systemClock.now() - fromMs > RESOLVER_MS;
     await this.#untilBack(node, by);
-    if (losesNames || isLong) this.gaps.push({ node, fromMs, toMs: systemClock.now() });
+    if (isLong) this.gaps.push({ node, fromMs, toMs: systemClock.now() });
   }
 
   /** Waits until the managers have heard from the node's new daemon and, for a manager, until it is reachable again. */

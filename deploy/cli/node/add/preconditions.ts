@@ -1,12 +1,11 @@
 // Decides whether a host can be added, before anything on it changes. Pure.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
-import { firstReleaseOfLevel, levelOfVersion } from "../../../../proto/model/levels.ts";
+import { VERSION, releaseOfVersion } from "../../../../proto/model/levels.ts";
+import { checkSupported } from "../../../../proto/model/supported.ts";
 import type { HostState } from "./host-state.ts";
 import type { PackageFile } from "../../../client/package-file.ts";
 
-/** The format level whose CLI first reads a join token from standard input. */
-const TOKEN_FILE_LEVEL = 3;
 const FORMATS = { deb: "the Debian package", rpm: "the rpm", archive: "the tar archive" } as const;
 
 /** Throws unless the host is in no cluster or in this one. */
@@ -31,12 +30,7 @@ export function packageToInstall(state: HostState, file: PackageFile | undefined
     const what = installed === undefined ? "tsswarm is not installed" : "the installation of tsswarm is unfinished";
     throw preconditionError(`${what}; specify its ${suffixFor(state)} file with --package`);
   }
-  if (membership === undefined && levelOfVersion(version) < TOKEN_FILE_LEVEL) {
-    const needed = firstReleaseOfLevel(TOKEN_FILE_LEVEL);
-    throw preconditionError(
-      `tsswarm ${version} is too old to be added over SSH; use ${needed} or later, or "tsswarm swarm join"`,
-    );
-  }
+  if (membership === undefined) checkSupported("the host", releaseOfVersion(version), `install ${VERSION} on it`);
   return isKept ? undefined : file;
 }
 

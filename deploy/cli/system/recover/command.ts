@@ -7,9 +7,7 @@ import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { parseDuration } from "../../../../proto/base/units.ts";
 import type { RepositoryRequest } from "../../../../proto/gen/local.ts";
 import type { Recovery } from "../../../../proto/gen/recovery.ts";
-import { RECOVERY } from "../../../../proto/model/recovery.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
-import { requireFeature } from "../../../client/compatibility.ts";
 import { retry } from "../../../client/follow.ts";
 import { confirmed } from "../../confirm.ts";
 import { type Context, print, warn } from "../../context.ts";
@@ -53,7 +51,6 @@ async function recover(context: Context, options: Options): Promise<void> {
   const { signal } = context;
   const source = options.from === undefined ? undefined : await readSource(context, options);
   const local = await context.local();
-  await requireFeature(context, { ...RECOVERY, what: "system recover" });
   const { isManager } = await local.info({}, { signal });
   const lostImages = await (isManager ? resume : begin)(context, source, options);
   await retry(context, () => printNextSteps(context));

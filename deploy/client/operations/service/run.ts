@@ -5,10 +5,8 @@ import { type ErrorCode, SwarmError, isSwarmError, preconditionError } from "../
 import type { RunServiceRequest, RunStatus } from "../../../../proto/gen/one-off.ts";
 import type { StreamFrame, TerminalSize } from "../../../../proto/gen/streams.ts";
 import { type NormalizedTask, normalizeTask } from "../../../../proto/model/objects.ts";
-import { ONE_OFF } from "../../../../proto/model/service/one-off.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
 import type { ResumableStream } from "../../../../proto/rpc/resumable-stream.ts";
-import { requireFeature } from "../../compatibility.ts";
 import { type Check, follow, lostContact } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
 
@@ -33,7 +31,6 @@ export async function runCommand(
 ): Promise<number> {
   using running = childSignal(AbortSignal.any([client.signal, request.cancel]));
   const waiter = { ...client, signal: running.signal };
-  await requireFeature(waiter, ONE_OFF);
   const control = await client.control();
   const { jobId, notes } = await control.runService(request, { signal: running.signal });
   try {

@@ -7,10 +7,8 @@ import { shortList } from "../../../../proto/base/text.ts";
 import type { ReplicateFilesRequest } from "../../../../proto/gen/control.ts";
 import { ImageUploadHeader } from "../../../../proto/gen/local.ts";
 import type { MountedImage } from "../../../../proto/gen/specs.ts";
-import { PROJECT_FILES } from "../../../../proto/model/features.ts";
 import { FILES_ENTRY, PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
 import { imageUpload } from "../../../../proto/rpc/image-upload.ts";
-import { requireFeature } from "../../compatibility.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
 import type { ScannedFiles } from "./scan-files.ts";
 
@@ -55,7 +53,6 @@ export async function storeFiles(
 }
 
 async function upload(client: OperationClient, { scanned, stack }: StoreFilesRequest): Promise<string> {
-  await requireFeature(client, PROJECT_FILES);
   const header = ImageUploadHeader.create({ files: { stack, archiveHash: scanned.archiveHash } });
   const local = await client.local();
   const { signal } = client;

@@ -75,10 +75,3 @@ test("a task that is rejected or finds no node says why, and is removed", async 
     assert.deepEqual([code, err, removed], [125, "tsswarm: the command was not started: no room\n", ["job"]]);
   }
 });
-
-test("an older daemon is named", async () => {
-  const { code, err } = await run(STARTING, {
-    local: { version: () => Promise.resolve({ version: "0.3.0" } as never) },
-  });
-  assert.match(`${code} ${err}`, /^125 .*service run needs tsswarm .* runs 0\.3\.0/);
-});

@@ -1,7 +1,7 @@
 // Tests when a node's key is encrypted, and when its lock file is created and removed.
 
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -19,10 +19,9 @@ function open(t: TestContext): { readonly dir: string; readonly lock: NodeLock; 
   return { dir, lock: new NodeLock(dir, systemRandom), hasFile: () => existsSync(join(dir, "node/autolock")) };
 }
 
-test("a new manager's key is encrypted, older daemons are kept out, and a credential unlocks it", async (t) => {
+test("a new manager's key is encrypted, and a credential unlocks it", async (t) => {
   const { dir, lock } = open(t);
   const stored = await lock.wrap("the key", MANAGER);
-  assert.match(readFileSync(join(dir, "level.json"), "utf8"), /"needsLevel":3/);
   await lock.disk.load();
   assert.throws(() => lock.unwrap(stored), /encrypted by autolock/);
   const environment = { CREDENTIALS_DIRECTORY: dir };

@@ -18,9 +18,7 @@ import { subscribesTo } from "../../../../proto/model/monitoring/webhook.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
 import { RoutingCluster } from "../../../support/clusters/routing-cluster.ts";
 import { type Body, hookAt } from "../../../support/fixtures/webhooks.ts";
-import { memoryStore } from "../../../support/manager/cluster-state.ts";
 import { LOCAL } from "../../../support/manager/manager-group.ts";
-import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const OK = { failing: false };
 const FAILING = { failing: true };
@@ -157,12 +155,4 @@ test("only a webhook that names the event gets the list, and gets it again when 
       !hasAlerts,
     );
   }
-});
-
-test("the event is rejected while a manager is too old to send it", async () => {
-  const store = memoryStore(new ManualClock(), { rejection: ({ level }) => (level > 3 ? "upgrade m2" : undefined) });
-  const set = (event: string) =>
-    setWebhook({ store, random: seededRandom(1) }, { ...hookAt("a"), events: [event] }, LOCAL);
-  assert.deepEqual((await set("all")).webhook?.events, []);
-  await assert.rejects(set("routers"), /upgrade m2/);
 });

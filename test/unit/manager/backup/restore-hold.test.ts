@@ -19,6 +19,7 @@ import {
   NodeSpec_Availability,
 } from "../../../../proto/gen/specs.ts";
 import { VolumeDisk, VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
+import { OLDEST_LEVEL } from "../../../../proto/model/levels.ts";
 import {
   type NormalizedServiceSpec,
   type NormalizedTask,
@@ -107,7 +108,7 @@ test("no slot gets a task before every node has reported; then a restarted task 
   report(cluster, "n2", [restarted]);
   assert.deepEqual(live(cluster, "web"), ["young"]);
   assert.equal(restoreHoldOf(cluster.view), undefined);
-  assert.equal(cluster.store.needsLevel, 0, "older managers can still open the state");
+  assert.equal(cluster.store.needsLevel, OLDEST_LEVEL, "the preceding release can still open the state");
 });
 
 test("a changed task is kept through a change of leader, an empty slot starts, and apply stops before it starts", async () => {

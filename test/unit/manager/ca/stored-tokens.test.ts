@@ -154,7 +154,7 @@ test("a cluster stores at most 100 tokens, replaces inactive ones, and removes t
   assert.deepEqual(await run(), [1, 47 * HOUR_MS]);
 });
 
-test("invalid limits and an older daemon create no token", async () => {
+test("invalid limits create no token", async () => {
   const { store, swarm } = await cluster();
   for (const [flags, error] of Object.entries({
     "--uses 0": /--uses/,
@@ -165,7 +165,6 @@ test("invalid limits and an older daemon create no token", async () => {
     [`--label a=${"x".repeat(4_096)}`]: /4096 bytes/,
   }))
     assert.match((await swarm(`join-token worker ${flags}`)).err, error);
-  assert.match((await swarm("join-token worker --uses 1", "0.2.0")).err, /needs tsswarm 0.3.0/);
   assert.equal(store.view().joinTokens.count(), 0);
 });
 

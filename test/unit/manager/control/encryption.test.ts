@@ -2,44 +2,38 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkLeaderSupports } from "../../../../manager/rpc/older-leader.ts";
 import { NodeSpec, PortConfig_Protocol } from "../../../../proto/gen/specs.ts";
 import { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { LOCAL, create, make, spec } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { TunnelCluster } from "../../../support/clusters/tunnel-cluster.ts";
-import { olderNode, withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
+import { withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
 
 const ENCRYPTED = { options: { encrypted: "" } };
 const DIRECT = { options: { "tsswarm.datapath": "direct" } };
 const ON = { encryptDataPath: true };
 
-test("the setting names the nodes that cannot encrypt, and does not raise the format level until it is accepted", async (t) => {
+test("the setting names the nodes that cannot encrypt", async (t) => {
   const cluster = await TunnelCluster.open(t);
-  for (const each of [withWireGuard("a"), withoutWireGuard("b"), olderNode("c")]) await cluster.register(each);
+  for (const each of [withWireGuard("a"), withoutWireGuard("b")]) await cluster.register(each);
   const storedKey = () => cluster.store.view().nodes.get("a")?.description.tunnel?.publicKey;
   await assert.rejects(cluster.update(ON), {
     code: "FailedPrecondition",
-    message:
-      "--encrypt-data-path needs WireGuard on every node; node b has no WireGuard: install wireguard-go on b; node c runs 0.2.0: upgrade node c to tsswarm 0.3.0 or later",
+    message: "--encrypt-data-path needs WireGuard on every node; node b has no WireGuard: install wireguard-go on b",
   });
-  assert.deepEqual([cluster.store.needsLevel < 3, storedKey()], [true, undefined]);
-  for (const name of ["b", "c"]) await cluster.register(withWireGuard(name));
+  await cluster.register(withWireGuard("b"));
   await cluster.update(ON);
-  assert.deepEqual([cluster.store.needsLevel, storedKey()?.length], [3, 44]);
+  assert.equal(storedKey()?.length, 44);
 });
 
-test("an encrypted network needs format level 3, and warns about the nodes that cannot use it", async (t) => {
+test("an encrypted network warns about the nodes that cannot use it", async (t) => {
   const cluster = await TunnelCluster.open(t);
-  for (const each of [withWireGuard("a"), olderNode("c")]) await cluster.register(each);
+  for (const each of [withWireGuard("a"), withoutWireGuard("c")]) await cluster.register(each);
   const request = { spec: spec("secret", ENCRYPTED) };
-  const leader = { level: 2, version: "0.2.0", addr: "m1" };
-  assert.throws(() => checkLeaderSupports({ name: "createNetwork", request }, leader), /an encrypted network needs/);
   const { warnings } = await cluster.control.createNetwork(request, LOCAL);
   assert.deepEqual(warnings, [
-    "not every node can use this encrypted network; node c runs 0.2.0: upgrade node c to tsswarm 0.3.0 or later",
+    "not every node can use this encrypted network; node c has no WireGuard: install wireguard-go on c",
   ]);
-  assert.equal(cluster.store.needsLevel, 3);
 });
 
 test("direct networks and encryption exclude each other, in either order", async (t) => {

@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setRedis } from "../../../../manager/control/redis-setting.ts";
 import { CredentialSet } from "../../../../manager/dispatcher/credential-set.ts";
-import { checkLeaderSupports } from "../../../../manager/rpc/older-leader.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { Cluster, Node } from "../../../../proto/gen/objects.ts";
 import type { SetRedisRequest } from "../../../../proto/gen/redis.ts";
@@ -15,15 +14,14 @@ import { memoryStore } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { MemorySink } from "../../../support/agent/memory-sink.ts";
 
-test("a failed Redis check changes nothing, omitted settings are kept, and older nodes do not get the setting", async () => {
+test("a failed Redis check changes nothing, and omitted settings are kept", async () => {
   const store = memoryStore(new ManualClock());
   const deps = { store, random: seededRandom(1), redis: new MemorySink() };
   const set = (request: Partial<SetRedisRequest>): Promise<unknown> =>
     setRedis(deps, { remove: false, ...request }, new AbortController().signal);
   await store.update((tx) => {
     tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1" })));
-    for (const id of ["0.1.0", "0.2.0"])
-      tx.nodes.create(normalizeNode(Node.create({ id, description: { engineVersion: id } })));
+    tx.nodes.create(normalizeNode(Node.create({ id: "n1" })));
   });
 
   await assert.rejects(set({ retentionMs: DAY_MS }), /has no Redis/);
@@ -36,8 +34,7 @@ test("a failed Redis check changes nothing, omitted settings are kept, and older
   await set({ retentionMs: DAY_MS });
 
   const value = { url: "rediss://b", caPem: "ca", retentionMs: DAY_MS, clusterId: "c1" };
-  assert.partialDeepStrictEqual(new CredentialSet("0.2.0").changes(store.view()), [{ item: { value } }]);
-  assert.deepEqual(new CredentialSet("0.1.0").changes(store.view()), []);
+  assert.partialDeepStrictEqual(new CredentialSet("n1").changes(store.view()), [{ item: { value } }]);
   assert.ok(Buffer.concat([...store.save()]).includes(value.url));
   assert.ok(!Buffer.concat([...store.save("without secrets")]).includes(value.url));
 });
@@ -47,12 +44,12 @@ test("with a workers' URL, only managers get the managers' password", async () =
   const deps = { store, random: seededRandom(1), redis: new MemorySink() };
   const set = async (request: Partial<SetRedisRequest>): Promise<string> =>
     (await setRedis(deps, { remove: false, ...request }, new AbortController().signal)).warnings.join("\n");
-  const node = (id: string, role: NodeRole, engineVersion: string) =>
-    normalizeNode(Node.fromPartial({ id, role, description: { hostname: id, engineVersion } }));
+  const node = (id: string, role: NodeRole) =>
+    normalizeNode(Node.fromPartial({ id, role, description: { hostname: id } }));
   await store.update((tx) => {
     tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1" })));
-    tx.nodes.create(node("m1", NodeRole.MANAGER, "0.3.0"));
-    tx.nodes.create(node("w1", NodeRole.WORKER, "0.2.0"));
+    tx.nodes.create(node("m1", NodeRole.MANAGER));
+    tx.nodes.create(node("w1", NodeRole.WORKER));
   });
   const [url, workerUrl] = ["redis://m:reads@a", "redis://w:writes@a"];
   const worker = new CredentialSet("w1");
@@ -60,13 +57,6 @@ test("with a workers' URL, only managers get the managers' password", async () =
   assert.match(await set({ url }), /^every worker can read all records.*\ncapsules in Redis contain/);
   assert.match(sent(worker), /reads/);
 
-  await assert.rejects(set({ workerUrl }), /every node at tsswarm 0\.3\.0 or later; w1 runs 0\.2\.0/);
-  await store.update(({ nodes }) =>
-    nodes.update({
-      ...(nodes.get("w1") ?? assert.fail()),
-      description: node("w1", NodeRole.WORKER, "0.3.0").description,
-    }),
-  );
   await assert.rejects(set({ workerUrl: "redis://w:reads@a" }), /contains the managers' password/);
   await assert.rejects(set({ workerUrl, url: "redis://a" }), /has no password/);
   assert.match(await set({ workerUrl }), /^workers have had the managers' Redis password: change it[^\n]*$/);
@@ -80,10 +70,4 @@ test("with a workers' URL, only managers get the managers' password", async () =
 
   assert.match(await set({ workerUrl: "" }), /^every worker can read/);
   assert.match(sent(worker), /^(?!.*writes).*rotated/);
-  const leader = { level: 2, version: "0.2.0", addr: "10.0.0.1:2377" };
-  checkLeaderSupports({ name: "setRedis", request: { url } }, leader);
-  assert.throws(
-    () => checkLeaderSupports({ name: "setRedis", request: { url, workerUrl } }, leader),
-    /upgrade it first/,
-  );
 });

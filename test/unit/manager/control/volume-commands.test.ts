@@ -64,18 +64,15 @@ test("forget prefers the name of a node to the ID prefix of the home's node", as
   assert.equal(copiesOf(store)["n1.data"], "db hasData");
 });
 
-test("use rejects an unknown, missing or shared copy, and --force vouches only for an older node", async () => {
+test("use rejects an unknown, missing or shared copy", async () => {
   const store = await twoCopies();
-  await assert.rejects(use(store, { nodeRef: "n2", name: "other", force: true }), /node host-n2 has no volume other/);
+  await assert.rejects(use(store, { nodeRef: "n2", name: "other" }), /node host-n2 has no volume other/);
   await putCopy(store, "n2.other");
   await assert.rejects(use(store, { nodeRef: "n2", name: "other" }), /no service needs a home for volume other/);
   await putCopy(store, "n2.data", { missing: true });
-  await assert.rejects(use(store, { nodeRef: "n2", force: true }), /volume data is missing from node host-n2/);
+  await assert.rejects(use(store, { nodeRef: "n2" }), /volume data is missing from node host-n2/);
   await putCopy(store, "n2.data", { shared: true });
   await assert.rejects(use(store, { nodeRef: "n2" }), /shared storage has no home/);
-  await assert.rejects(use(store, { nodeRef: "old" }), /does not report its volumes: .* add --force/);
-  await use(store, { nodeRef: "old", force: true });
-  assert.equal(copiesOf(store)["old.data"], "db hasData");
 });
 
 test("forget is rejected while the task runs on a live node, and marks every copy stale", async () => {
@@ -99,7 +96,7 @@ test("forget needs a node among several homes, and drops the record of a missing
     /^db will start without its data, because volume data is on host-n1, which was removed/,
   );
   await assert.rejects(forget(store), /has homes on host-n1, host-n2: choose one with --node/);
-  await assert.rejects(forget(store, { nodeRef: "old" }), /has no home on node old/);
+  await assert.rejects(forget(store, { nodeRef: "gone" }), /has no home on node gone/);
   await forget(store, { nodeRef: "host-n1" });
   assert.deepEqual(copiesOf(store), { "n2.data": "backup hasData missing" });
   await forget(store);
@@ -145,16 +142,13 @@ test("ls --cluster joins records with the nodes' replies, and lists the nodes th
   await addService(store, "s2", { spec: mounting("web", "data", { readOnly: true, replicas: 0 }) });
   await putCopy(store, "n1.lost", { homeOf: ["gone"], missing: true });
   await putCopy(store, "n2.nfs", { shared: true });
-  await putCopy(store, "old.queue", { homeOf: ["gone"], reported: false });
   assert.deepEqual(await list(store), [
     "data host-n1 7 db web home",
     "data host-n2 ? db web stale",
     "fresh host-n1 7 local",
     "lost host-n1 ? missing",
     "nfs host-n2 ? shared",
-    "queue host-old ? home",
     "node host-n2 sent an incomplete response",
-    "node host-old is older than 0.3.0",
     "gone cannot reach its data, because volume lost is missing on host-n1",
   ]);
   assert.deepEqual(await list(store, { key: "status", values: ["stale"] }), ["data host-n2 ? db web stale"]);

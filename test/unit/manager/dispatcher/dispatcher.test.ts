@@ -21,7 +21,6 @@ import {
   RegistryLogin,
 } from "../../../../proto/gen/specs.ts";
 import type { LevelGate } from "../../../../manager/store/level-gate.ts";
-import { REGISTRY_CREDENTIALS } from "../../../../proto/model/features.ts";
 import { VERSION } from "../../../../proto/model/levels.ts";
 import { normalizeRegistryCredential } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
@@ -466,18 +465,4 @@ test("a node has a registry's credentials while one of its tasks may need them, 
   assert.deepEqual(summary(await assignments.next()), [["remove", "r1"]]);
   assert.ok(await assignments.idle());
   await w.finish();
-});
-
-test("a full disk that the store had to omit is written as soon as that is allowed", async () => {
-  let refusal: string | undefined = "a manager is too old";
-  const { clock, dispatcher, finish, store } = await world(undefined, { rejection: () => refusal });
-  const request = { description: { ...DESCRIPTION, diskNearlyFull: true }, sessionId: "" };
-  const session = new Reader(dispatcher.handlers.session(request, as("n1")));
-  assert.equal((await session.next()).node?.description?.diskNearlyFull, false);
-  assert.ok(await session.idle());
-  refusal = undefined;
-  await store.update((tx) => tx.require(REGISTRY_CREDENTIALS));
-  await clock.advance(200);
-  assert.equal(store.view().nodes.get("n1")?.description.diskNearlyFull, true);
-  await finish();
 });

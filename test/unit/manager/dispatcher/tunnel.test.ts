@@ -12,7 +12,7 @@ import { DataPath, Network, type NodeDescription } from "../../../../proto/gen/o
 import { addTask } from "../../../support/manager/cluster-state.ts";
 import { LOCAL, make } from "../../../support/clusters/network-control.ts";
 import { type Agent, TunnelCluster } from "../../../support/clusters/tunnel-cluster.ts";
-import { newKey, olderNode, withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
+import { newKey, withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
 
 const ENCRYPTED = { options: { encrypted: "" } };
 
@@ -126,9 +126,8 @@ test("a node is asked to rotate until it reports a new key", async (t) => {
 test("during a restore hold, a network that the backup lacks stays encrypted and keeps its tunnel", async (t) => {
   const cluster = await TunnelCluster.open(t);
   const agents = [];
-  for (const each of [withWireGuard("a"), withWireGuard("b"), olderNode("c")])
+  for (const each of [withWireGuard("a"), withWireGuard("b"), withWireGuard("c")])
     agents.push(await cluster.register(each));
-  await cluster.store.update((tx) => tx.require({ level: 3, what: "", fields: [], otherwise: "refuse" }));
   await beginHold(cluster.store, { nodeId: "a", advertiseAddr: "10.0.0.1:2377", random: seededRandom(1) });
   for (const nodeId of ["a", "b", "c"]) {
     const networks = [NetworkEntry.create({ id: "lost", name: "lost", encrypted: nodeId === "b" })];
@@ -137,7 +136,7 @@ test("during a restore hold, a network that the backup lacks stays encrypted and
   await cluster.settle();
   assert.deepEqual(
     agents.map(({ table }) => table.networks.get("lost")?.encrypted),
-    [true, true, undefined],
+    [true, true, true],
   );
   assert.ok(agents[0]?.table.nodes.get("b")?.tunnel);
 });

@@ -126,14 +126,13 @@ test("a job goes to its two nodes, with the peer's address once that is known, u
   assert.deepEqual([target.job("copy"), source.job("copy")], [undefined, undefined]);
 });
 
-test("an older node gets no jobs, and passes can say why a node cannot run one", async (t) => {
+test("a node that reports no support gets no jobs, and passes can say why a node cannot run one", async (t) => {
   const w = await world(t);
   await w.update((tx) => createJob(tx, COPY));
-  assert.deepEqual((await w.connect("n1", { engineVersion: "0.2.0" })).changes, []);
+  assert.deepEqual((await w.connect("n1", { engineVersion: VERSION })).changes, []);
   await w.connect("n2", { volumeSupport: VolumeSupport.create({ rsync: true }) });
   const why = (id: string, engine: "btrfs" | "rsync"): unknown =>
     whyUnsupported(defined(w.store.view().nodes.get(id), id), engine);
-  assert.match(String(why("n1", "rsync")), /host-n1 runs a release older than 0\.3\.0/);
   assert.match(String(why("n2", "btrfs")), /install the package btrfs-progs/);
   assert.equal(why("n2", "rsync"), undefined);
 });

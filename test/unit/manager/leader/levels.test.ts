@@ -96,7 +96,7 @@ test("a feature that an older manager lacks is rejected by name until it is upgr
     code: "FailedPrecondition",
     message: `service create --hostname ${NEEDS}; m2 runs ${OLD.version}: upgrade it first`,
   });
-  assert.equal(lead.store.needsLevel, 0);
+  assert.equal(lead.store.needsLevel, OLDEST_LEVEL);
   await group.until("the older one follows", () => old.store.version === lead.store.version);
   const upgraded = await group.restart(group.kill(old.self.raftId));
   await group.settle(add(group.lead().store, "new", "h"));
@@ -117,7 +117,7 @@ test("initially omitted data is stored, and prevents a downgrade, once every man
     return store.view().services.get(id)?.spec.task.container.image;
   };
   assert.equal(await imageOf(lead.store, "before"), "");
-  assert.equal(lead.store.needsLevel, 0);
+  assert.equal(lead.store.needsLevel, OLDEST_LEVEL);
   await group.restart(group.kill(old.self.raftId));
   assert.equal(await imageOf(group.lead().store, "after"), "web");
   assert.equal(group.lead().store.needsLevel, LEVEL);
@@ -205,7 +205,7 @@ test("two managers downgraded while new data is in flight continue without it", 
   await group.until("they lead by themselves", () => group.leader !== undefined && group.leader !== lead);
   assert.equal(await group.write(group.lead()), "committed");
   await group.until("the third one follows", () => lead.store.version === group.lead().store.version);
-  assert.equal(lead.store.needsLevel, 0);
+  assert.equal(lead.store.needsLevel, OLDEST_LEVEL);
   await group.close();
 });
 

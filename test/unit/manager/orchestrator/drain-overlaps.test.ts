@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NodeSpec_Availability, UpdateConfig_Order } from "../../../../proto/gen/specs.ts";
+import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
@@ -35,24 +35,6 @@ test("jobs take only the room that services leave, and the others run on", () =>
   cluster.setAvailability("a", DRAIN);
   cluster.settle();
   assert.equal(nodesOf(cluster, "j1", "j2", "web"), "bab");
-});
-
-test("with an older manager, stop-first tasks get no standby, and stop one by one as room appears", () => {
-  const spec = specOf("web", [], { replicas: 3 });
-  const update = { ...spec.update, order: UpdateConfig_Order.STOP_FIRST };
-  const cluster = clusterWith([{ ...spec, update, minAvailable: 2 }]);
-  cluster.store.attach(cluster.proposer, { rejection: ({ level }) => (level < 4 ? undefined : "too old") });
-  cluster.afterRun = () => {
-    assert.equal(cluster.wanted("web").length, 3);
-    assert.ok(cluster.running("web").length >= 2);
-  };
-  cluster.addNode("b", { nanoCpus: 2e9 });
-  cluster.setAvailability("a", DRAIN);
-  cluster.settle();
-  assert.equal(nodesOf(cluster, "web"), "bba");
-  cluster.addNode("c");
-  cluster.settle();
-  assert.equal(nodesOf(cluster, "web"), "bbc");
 });
 
 for (const end of ["reverted", "paused"])

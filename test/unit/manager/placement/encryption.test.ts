@@ -11,13 +11,13 @@ import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { addCluster } from "../../../support/manager/cluster-state.ts";
 import { FakeCluster } from "../../../support/clusters/fake-cluster.ts";
 import { web } from "../../../support/clusters/network-control.ts";
-import { olderNode, withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
+import { withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
 
 async function open(mode?: ServiceSpec["mode"]): Promise<FakeCluster> {
   const cluster = new FakeCluster();
   await addCluster(cluster.store);
   cluster.createNetwork("secret", { options: { encrypted: "" } });
-  for (const each of [withWireGuard("a"), withWireGuard("b"), withoutWireGuard("c"), olderNode("d")]) {
+  for (const each of [withWireGuard("a"), withWireGuard("b"), withoutWireGuard("c"), withoutWireGuard("d")]) {
     cluster.addNode(each.hostname);
     describe(cluster, each);
   }
@@ -36,13 +36,13 @@ function nodesOf(cluster: FakeCluster): string {
   return [...new Set(cluster.running("web").map(({ nodeId }) => nodeId))].sort().join();
 }
 
-test("replicas avoid unfit nodes, and leave one that comes back downgraded or without WireGuard", async () => {
+test("replicas avoid unfit nodes, and leave one that comes back without WireGuard", async () => {
   const cluster = await open();
   assert.equal(nodesOf(cluster), "a,b");
   describe(cluster, { ...withWireGuard("a"), tunnel: undefined });
   assert.equal(nodesOf(cluster), "a,b", "a report that is not stored yet moves nothing");
   describe(cluster, withWireGuard("a"));
-  describe(cluster, olderNode("b"));
+  describe(cluster, withoutWireGuard("b"));
   assert.deepEqual([nodesOf(cluster), cluster.running("web").length], ["a", 3]);
   describe(cluster, withoutWireGuard("a"));
   assert.equal(nodesOf(cluster), "");
@@ -56,7 +56,7 @@ test("replicas avoid unfit nodes, and leave one that comes back downgraded or wi
 
 test("a global service's task waits on an unfit node, and says why", async () => {
   const cluster = await open({ $case: "global", value: {} });
-  describe(cluster, olderNode("b"));
+  describe(cluster, withoutWireGuard("b"));
   assert.equal(nodesOf(cluster), "a");
   const reasons = ["b", "c"].flatMap((id) => {
     const [task, node] = [cluster.wanted("web").find(({ nodeId }) => nodeId === id), cluster.view.nodes.get(id)];
@@ -64,7 +64,7 @@ test("a global service's task waits on an unfit node, and says why", async () =>
     return filtersFor(placementRequestOf(cluster.view, task)).flatMap((each) => each.refusals(new NodeLoad(node, [])));
   });
   assert.deepEqual(reasons, [
-    { message: "network secret is encrypted: the node runs 0.2.0", remedy: "upgrade node b to tsswarm 0.3.0 or later" },
+    { message: "network secret is encrypted: the node has no WireGuard", remedy: "install wireguard-go on b" },
     { message: "network secret is encrypted: the node has no WireGuard", remedy: "install wireguard-go on c" },
   ]);
   describe(cluster, withWireGuard("b"));

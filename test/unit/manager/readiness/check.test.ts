@@ -26,7 +26,7 @@ import { BASELINE, DAY_MS, NO_BTRFS, openWorld } from "./world.ts";
 
 const HOME = withMeta(VolumeCopy.create({ id: "a.data", name: "data", nodeId: "a", homeOf: ["web"] }));
 
-test("a silent, old or down node is listed once, and never as healthy", async () => {
+test("a silent or down node is listed once, and never as healthy", async () => {
   const network = NetworkDoctorResponse.create({
     nodes: ["b", "down"].map((id) => ({ id, name: `host-${id}`, silence: "timeout" })),
     findings: [
@@ -40,7 +40,7 @@ test("a silent, old or down node is listed once, and never as healthy", async ()
     hasSession: (id) => id !== "b",
   });
   await addNode(store, "down", { status: NodeStatus.create({ state: NodeStatus_State.DOWN }) });
-  for (const [hostname, engineVersion] of Object.entries({ old: "0.3.0", new: VERSION }))
+  for (const [hostname, engineVersion] of Object.entries({ old: "0.4.0", new: VERSION }))
     await addNode(store, hostname, {
       description: NodeDescription.create({ hostname, engineVersion }),
       host: HostReport.create({ rebootRequired: true }),
@@ -54,7 +54,6 @@ test("a silent, old or down node is listed once, and never as healthy", async ()
     "ERROR network/mtu/host-a+new",
     "ERROR node-down/host-down",
     "UNKNOWN unchecked/node/host-b",
-    "UNKNOWN unchecked/old-node/old",
     "WARNING host/btrfs",
     "WARNING mixed-versions",
     "WARNING reboot-required",
@@ -141,7 +140,7 @@ test("risks are accepted, listed and unaccepted, and nothing is stored before th
   assert.match((await run("swarm update --cluster-check --heartbeat-url ftp://hush")).err, /invalid heartbeat URL: it/);
   assert.match((await run("doctor --cluster --accept no-webhook --accept typo")).err, /risk "typo" not found/);
   assert.match((await run("doctor --accept no-webhook")).err, /need --cluster/);
-  assert.deepEqual([store.view().clusterChecks.count(), store.needsLevel], [0, 0]);
+  assert.deepEqual(store.view().clusterChecks.count(), 0);
   await run(`doctor --cluster --accept ${BASELINE.join(" --accept ")}`);
   assert.deepEqual(await run("doctor --cluster"), {
     code: 0,

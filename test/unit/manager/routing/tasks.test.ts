@@ -4,23 +4,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type RouteConfig, RouteConfig_Protocol } from "../../../../proto/gen/route-specs.ts";
 import { EndpointSpec_Mode } from "../../../../proto/gen/specs.ts";
-import { VERSION } from "../../../../proto/model/levels.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
 import { route } from "../../../support/clusters/routing-cluster.ts";
 import { type Change, UpdateCluster, replicas } from "../../../support/clusters/update-cluster.ts";
 
 function routed(...routes: readonly RouteConfig[]): Change {
   return (spec) => ({ ...spec, routes: { routes } });
-}
-
-/** The first node is of the previous release. */
-function mixedCluster(): UpdateCluster {
-  const cluster = new UpdateCluster();
-  for (const [index, { id }] of cluster.fake.view.nodes.all().entries()) {
-    const engineVersion = index === 0 ? "0.2.0" : VERSION;
-    cluster.fake.changeNode(id, (node) => ({ ...node, description: { ...node.description, engineVersion } }));
-  }
-  return cluster;
 }
 
 function ports({ fake, web }: UpdateCluster): string {
@@ -31,24 +20,23 @@ function ports({ fake, web }: UpdateCluster): string {
     .join(" ");
 }
 
-test("a routed task gets an ingress address without a port, on a node that knows routes", async () => {
-  const cluster = mixedCluster();
+test("a routed task gets an ingress address without a port", async () => {
+  const cluster = new UpdateCluster();
   const dnsrr: Change = (spec) => ({ ...spec, endpoint: { ...spec.endpoint, mode: EndpointSpec_Mode.DNSRR } });
   await cluster.create(routed(route("a.test")), dnsrr);
-  const { networks, nodes } = cluster.fake.view;
+  const { networks } = cluster.fake.view;
   const tasks = cluster.fake.running(cluster.web.id).map((task) => ({
     networks: task.networks.map(({ networkId }) => networks.get(networkId)?.spec.name),
     ports: task.ports,
-    version: nodes.get(task.nodeId)?.description.engineVersion,
   }));
   assert.deepEqual(
     tasks,
-    Array.from({ length: 3 }, () => ({ networks: ["ingress"], ports: [], version: VERSION })),
+    Array.from({ length: 3 }, () => ({ networks: ["ingress"], ports: [] })),
   );
 });
 
 test("only a change to the set of ports and protocols replaces tasks", async () => {
-  const cluster = mixedCluster();
+  const cluster = new UpdateCluster();
   await cluster.create();
   const replaced = async (...routes: readonly RouteConfig[]): Promise<number> => {
     const before = cluster.ids();
@@ -64,7 +52,7 @@ test("only a change to the set of ports and protocols replaces tasks", async () 
 });
 
 test("a held update keeps the old port for added slots and for its rollback, also after a change of hosts", async () => {
-  const cluster = mixedCluster();
+  const cluster = new UpdateCluster();
   await cluster.create(routed(route("a.test")));
   await cluster.update([routed(route("a.test", { port: 81 }))], { canary: 1 });
   cluster.pass(120);

@@ -2,10 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { normalizeCluster } from "../../../../proto/model/objects.ts";
-import { Cluster, NodeStatus_State, VolumeSupport } from "../../../../proto/gen/objects.ts";
+import { NodeStatus_State, VolumeSupport, Cluster } from "../../../../proto/gen/objects.ts";
 import { Mount } from "../../../../proto/gen/specs.ts";
 import { StackSpec } from "../../../../proto/gen/stacks.ts";
+import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { local, specOf } from "../../../support/clusters/volume-cluster.ts";
 
@@ -21,8 +21,7 @@ async function warningsOf(cluster: StackCluster, stack = stackOf(DB)): Promise<s
 }
 
 function lose(cluster: StackCluster, drivers: string[]): void {
-  // Below this level, descriptions are stored without drivers.
-  cluster.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c", needsLevel: 3 }))));
+  cluster.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c" }))));
   cluster.fake.changeNode("n2", (node) => ({
     ...node,
     status: { ...node.status, state: NodeStatus_State.DOWN },
@@ -32,8 +31,7 @@ function lose(cluster: StackCluster, drivers: string[]): void {
 
 test("a driver that no node has fails the plan, and the deploy before it changes anything", async () => {
   const cluster = new StackCluster();
-  cluster.drivers.set("n1", ["other"]).set("n3", undefined);
-  cluster.fake.changeNode("n3", (node) => ({ ...node, description: { ...node.description, engineVersion: "0.2.0" } }));
+  cluster.drivers.set("n1", ["other"]).set("n3", []);
   lose(cluster, ["other"]);
   for (const dryRun of [true, false]) await assert.rejects(cluster.send(stackOf(DB), { dryRun }), MISSING);
   assert.equal(cluster.fake.view.deployments.count(), 0);

@@ -219,15 +219,6 @@ test("a deployer can update a stack with its own subnet once an admin has deploy
   assert.equal(bench.finish().state, DeploymentState.COMPLETE);
 });
 
-test("a port on one address avoids older nodes", async () => {
-  const bench = await Bench.open();
-  for (const id of ["n1", "n2", "n3"])
-    bench.fake.changeNode(id, (node) => ({ ...node, description: { ...node.description, engineVersion: "0.3.0" } }));
-  const { endpoint } = file({ web: { ports: ["127.0.0.1:80:80"] } }).services[0]?.spec ?? assert.fail();
-  await bench.createAsAdmin({ ...bench.service("bank_db").spec, name: "shop_web", endpoint });
-  bench.until(() => tasksOf(bench, "web")[0]?.status.error.includes("tsswarm older than") === true);
-});
-
 test("a client that drops the new fields neither widens a port nor loses the links", async () => {
   const bench = await Bench.open();
   await deploy(

@@ -8,11 +8,9 @@ import { systemClock } from "../../../../proto/base/clock.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
-import { Cluster } from "../../../../proto/gen/objects.ts";
 import { ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { StackVersion, type StackVersionsResponse } from "../../../../proto/gen/stack-versions.ts";
 import { StackFile, StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
-import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import { withReplicaCount } from "../../../../proto/model/service/autoscale.ts";
 import { Omission, Outcome, STORED_BYTES_MAX } from "../../../../proto/model/service/stack-versions.ts";
 import { DeploymentState, STACK_LABEL, withMeta } from "../../../../proto/model/service/stack.ts";
@@ -110,29 +108,14 @@ test("the bytes of a stack and of the cluster are limited, without failing a dep
   assert.equal(cluster.finish().state, DeploymentState.COMPLETE);
 });
 
-test("an older manager keeps files from being stored, and an older client's deploy has none", async () => {
+test("a deploy without files stores none, and the earlier file is not taken for its own", async () => {
   const cluster = new StackCluster();
-  const { proposer, store } = cluster.fake;
-  store.attach(proposer, { rejection: ({ level }) => (level > 3 ? "upgrade m2" : undefined) });
-  assert.equal((await cluster.deploy(web(), file("first"))).state, DeploymentState.COMPLETE);
-  store.attach(proposer);
   await cluster.deploy(web());
   assert.deepEqual(numbers(cluster), []);
   await cluster.deploy(web(), file("second"));
   await cluster.deploy(web("web:2"));
   const { current, source, versions } = read(cluster);
   assert.deepEqual([current, source.length, versions[0]?.omission], [2, 0, Omission.NOT_SENT]);
-});
-
-test("stored files allow a downgrade, after which the earlier file is not taken for a later deploy's", async () => {
-  const cluster = new StackCluster();
-  const { proposer, store, view } = cluster.fake;
-  cluster.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c" }))));
-  await cluster.deploy(web(), file("first"));
-  assert.deepEqual([numbers(cluster), view.clusters.all()[0]?.needsLevel], [[1], 2]);
-  store.attach(proposer, { rejection: ({ level }) => (level > 3 ? "upgrade m2" : undefined) });
-  await cluster.deploy(web("web:2"), file("second"));
-  assert.deepEqual([read(cluster).current, read(cluster).source.length], [2, 0]);
 });
 
 test("the last deploy is current, even if its leader had lost earlier versions in a downgrade", async () => {

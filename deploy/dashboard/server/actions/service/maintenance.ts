@@ -1,8 +1,6 @@
 // Turns a route's maintenance on or off.
 
-import { ROUTE_MAINTENANCE } from "../../../../../proto/model/routes/features.ts";
 import { optionFile, siteNames } from "../../../../../proto/model/routes/routes.ts";
-import { requireFeature } from "../../../../client/compatibility.ts";
 import { setRouteMaintenance } from "../../../../client/operations/route/maintenance.ts";
 import { currentService } from "../../../../client/operations/service/change.ts";
 import type { MaintenanceAction } from "../../../api/actions.ts";
@@ -32,7 +30,6 @@ export const MAINTENANCE: ActionHandler<MaintenanceAction> = {
     };
   },
   run: async ({ client, print }, { enabled, route: ref }) => {
-    await requireFeature(client, ROUTE_MAINTENANCE);
     await setRouteMaintenance(client, { ref, enabled }, ({ message }) => print(message));
     return { kind: "done" };
   },

@@ -41,7 +41,7 @@ function stage(t: TestContext): Stage {
   const setup: CommandSetup = {
     env: host.env,
     local: {
-      version: () => Promise.resolve(VersionResponse.create({ version: "0.3.0" })),
+      version: () => Promise.resolve(VersionResponse.create({ version: "0.4.0" })),
       info: () =>
         Promise.resolve(
           InfoResponse.create({ isManager: !fault("manager"), clusterId: "cluster1", advertiseAddr: "10.0.0.1:2377" }),
@@ -116,7 +116,7 @@ for (const format of ["deb", "rpm", "archive"] as const)
     assert.equal(host.has("var/cache/tsswarm-node-add"), false);
 
     const second = await add(words);
-    assert.match(second.out, /tsswarm 0\.3\.0(-1)? is already installed\n {2}Already in this cluster as node node2\n/);
+    assert.match(second.out, /tsswarm 0\.4\.0(-1)? is already installed\n {2}Already in this cluster as node node2\n/);
     assert.match(second.out, READY);
     assert.match(second.err, /the node keeps its addresses/);
     assert.deepEqual(host.lines("changes"), EVERYTHING);
@@ -181,10 +181,10 @@ for (const change of EVERYTHING)
 
 test("node add keeps another build of the same version, and warns about it", async (t) => {
   const { add, host } = stage(t);
-  host.preinstall("0.3.0-9");
-  const { err, out } = await add(["h", "--package", host.deb({ version: "0.3.0-10" })]);
+  host.preinstall("0.4.0-9");
+  const { err, out } = await add(["h", "--package", host.deb({ version: "0.4.0-10" })]);
   assert.match(out, READY, err);
-  assert.match(err, /the host keeps its build; to replace it with 0\.3\.0-10/);
+  assert.match(err, /the host keeps its build; to replace it with 0\.4\.0-10/);
   assert.match((await add(["h", "--package", host.archive()])).out, READY);
   assert.deepEqual(host.lines("changes"), ["start", "join"]);
 });
@@ -224,7 +224,11 @@ const REJECTED: readonly (readonly [string, RegExp, (host: FakeSshHost) => reado
       return ["--package", host.rpm()];
     },
   ],
-  ["an old package", /0\.2\.0 is too old/, (host) => ["--package", host.deb({ version: "0.2.0" })]],
+  [
+    "an old package",
+    /runs tsswarm 0\.3\.0, and .* works only with/,
+    (host) => ["--package", host.deb({ version: "0.3.0" })],
+  ],
   ["an address with shell syntax", /must be an IP address or an interface/, () => ["--advertise-addr", "eth0; true"]],
   ["a label without a key", /"--label" flag: the key is empty/, () => ["--label", "=a"]],
   [
@@ -237,9 +241,9 @@ const REJECTED: readonly (readonly [string, RegExp, (host: FakeSshHost) => reado
   ],
   [
     "another installed version",
-    /0\.4\.0 is installed, and the package is 0\.3\.0/,
+    /0\.5\.0 is installed, and the package is 0\.4\.0/,
     (host) => {
-      host.preinstall("0.4.0");
+      host.preinstall("0.5.0");
       return ["--package", host.deb()];
     },
   ],
@@ -247,7 +251,7 @@ const REJECTED: readonly (readonly [string, RegExp, (host: FakeSshHost) => reado
     "an unfinished installation of the other format",
     /from the Debian package is unfinished/,
     (host) => {
-      host.write("dpkg-status", "unpacked 0.3.0");
+      host.write("dpkg-status", "unpacked 0.4.0");
       return ["--package", host.archive()];
     },
   ],
@@ -255,7 +259,7 @@ const REJECTED: readonly (readonly [string, RegExp, (host: FakeSshHost) => reado
     "a node of another cluster",
     /belongs to another cluster \(other\)/,
     (host) => {
-      host.preinstall("0.3.0");
+      host.preinstall("0.4.0");
       host.write("running");
       host.write("swarm", MEMBER.replace("cluster1", "other"));
       return [];
@@ -274,7 +278,7 @@ const REJECTED: readonly (readonly [string, RegExp, (host: FakeSshHost) => reado
     "damaged cluster state",
     /cannot be used \(invalid node identity\)/,
     (host) => {
-      host.preinstall("0.3.0");
+      host.preinstall("0.4.0");
       host.write("running");
       host.write("swarm", '{"LocalNodeState":"error","NodeID":"","Error":"invalid node identity"}');
       return [];
@@ -291,14 +295,14 @@ for (const [name, error, prepare] of REJECTED)
 
 test("node add needs no package for a host that has tsswarm", async (t) => {
   const { add, host } = stage(t);
-  host.preinstall("0.3.1");
+  host.preinstall("0.4.1");
   assert.match((await add(["h"])).out, READY);
   assert.deepEqual(host.lines("changes"), ["start", "join"]);
 });
 
 test("a member gets new labels, but no other role or availability, and a removed one is told to leave", async (t) => {
   const { add, cluster, host } = stage(t);
-  host.preinstall("0.2.0");
+  host.preinstall("0.3.0");
   host.write("running");
   host.write("swarm", MEMBER);
   cluster.spec = NodeSpec.create({ labels: { disk: "ssd" } });

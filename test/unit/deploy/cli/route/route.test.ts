@@ -5,8 +5,6 @@ import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import type { Context } from "../../../../../deploy/cli/context.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
-import { because } from "../../../../../proto/base/reason.ts";
-import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { RouteConfig_Tls, RouterConfig } from "../../../../../proto/gen/route-specs.ts";
 import {
   type CertificateStatus,
@@ -107,15 +105,6 @@ test("a router's error about a route is shown with the route", async () => {
   assert.equal(err, "WARNING: router host1: bad key\n");
   const inspected = await runCommand(["route", "inspect", "--pretty", "a.test/api"], { control });
   assert.match(inspected.out, /host0: ready\n - host1: failed: bad key/);
-});
-
-test("an older daemon is named as the reason", async () => {
-  const control = scripted(
-    new SwarmError("FailedPrecondition", "the daemon does not know this call", { reason: because("unimplemented") }),
-  );
-  const local = { version: () => Promise.resolve(VersionResponse.create({ version: "0.2.0" })) };
-  const { err } = await runCommand(["route", "ls"], { control, local });
-  assert.match(err, /needs tsswarm 0\.3\.0 or later, and the local daemon runs 0\.2\.0/);
 });
 
 test("the wait outlasts an election and a pending certificate, and skips routers that are down", async () => {

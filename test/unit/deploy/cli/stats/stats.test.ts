@@ -10,7 +10,7 @@ import { stats } from "../../../../../manager/control/stats/stats.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { StatsMessage, Usage } from "../../../../../proto/gen/figures.ts";
-import { NodeDescription, NodeStatus, NodeStatus_State } from "../../../../../proto/gen/objects.ts";
+import { NodeStatus, NodeStatus_State } from "../../../../../proto/gen/objects.ts";
 import { minuteSeries } from "../../../../../proto/model/monitoring/redis-stats.ts";
 import { MINUTE_MS, averageBySteps } from "../../../../../proto/model/monitoring/stats.ts";
 import { addCluster, addNode, memoryStore } from "../../../../support/manager/cluster-state.ts";
@@ -33,7 +33,6 @@ async function tenMinutes(
   await addCluster(store);
   await addNode(store, "up");
   await addNode(store, "down", { status: NodeStatus.create({ state: NodeStatus_State.DOWN }) });
-  await addNode(store, "old", { description: NodeDescription.create({ hostname: "old", engineVersion: "0.1.0" }) });
   const up = new MeasuredNode(t, { id: "up", clock, redis: archive });
   const others = ["down", "gone"].map((id) => new MeasuredNode(t, { id, clock, redis: archive }));
   await clock.advance(5 * MINUTE_MS);
@@ -62,7 +61,7 @@ test("Redis covers down or removed nodes and older times, and no minute counts t
   const { archive, run } = await tenMinutes(t);
   const ran = await run("service stats web --since 10m --step 2m");
   assert.equal(ran.out, [3, 3, 2, 1, 1].map((tasks) => `web ${tasks} ${tasks}00.00%\n`).join(""));
-  assert.match(ran.err, /node host-down is down: its stats are read from Redis\n.*node old runs a tsswarm older/);
+  assert.match(ran.err, /node host-down is down: its stats are read from Redis/);
   assert.equal(reachOf(ran), START_MS);
   assert.equal(
     (await run("node stats host-gone host-up --since 1h --step 1h")).out,
@@ -110,7 +109,7 @@ test("without Redis the nodes answer, and gaps are reported", async (t) => {
   assert.deepEqual([ran.out, reachOf(ran)], ["web 1 100.00%\n", START_MS + 3 * MINUTE_MS]);
   assert.match(
     ran.err,
-    /host-down is down: its stats are missing\n.*\n.*stored only in Redis are missing: Redis does not answer\n/,
+    /host-down is down: its stats are missing\n.*stored only in Redis are missing: Redis does not answer\n/,
   );
 });
 

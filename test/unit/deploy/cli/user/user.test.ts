@@ -186,18 +186,6 @@ test("a closed output or a lost response fails and names the way to a new creden
   }
 });
 
-test("a cluster with an older manager cannot have users", async () => {
-  const user = await userCommand({ rejection: ({ what }) => `${what} needs newer managers` });
-  const { code, err, out } = await user("create ci --role viewer");
-  assert.deepEqual([code, out, err], [1, "", "a user needs newer managers\n"]);
-});
-
-test("a cluster with a manager that has users but no single sign-on rejects matchers", async () => {
-  const user = await userCommand({ rejection: ({ level, what }) => (level > 3 ? `${what} is too new` : undefined) });
-  assert.equal((await user("create ci --role viewer")).code, 0);
-  assert.match((await user("update --sso-add group=a ci")).err, /single sign-on is too new/);
-});
-
 test("restore --status and --apply list unconfirmed users, also after the hold", async () => {
   const status = (): Promise<RestoreStatus> => Promise.resolve({ ...RestoreStatus.create(), unconfirmedUsers: ["ci"] });
   const control = { getRestore: status, applyRestore: status };

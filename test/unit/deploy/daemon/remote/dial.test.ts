@@ -121,13 +121,11 @@ test("a lost agent session closes the connection", async (t) => {
   await Promise.all([once(socket.resume(), "end"), agent.close()]);
 });
 
-test("an unknown, old or down node is an error before the upgrade", async (t) => {
+test("an unknown or down node is an error before the upgrade", async (t) => {
   const { change, dial } = await cluster(t);
   const check = (reply: { status: number; body: string }, expected: RegExp): void =>
     assert.match(`${reply.status} ${reply.body}`, expected);
   check(await dial("w9"), /^404 .*w9/);
-  await change((node) => ({ ...node, description: { ...node.description, engineVersion: "0.2.0" } }));
-  check(await dial("w1"), /^409 .*runs tsswarm 0\.2\.0.*needs 0\.3\.0/);
   await change((node) => ({ ...node, status: { ...node.status, state: NodeStatus_State.DOWN } }));
   check(await dial("w1"), /^503 .*is down/);
 });

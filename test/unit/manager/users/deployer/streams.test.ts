@@ -69,7 +69,7 @@ for (const [call, kind] of [
   ["copyFiles", COPY],
   ["portForward", FORWARD],
 ] as const)
-  test(`${call} has the checks of exec, and needs an upgraded node`, async () => {
+  test(`${call} has the checks of exec`, async () => {
     const { bench, contacted } = await open();
     const enter = (name: string, rpc: typeof call | "exec" = call): Promise<unknown> => {
       const frame = { $case: "open", value: { taskId: taskOf(bench, name), kind } };
@@ -90,8 +90,6 @@ for (const [call, kind] of [
       service({ mounts: [Mount.create({ type: Mount_Type.TMPFS, target: "/t" })] }, {}, { name: "shop_tmp" }),
     );
     bench.fake.settle();
-    setNodes("0.3.0");
-    await assert.rejects(enter("shop_web"), /needs tsswarm 0.4.0 or later on node .*, which runs 0.3.0/);
     setNodes("0.4.0");
     await assert.rejects(enter("shop_web", "exec"), { code: "InvalidArgument" });
     await assertDenied(enter("bank_db"), /no access to stack bank/);

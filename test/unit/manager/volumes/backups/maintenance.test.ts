@@ -247,7 +247,11 @@ test("a restore that a lost node was installing keeps only its own backup", asyn
   const cluster = await backedUp(t);
   cluster.silent.add("b");
   await cluster.ok("restore data --backup 00000001 --as copy --node host-b --detach");
-  await report(cluster, { state: VolumeJobStatus_State.SUCCEEDED });
+  for (const job of cluster.view.volumeJobs.all()) {
+    const done = job.work?.$case === "reserve" ? { doneBytes: 1 } : { state: VolumeJobStatus_State.SUCCEEDED };
+    cluster.commit((tx) => tx.volumeJobs.update({ ...job, status: { ...job.status, ...done } }));
+  }
+  await cluster.pass();
   cluster.lose("b");
   await cluster.pass(HOUR_MS);
   assert.deepEqual([numbers(cluster), callsOf(cluster, "prune").length], [[1, 4], 1]);

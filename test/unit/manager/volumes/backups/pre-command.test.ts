@@ -53,18 +53,6 @@ test("a service's command runs in its own task, and an admin must choose among s
   assert.match(cluster.state("data").error, /choose one with --pre-command-service/);
 });
 
-test("a node that would ignore the command fails that schedule, and no other", async (t) => {
-  const cluster = await open(t, "0.3.0");
-  cluster.start("db", [local("data")], OWN);
-  await cluster.ok(HOURLY);
-  for (const count of [1, 2]) {
-    await cluster.pass(HOUR_MS);
-    assert.equal(cluster.backups.length, count);
-    assert.match(cluster.state("data").error, /upgrade node \S+ to tsswarm 0\.4\.0/);
-  }
-  await cluster.ok("backup data");
-});
-
 test("a service that is scaled to zero is backed up without the command", async (t) => {
   const cluster = await open(t);
   const { serviceId } = cluster.start("db", [local("data")], OWN);

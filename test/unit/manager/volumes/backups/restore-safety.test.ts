@@ -90,24 +90,20 @@ for (const node of ["a", "b"]) {
     assert.equal(cluster.first("db").id, id);
   });
 
-  for (const isMixed of [false, true])
-    test(`a failed installation ${where} is not repeated${isMixed ? " beside older managers" : ""}`, async (t) => {
-      const cluster = await backedUp(t);
-      // An older node reserves nothing.
-      cluster.changeNode(node, (each) => ({ ...each, description: { ...each.description, engineVersion: "0.3.0" } }));
-      cluster.store.attach(cluster.proposer, { rejection: ({ level }) => (isMixed && level > 3 ? "old" : undefined) });
-      cluster.scale("db", 0);
-      await cluster.pass();
-      await untilInstalling(cluster, node, "");
-      assert.equal(cluster.view.volumes.get(`${node}.data`)?.activation !== undefined, isMixed);
-      cluster.scale("db", 1);
-      cluster.containers.add(`${node}.data`);
-      cluster.silent.clear();
-      await cluster.pass();
-      assert.deepEqual(phases(cluster), [Phase.FAILED]);
-      await heal(cluster);
-      assertUntouched(cluster, node);
-    });
+  test(`a failed installation ${where} is not repeated`, async (t) => {
+    const cluster = await backedUp(t);
+    cluster.scale("db", 0);
+    await cluster.pass();
+    await untilInstalling(cluster, node, "");
+    assert.equal(cluster.view.volumes.get(`${node}.data`)?.activation, undefined);
+    cluster.scale("db", 1);
+    cluster.containers.add(`${node}.data`);
+    cluster.silent.clear();
+    await cluster.pass();
+    assert.deepEqual(phases(cluster), [Phase.FAILED]);
+    await heal(cluster);
+    assertUntouched(cluster, node);
+  });
 
   test(`the activation that a forgotten restore ${where} left is withdrawn`, async (t) => {
     const cluster = await backedUp(t);

@@ -135,8 +135,6 @@ test("invalid requests start neither a test nor a restore", async (t) => {
   await cluster.fails("restore other --test --schedule @daily", /is not backed up to disk/);
   await cluster.fails("restore other --test", /has no backups/);
   assert.match((await cluster.cli(`${TEST} --overwrite`)).err, /--test.*--overwrite|--overwrite.*--test/);
-  setVersion(cluster, "a", "0.3.0");
-  await cluster.fails(TEST, /node host-a runs a release older than 0\.4\.0/);
   assert.equal(cluster.view.restoreTests.count() + cluster.view.volumeRestores.count(), 0);
 });
 

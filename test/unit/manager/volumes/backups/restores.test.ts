@@ -108,7 +108,7 @@ test("tasks, backups and other restores wait for a restore, which a new leader c
   cluster.scale("db", 1);
   await cluster.ok("backup data -d");
   assert.equal(cluster.reasonOf("db"), "it is waiting for the restore of volume data on host-a");
-  assert.deepEqual(cluster.jobs(), ["restore a"]);
+  assert.deepEqual(cluster.jobs().toSorted(), ["reserve a", "restore a"]);
   await cluster.fails("restore data --overwrite", /is being restored/);
   cluster.newLeader();
   cluster.silent.clear();

@@ -5,7 +5,6 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 import { resticFailure } from "../../../../../agent/volume/restic/failure.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
-import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts";
 import { BackupRepository } from "../../../../../proto/gen/backup-specs.ts";
 import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
@@ -88,16 +87,9 @@ test("the private key is kept by an update, and is in no response or unencrypted
   assert.equal(stored(cluster).ssh, undefined);
 });
 
-test("an older daemon, leader or node is named, and so is a missing ssh", async (t) => {
+test("a missing ssh is named", async (t) => {
   const cluster = await BackupCluster.open(t);
-  assert.match((await update(cluster, [NAS, ...KEYS], { version: "0.3.0" })).err, /SFTP .* daemon runs 0\.3\.0/);
-  cluster.changeNode("b", (node) => ({ ...node, description: { ...node.description, engineVersion: "0.3.0" } }));
-  assert.match((await update(cluster, [NAS, ...KEYS])).err, /b cannot use an SFTP destination: upgrade it/);
-  const leader = { addr: "m1:2377", level: 3, version: "0.3.0" };
-  const forward = (repository: BackupRepository): void =>
-    checkLeaderSupports({ name: "updateBackupDestination", request: { repository } }, leader);
-  assert.throws(() => forward(stored(cluster)), /an SFTP destination needs every manager/);
-  forward(BackupRepository.create({ url: "/backups" }));
+  await update(cluster, [NAS, ...KEYS]);
   const stderr = "subprocess sh: /scratch/connect: 1: ssh: not found\nFatal: unable to open repository";
   assert.match(resticFailure(stored(cluster), { code: 1, stderr }).message, /apt install openssh-client/);
 });

@@ -214,7 +214,6 @@ const REJECTED: readonly (readonly [(cluster: MoveCluster) => void, RegExp])[] =
   [(c) => c.lose("a"), /host-a, which is down: bring host-a back/],
   [(c) => c.lose("b"), /node host-b takes no tasks .*bring node host-b back/],
   [(c) => c.setAvailability("b", NodeSpec_Availability.PAUSE), /make node host-b active/],
-  [(c) => describe(c, "b", { engineVersion: "0.2.0" }), /host-b runs a release older than/],
   [(c) => describe(c, "a", { volumeSupport: { rsync: false, restic: true, btrfs: true, drivers: [] } }), /lacks rsync/],
   [(c) => c.addCopy("data", "b"), /host-b already has another volume data/],
   [(c) => c.addCopy("data", "c", { homeOf: ["gone"] }), /has copies on host-a, host-c: choose one with --from/],

@@ -5,7 +5,6 @@ import { test } from "node:test";
 import {
   COMPLETE,
   COPYING,
-  FAILED,
   FINISHING,
   MoveCluster,
   STARTING,
@@ -46,18 +45,4 @@ test("a move of several volumes that an older leader has copied returns to the s
     assert.deepEqual([cluster.first("db").nodeId, ...cluster.disks.keys()], ["a", "a.data", "a.logs"]);
     cluster.reach(cluster.move("data", "b"), COMPLETE);
   }
-});
-
-test("while an older manager could take over, only single volumes move", () => {
-  const [single, pair] = [started(["data"]), started(["data", "logs"])];
-  const id = pair.move("data", "b");
-  for (const { proposer, store } of [single, pair])
-    store.attach(proposer, { rejection: ({ level }) => (level > 3 ? "old" : undefined) });
-  single.reach(single.move("data", "b"), COMPLETE);
-  const task = pair.first("db");
-  pair.jobFate = () => assert.fail("nothing is copied");
-  pair.reach(id, FAILED);
-  assert.match(pair.moveOf(id).error, /upgrade every manager/);
-  assert.equal(pair.first("db").id, task.id);
-  assert.throws(() => pair.move("data", "b"), { code: "FailedPrecondition", message: /upgrade every manager/ });
 });

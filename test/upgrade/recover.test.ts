@@ -1,12 +1,12 @@
-// A cluster that only ever ran 0.3.0 is lost, and new hosts with this version recover it.
+// A cluster that only ever ran the preceding release is lost, and new hosts with this version recover it.
 
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { DEMO } from "../../cluster/support/network-probes.ts";
-import { type Command, MixedLab } from "../support/mixed-lab.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
+import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
-const { current, earlier, lab } = await MixedLab.open({ name: "recov", release: "0.3.0", managers: 1, workers: 1 });
+const { current, earlier, lab } = await MixedLab.open({ name: "recov", managers: 1, workers: 1 });
 const run = (by: Command, line: string): Promise<string> => by("m1", ...line.split(" "));
 const REPOSITORY = `${lab.scratch}/repository --passphrase-file ${lab.scratch}/passphrase`;
 
@@ -19,12 +19,9 @@ test("a volume waits for a node that fits, and returns with its data and its sch
   await run(earlier, "volume backup data --schedule @yearly --keep-last 1");
   await run(earlier, "volume backup --cluster-state");
   await run(earlier, "volume backup data");
-  await run(earlier, `save --output ${lab.scratch}/image.tar ${DEMO}`);
   await lab.replaceHosts(["m1", "w1"]);
 
   const output = await run(current, `system recover --from ${REPOSITORY} --force --detach`);
-  // State backups of 0.3.0 have no images.
-  await run(current, `load --input ${lab.scratch}/image.tar`);
   await current("w1", ...(/swarm join --token .*/.exec(output)?.[0].split(" ") ?? []));
   assert.match(await run(current, "system recover"), /The recovery is complete/);
   await lab.untilRunning("db", 1);

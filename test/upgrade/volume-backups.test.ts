@@ -1,15 +1,15 @@
-// Backups continue while 0.3.0 and this version run side by side, and each restores what the other stored.
+// Backups continue while the preceding release and this version run side by side, and each restores what the other stored.
 
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { NodeStatus_State } from "../../../proto/gen/objects.ts";
-import { DEMO } from "../../cluster/support/network-probes.ts";
-import { PASSPHRASE, copyRepository } from "../../releases/fixture.ts";
-import { type Command, MixedLab } from "../support/mixed-lab.ts";
+import { NodeStatus_State } from "../../proto/gen/objects.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
+import { PASSPHRASE, copyRepository } from "../releases/fixture.ts";
+import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "backup", release: "0.3.0", managers: 2, workers: 1 });
+const mixed = await MixedLab.open({ name: "backup", managers: 2, workers: 1 });
 const { current, earlier, lab } = mixed;
 const [repository = "", recorded = "", passphrase = ""] = ["repository", "recorded", "passphrase"].map((name) =>
   join(lab.scratch, name),
@@ -34,16 +34,9 @@ await run(earlier, `service create -q --name db --constraint node.role==worker -
 await run(earlier, "volume backup data --schedule @yearly --keep-last 1");
 const first = await backUp(earlier, "first");
 
-test("newer settings are rejected under either leader while an older manager remains", async () => {
-  await mixed.upgrade("m2");
-  for (const leader of ["m1", "m2"]) {
-    await mixed.lead(leader);
-    for (const flag of ["--pre-command true", "--schedule-time-zone Europe/Berlin"])
-      await assert.rejects(run(current, `volume backup data --schedule @daily ${flag}`), /0\.4\.0 or later/);
-  }
-});
-
 test("a newer leader backs up and restores on an older worker, and can still be downgraded", async () => {
+  await mixed.upgrade("m2");
+  await mixed.lead("m2");
   assert.equal(await restored(earlier, "data", "one"), "first");
   await backUp(current, "second");
   assert.equal(await restored(current, "data", "two"), "second");

@@ -1,13 +1,13 @@
-// Volumes move between 0.3.0 and this version, although only this one has a separate connection for bulk data.
+// Volumes move between the preceding release and this version.
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
-import { labNodePaths } from "../../../deploy/lab/lab.ts";
-import { MixedLab } from "../support/mixed-lab.ts";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
+import { MixedLab } from "./support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "moves", release: "0.3.0", managers: 1, workers: 1 });
+const mixed = await MixedLab.open({ name: "moves", managers: 1, workers: 1 });
 const { current, earlier, lab } = mixed;
 const fileOn = (node: string): string => `${labNodePaths(lab.lab.name, node).stateDir}/volumes/data/_data/file`;
 

@@ -1,14 +1,14 @@
-// The features of 0.2.0 keep working at each step of an upgrade: stacks, secrets and configs, standalone containers,
-// attachable networks, webhooks and stats. None of them prevents a downgrade to 0.2.0.
+// These features keep working at each step of an upgrade: stacks, secrets and configs, standalone containers,
+// attachable networks, webhooks and stats. None of them prevents a downgrade.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { eventually } from "../../cluster/support/timeouts.ts";
-import { DEMO } from "../../cluster/support/network-probes.ts";
-import { type Command, MixedLab } from "../support/mixed-lab.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
+import { type Command, MixedLab } from "./support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "feat", release: "0.2.0", managers: 2, workers: 1 });
+const mixed = await MixedLab.open({ name: "feat", managers: 2, workers: 1 });
 const { current, earlier, lab } = mixed;
 const WEBHOOK = `http://${lab.address("w1")}:8080/`;
 
@@ -48,13 +48,13 @@ await deploy(earlier, "m1", "first");
 await earlier("w1", "run", "-d", "--name", "tool", "--network", "open", "-p", "8080:80", DEMO);
 const pid = await earlier("w1", "inspect", "-f", "{{.State.Pid}}", "tool");
 
-test("an upgraded manager forwards a deploy to a 0.2.0 leader", async () => {
+test("an upgraded manager forwards a deploy to an older leader", async () => {
   await mixed.upgrade("m2");
   await mixed.lead("m1");
   await deploy(current, "m2", "second");
 });
 
-test("an upgraded leader deploys secrets to a 0.2.0 worker, and gets its stats", async () => {
+test("an upgraded leader deploys secrets to an older worker, and gets its stats", async () => {
   await mixed.lead("m2");
   await deploy(earlier, "m1", "third");
   await reachesStack(earlier);
@@ -78,21 +78,4 @@ test("after the upgrade, the container still runs, and the stack, its history an
   await reachesStack(current);
   assert.match(await current("m1", "events", "--since", "1h", "--until", "0s"), /secret create .*shop_first/);
   assert.ok((await current("m1", "swarm", "webhook", "ls")).includes(new URL(WEBHOOK).origin));
-});
-
-test("an encrypted backup of this version restores the secrets on 0.2.0, and vice versa", async () => {
-  const seal = ["--passphrase-file", file("passphrase", "a passphrase for the backup")];
-  const moves = [
-    { from: current, at: "m1", to: earlier, program: "earlier", flags: [] },
-    { from: earlier, at: "w1", to: current, program: "current", flags: ["--apply"] },
-  ] as const;
-  for (const { at, flags, from, program, to } of moves) {
-    const backup = `${lab.scratch}/for-${program}.backup`;
-    await from(at, "system", "backup", "--output", backup, ...seal);
-    await current("w1", "swarm", "leave", "--force");
-    await mixed.replace("w1", program);
-    await to("w1", "system", "restore", ...flags, ...seal, backup);
-    await to("w1", "service", "create", "-q", "--name", program, "--secret", "shop_fourth", DEMO);
-    assert.equal(await to("w1", "exec", `${program}.1`, "cat", "/run/secrets/shop_fourth"), "fourth");
-  }
 });

@@ -1,9 +1,9 @@
-// Workers of an earlier release remove every task that their manager does not list. A restored manager of this version keeps theirs running.
+// A restored manager of this version keeps the newer tasks of a worker that runs the preceding release.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "../../cluster/support/timeouts.ts";
-import { DEMO } from "../../cluster/support/network-probes.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { DEMO } from "../cluster/support/network-probes.ts";
 import {
   QUICK,
   assertApplies,
@@ -11,10 +11,10 @@ import {
   changeAfterBackup,
   running,
   startWithout,
-} from "../../cluster/support/restore-fixture.ts";
-import { MixedLab } from "../support/mixed-lab.ts";
+} from "../cluster/support/restore-fixture.ts";
+import { MixedLab } from "./support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "hold", before: "0.3.0", managers: 1, workers: 1 });
+const mixed = await MixedLab.open({ name: "hold", managers: 1, workers: 1 });
 const { lab } = mixed;
 const onManager = ["--name", "dead", "--constraint", "node.role==manager", ...QUICK, DEMO];
 await mixed.earlier("m1", "service", "create", "-d", ...onManager);
@@ -27,14 +27,11 @@ test("an older worker keeps its post-backup tasks after a restore, also when the
   await lab.run("system", "restore", scene.backup);
   await running(lab, "dead", dead);
   const listed = await lab.run("system", "restore", "--status");
-  for (const { id } of [scene.again, scene.db, scene.late])
-    assert.match(listed, new RegExp(`^${id} +w1 +running`, "m"));
+  for (const { id } of [scene.db, scene.late]) assert.match(listed, new RegExp(`^${id} +\\S+ +w1 +running`, "m"));
   assert.doesNotMatch(listed, new RegExp(scene.same.id));
   await mixed.restart("m1");
   await eventually(async () => (await lab.tsswarm("m1", ["service", "logs", "same"])).code === 0 || undefined);
   await assertUntouched(lab, scene);
-  for (const service of ["again", "db"])
-    assert.match(await lab.run("why", service), /may run in its place: run 'tsswarm system restore --apply'/);
 });
 
 test("applying the backup stops them before their replacements start", async () => {

@@ -1,20 +1,18 @@
-// Name resolution in a container that 0.2.0 started, through upgrades, a crash and downgrades.
+// Name resolution in a container that the preceding release started, through upgrades, a crash and downgrades.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { type TestContext, test } from "node:test";
-import { DEMO } from "../../cluster/support/network-probes.ts";
-import { processesNaming } from "../../cluster/support/processes.ts";
-import { eventually } from "../../cluster/support/timeouts.ts";
-import { MixedLab } from "../support/mixed-lab.ts";
+import { test } from "node:test";
+import { DEMO } from "../cluster/support/network-probes.ts";
+import { processesNaming } from "../cluster/support/processes.ts";
+import { eventually } from "../cluster/support/timeouts.ts";
+import { MixedLab } from "./support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "dns", release: "0.2.0", managers: 1, workers: 0 });
+const mixed = await MixedLab.open({ name: "dns", managers: 1, workers: 0 });
 const { lab } = mixed;
 const output = `${lab.scratch}/lookups`;
 
-/** Nothing answers while a 0.2.0 daemon is down, and glibc retries once, after 5 s. */
-const RETRY_MS = 4_000;
 /** How many lookups have been checked. */
 let checked = 0;
 
@@ -31,17 +29,13 @@ async function assertResolving(): Promise<void> {
   assert.match([...new Set(await newLookups())].join(), /^client [\d.]+$/);
 }
 
-async function upgrade(t: TestContext): Promise<void> {
-  const fromMs = performance.now();
+async function upgrade(): Promise<void> {
   await mixed.replace("m1", "current");
-  const tookMs = Math.round(performance.now() - fromMs);
-  t.diagnostic(`the upgrade took ${tookMs} ms`);
-  if (tookMs > RETRY_MS) await newLookups();
   await assertResolving();
 }
 
-test("an adopted container resolves names while the upgraded daemon is down", async (t) => {
-  const source = `${import.meta.dirname}/../../cluster/support/lookup-loop.c`;
+test("an adopted container resolves names while the upgraded daemon is down", async () => {
+  const source = `${import.meta.dirname}/../cluster/support/lookup-loop.c`;
   execFileSync("gcc", ["-static", "-o", `${lab.scratch}/loop`, source], { stdio: "pipe" });
   await mixed.earlier("m1", "network", "create", "-d", "overlay", "app");
   const flags = ["--name", "client", "--network", "app", "--mount", `type=bind,src=${lab.scratch},dst=/probe`];
@@ -59,17 +53,17 @@ test("an adopted container resolves names while the upgraded daemon is down", as
     "/probe/loop client >/probe/lookups",
   );
   await assertResolving();
-  await upgrade(t);
+  await upgrade();
   await lab.kill("m1");
   await assertResolving();
   await lab.start("m1");
   await assertResolving();
 });
 
-test("a downgrade and another upgrade fail no lookup, and the stand-in yields to the earlier release", async (t) => {
+test("a downgrade and another upgrade fail no lookup, and the stand-in yields to the earlier release", async () => {
   await mixed.replace("m1", "earlier");
   await assertResolving();
-  await upgrade(t);
+  await upgrade();
   await mixed.replace("m1", "earlier");
   await eventually(() => processesNaming("dns-stand-in", lab.lab.name).length === 0 || undefined);
   await assertResolving();
