@@ -90,3 +90,20 @@ test("stack expire spares a container's volume, and a node that was down catches
   assert.match((await attempt("up", "-f", FILE, "-p", "pr-1", "--expires", "3d")).stderr, /still has volume pr-1_held/);
   assert.deepEqual(await contents("m1"), [...before.m1, "pr-1_held"].sort());
 });
+
+test("a preview of production's file does not start on production's volume, even after down", async () => {
+  const file = `${lab.scratch}/shop.yml`;
+  const db = { image: "tsswarm/demo:1", stop_grace_period: "0s", volumes: ["db:/db"] };
+  writeFileSync(file, JSON.stringify({ services: { db }, volumes: { db: { name: "shop-db" } } }));
+  const assertRefused = async (): Promise<void> => {
+    for (const flags of [["pr-2", "--expires", "1h"], ["staging"]]) {
+      const { code, stderr } = await lab.tsswarm("m1", ["up", "-f", file, "-p", ...flags]);
+      assert.match(stderr, /volume shop-db belongs to stack shop/);
+      assert.equal(code, 1);
+    }
+  };
+  await lab.run("up", "-f", file, "-p", "shop");
+  await assertRefused();
+  await lab.run("down", "-p", "shop");
+  await assertRefused();
+});

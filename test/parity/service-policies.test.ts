@@ -32,6 +32,16 @@ test("every front end stores any log option, with the same warning for one witho
     }
 });
 
+test("every front end rejects a log driver that would send nothing", async () => {
+  for (const request of [driver("fluentd"), driver("redsi"), combined(driver("syslog"), option("syslog-format", "x"))])
+    for (const frontEnd of FRONT_ENDS) {
+      await assert.rejects(created(frontEnd, request), /log driver \w+ cannot be used/, frontEnd);
+    }
+  const cluster = await ServiceCluster.start();
+  await cluster.create("cli", {});
+  await assert.rejects(cluster.run(["service", "update", "-d", "--log-driver=gelf", cluster.spec.name]), /gelf cannot/);
+});
+
 test("a service that has such a driver can be scaled, updated and rolled back", async () => {
   const cluster = await ServiceCluster.start();
   const { name } = await cluster.create("stack", { ...driver("fluentd"), stackFlags: ["--ignore=logging"] });

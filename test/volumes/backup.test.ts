@@ -46,7 +46,8 @@ const read = (path: string): string => (existsSync(path) ? readFileSync(path, "u
 const rowsFile = (node: string, volume = "shop_data"): string =>
   `${labNodePaths(lab.lab.name, node).stateDir}/volumes/${volume}/_data/rows`;
 const volume = (line: string): Promise<string> => lab.run("volume", ...line.split(" "));
-const deploy = (text: string): Promise<string> => lab.run("stack", "deploy", "-c", file("stack.yml", text), "shop");
+const deploy = (text: string, ...flags: readonly string[]): Promise<string> =>
+  lab.run("stack", "deploy", ...flags, "-c", file("stack.yml", text), "shop");
 
 async function until(look: () => Promise<string> | string, expected: RegExp): Promise<void> {
   let seen = "";
@@ -128,7 +129,7 @@ test("the schedule runs under the new leader, and retention follows", async () =
     () => volume("backups shop_data --from bucket -q"),
     new RegExp(`^(?!${first})\\w+\\n${manualId.trim()}\\n$`),
   );
-  await deploy(STACK);
+  await deploy(STACK, "--yes");
   await until(() => volume("backups shop_data --schedules --from bucket --format {{.Schedule}}"), /^(none\n)?$/);
 });
 

@@ -23,6 +23,9 @@ import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import { asMessage } from "../../../proto/model/note.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { withKeptNetworking } from "../../../proto/model/network/kept-settings.ts";
+import { checkServiceOwnership } from "../ownership/check.ts";
+import { checkLogDriver } from "../../../proto/model/task/log-warnings.ts";
+import { logConfigOf } from "../../../proto/model/task/log-driver.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { spreadVolumesAfter, withGatheredReplicas } from "../../volumes/spread.ts";
@@ -98,6 +101,10 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
           before.spec,
         );
     if (!change.isRollback) checkAgainstCluster(tx, { id: before.id, spec: resolved }, before);
+    if (!change.isRollback)
+      checkLogDriver({ before: logConfigOf(before.spec.task.container), after: logConfigOf(resolved.task.container) });
+    // The stack may have left a volume that another has taken since, so this includes rollbacks.
+    checkServiceOwnership(tx, resolved);
     if (!change.isRollback) checkNotSwitched(tx, { before: before.spec, spec: resolved });
     const spec = withSupportedDigest(tx, resolved);
     const splitsTraffic = request.trafficCanary !== undefined;

@@ -173,7 +173,7 @@ function containerChanges({ digests, platform }: LabFacts): readonly Change[] {
     }),
     {
       path: "task.container.logConfig.driver",
-      value: "fluentd",
+      value: "journald",
       with: { "task.container.logDriver": "", "task.container.logOptions": {} },
     },
     { path: "task.container.logConfig.options", value: { tag: "web" } },

@@ -1,6 +1,9 @@
-// Deploys, renews and expires previews that have a replicated volume. In the end, none of them may be left.
+// Deploys, renews and expires previews that have a replicated volume. In the end, none of them may be left. A rival
+// stack that claims the main stack's volume must always be rejected.
 
+import { liveServiceNamed } from "../../../manager/store/lookups.ts";
 import type { ReadTx } from "../../../manager/store/tx.ts";
+import { unlessCode } from "../../../proto/base/errors.ts";
 import { StackService, StackSpec } from "../../../proto/gen/stacks.ts";
 import { ExpiryState, hasExpired } from "../../../proto/model/service/expiry.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
@@ -9,6 +12,7 @@ import { stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { singleCopy, specOf } from "../../support/clusters/volume-cluster.ts";
 import type { Command, Feature, World } from "./feature.ts";
+import { DB, REPLICATED } from "./stack.ts";
 
 export function previews({ fail, seed }: World): Feature {
   const expired = new Set<string>();
@@ -19,9 +23,19 @@ export function previews({ fail, seed }: World): Feature {
     const stack = { ...StackSpec.create({ name }), services: [{ ...StackService.create(), spec }] };
     return collectPages(control.deployStack(stackMessages(stack, { expiresMs: 5_000, timeoutMs: 20_000 }), LOCAL));
   };
+  const claim: Command = async ({ control, store }) => {
+    const spec = specOf("rival_db", [singleCopy(REPLICATED, { volumeLabels: { [STACK_LABEL]: "rival" } })]);
+    const stack = { ...StackSpec.create({ name: "rival" }), services: [{ ...StackService.create(), spec }] };
+    if (liveServiceNamed(store.view(), DB) === undefined) return;
+    const accepted = await collectPages(control.deployStack(stackMessages(stack, {}), LOCAL)).catch(
+      unlessCode("FailedPrecondition"),
+    );
+    if (accepted !== undefined) fail(`another stack may write to volume ${REPLICATED}`);
+  };
+  const deployBoth: Command = (leader) => Promise.all([deploy(leader), claim(leader)]);
   const isIn = (state: ExpiryState) => (view: ReadTx) => view.expirations.all().some((each) => each.state === state);
   return {
-    ...(seed % 3 === 0 && { commands: [deploy] }),
+    ...(seed % 3 === 0 && { commands: [deployBoth] }),
     isRare: true,
     look: (view) => {
       for (const { stack } of view.expirations.all().filter(hasExpired)) expired.add(stack);

@@ -99,7 +99,7 @@ export async function deployStack(
 
 async function prepare(
   client: OperationClient,
-  request: PrepareRequest & ExpiryOptions,
+  request: PrepareRequest,
   onProgress: OnProgress<ImageKept | FilesStored>,
 ): Promise<PreparedStack> {
   const builds = request.build !== undefined || request.basedOn?.build === true;

@@ -16,6 +16,7 @@ import type { Replacement } from "../up/types.ts";
 import { allowedStack } from "./allow.ts";
 import { consentedBuilds } from "./build-consent.ts";
 import { deployedServices } from "./deployed.ts";
+import type { ExpiryOptions } from "./expiry.ts";
 import { type StackSource, loadStack, readProject } from "./load.ts";
 import { storedSourceOf } from "./stored-source.ts";
 
@@ -30,7 +31,7 @@ export interface StackOptions extends StackSource, ImageOptions {
   readonly build?: ((builds: readonly ServiceBuild[]) => Promise<ReadonlyMap<string, Pinned>>) | undefined;
 }
 
-export type PrepareRequest = StackOptions & { readonly name: string; readonly plan: boolean };
+export type PrepareRequest = StackOptions & ExpiryOptions & { readonly name: string; readonly plan: boolean };
 
 export interface PreparedStack extends Pick<DeployOptions, "logins" | "source"> {
   readonly spec: StackSpec;

@@ -7,6 +7,7 @@ import { locationOf } from "../../../docker/compose/location.ts";
 import { type StackScope, fullName } from "../../../docker/compose/stack/scope.ts";
 import { locateObstacle, withoutObstacles } from "../../../docker/compose/up/obstacles.ts";
 import type { OperationClient } from "../../operation.ts";
+import type { ExpiryOptions } from "../stack/expiry.ts";
 import type { PreparedStack } from "../stack/prepare.ts";
 import { sendStack } from "../stack/send.ts";
 import type { LoadedProject } from "./load.ts";
@@ -16,10 +17,10 @@ const DRY_RUNS_MAX = 12;
 /** A dry run finds only the first obstacle of each object, so it is repeated without those that it found. */
 export async function addPlanObstacles(
   client: OperationClient,
-  { logins, prune, spec }: PreparedStack & { readonly prune: boolean },
+  { expiresMs, forceExpiry, logins, prune, spec }: PreparedStack & ExpiryOptions & { readonly prune: boolean },
   scope: StackScope,
 ): Promise<void> {
-  const options = { logins, prune, dryRun: true, listObstacles: true };
+  const options = { expiresMs, forceExpiry, logins, prune, dryRun: true, listObstacles: true };
   for (let stack = spec, run = 1; ; run += 1) {
     const { obstacles } = await sendStack(client, stack, options, () => undefined);
     const rest = withoutObstacles(stack, obstacles);

@@ -29,7 +29,8 @@ export async function prepareUp(
   try {
     await addMissingVolumes(client, project);
     const draft = await complete(client, { ...request, project, plan: true, resolveImage: "never" }, () => undefined);
-    await addPlanObstacles(client, { ...draft, prune: request.prune === true }, scope);
+    const { expiresMs, forceExpiry, prune = false } = request;
+    await addPlanObstacles(client, { ...draft, expiresMs, forceExpiry, prune }, scope);
   } catch (error) {
     scope.obstacles.addError(error);
   }

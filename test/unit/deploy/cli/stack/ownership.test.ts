@@ -66,7 +66,7 @@ for (const state of ["running", "scaled to 0", "taken down"])
       await assertRefused(project, "staging", [], /volume shop-db belongs to stack shop: .*"external: true"/);
     }
     project.edit({ db: ["db:/db"] }, FIXED);
-    await assertRefused(project, "pr-1", PREVIEW, /volume shop-db belongs to stack shop/);
+    await assertRefused(project, "pr-1", PREVIEW, /volume shop-db belongs to stack shop: .*read-only/);
     await project.up();
     project.control = { listClusterVolumes: () => ReadableStream.from([{ volumes: [{ name: "shop-db" }] }]) as never };
     project.edit({ db: ["db:/db"] }, EXTERNAL);
@@ -159,4 +159,16 @@ test("services that are written one by one, as by docker stack deploy, follow th
   const cluster = new StackCluster();
   await cluster.deploy(stackOf("shop"));
   await assert.rejects(cluster.control.createService({ spec: dbOf("staging") }, LOCAL), /belongs to stack shop/);
+  const spec = specOf("pr_web", [], { labels: { [STACK_LABEL]: "pr" } });
+  await cluster.send(
+    { ...StackSpec.create({ name: "pr" }), services: [{ ...StackService.create(), spec }] },
+    { expiresMs: 3_600_000 },
+  );
+  cluster.until(() => cluster.fake.view.deployments.all().every(hasEnded));
+  const { id, meta } = cluster.service("pr_web");
+  const task = specOf("pr_web", [local("shop-db")]).task;
+  await assert.rejects(
+    cluster.control.updateService({ id, version: meta.version, spec: { ...spec, task } }, LOCAL),
+    /belongs to stack shop/,
+  );
 });

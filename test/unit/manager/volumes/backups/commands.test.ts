@@ -191,7 +191,10 @@ test("a deployer's stack schedules backups of its own volume, but not of one tha
   bench.finish();
   const plan = await bench.submit(shop("services: {other: {image: nginx}}").spec, { prune: true, dryRun: true });
   assert.match(plan.warnings.join(), /service shop_web: the backup schedule .* ends/);
-  const { warnings } = await bench.submit(shop(`${web("volumes: [data:/data]")}volumes: {data: {}}`).spec);
+  const { spec: unscheduled } = shop(`${web("volumes: [data:/data]")}volumes: {data: {}}`);
+  await assert.rejects(bench.submit(unscheduled), /volume shop_data is still in use, but its backups end/);
+  const { dataChanges } = await bench.submit(unscheduled, { dryRun: true });
+  const { warnings } = await bench.submit(unscheduled, { dataChanges });
   assert.match(warnings.join(), /schedule "@daily" of volume shop_data to disk ends/);
   bench.finish();
   await bench.submit(shop(file).spec);
