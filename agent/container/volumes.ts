@@ -55,6 +55,13 @@ function withoutStandIns({ labels, mounts }: ContainerRequest["spec"], ofImage: 
   );
 }
 
+export function hasAnonymousVolume(
+  volumes: ContainerVolumes,
+  { containerId, target }: Readonly<Record<"containerId" | "target", string>>,
+): boolean {
+  return volumes.optionsOf(anonymousVolumeName(containerId, target)) !== undefined;
+}
+
 /** A mount that names no driver uses that of the existing volume. */
 export function isOnPlugin({ source, type, volumeDriver }: Mount, volumes: ContainerVolumes): boolean {
   return type === Mount_Type.VOLUME && isPlugin(volumeDriver || (volumes.driverOf(source) ?? ""));

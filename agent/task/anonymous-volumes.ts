@@ -1,13 +1,12 @@
 // The node's part in keeping a task's anonymous volumes (proto/model/volume/anonymous.ts).
 
 import { containerIdOf } from "../../proto/base/container-id.ts";
-import { unlessInvalid } from "../../proto/base/errors.ts";
+import { unlessInvalid, errorText } from "../../proto/base/errors.ts";
 import { cleanPath } from "../../proto/base/path.ts";
 import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isKeepable, isKeptVolume } from "../../proto/model/volume/anonymous.ts";
-import { imageVolumes } from "../container/volumes.ts";
-import { anonymousVolumeName } from "../volume/request.ts";
+import { imageVolumes, hasAnonymousVolume } from "../container/volumes.ts";
 import type { TaskDeps } from "./deps.ts";
 import { expandTask } from "./templates.ts";
 
@@ -16,7 +15,7 @@ export function anonymousPathsOf({ volumes }: TaskDeps, task: NormalizedTask, de
   const { mounts } = task.spec.container;
   return [...mounts, ...imageVolumes(mounts, declared)]
     .filter(isKeepable)
-    .filter(({ target }) => volumes.optionsOf(anonymousVolumeName(containerIdOf(task.id), target)) !== undefined)
+    .filter(({ target }) => hasAnonymousVolume(volumes, { containerId: containerIdOf(task.id), target }))
     .map(({ target }) => cleanPath(target))
     .slice(0, IMAGE_VOLUMES_MAX);
 }
@@ -35,5 +34,12 @@ export async function keepAnonymousVolumes(
     kept.map(({ source: name, target, volumeLabels: labels }) =>
       volumes.keepAnonymous({ containerId, target, name, labels }, signal),
     ),
+  );
+}
+
+/** After a failure, the task's removal tries again before it would delete the volumes. */
+export function startKeeping(deps: TaskDeps, task: NormalizedTask): void {
+  keepAnonymousVolumes(deps, task, new AbortController().signal).catch((error: unknown) =>
+    deps.logger.error("failed to keep an anonymous volume", { task: task.id, error: errorText(error) }),
   );
 }

@@ -12,6 +12,7 @@ import { CLEANUP_TIMEOUT_MS } from "../container/unit.ts";
 import { isOnPlugin } from "../container/volumes.ts";
 import { expandTask } from "./templates.ts";
 import type { TaskDeps } from "./deps.ts";
+import { isBoundFile } from "../../proto/model/volume/bound-file.ts";
 
 const RETRY_MS = 2_000;
 
@@ -26,6 +27,11 @@ export function usesBlockDevice({ node, volumes }: TaskDeps, task: NormalizedTas
     isOnPlugin(mount, volumes) ||
     (mount.type === Mount_Type.VOLUME && isBlockDevice(volumes.optionsOf(mount.source) ?? mount.volumeOptions));
   return unlessInvalid(() => expandTask(task, node).spec.container.mounts.some(isBlock)) ?? false;
+}
+
+/** Mounting a bound file may replace it, so that too must wait until the previous task has made its last write. */
+export function mountsAtStart(deps: TaskDeps, task: NormalizedTask): boolean {
+  return usesBlockDevice(deps, task) || task.spec.container.mounts.some(isBoundFile);
 }
 
 /**

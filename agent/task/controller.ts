@@ -5,7 +5,7 @@
 import type { Container } from "../../native/index.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/objects.ts";
@@ -33,7 +33,7 @@ import type { TaskContainer } from "../engine/task-container.ts";
 import { healthView } from "../engine/view.ts";
 import type { Controller, ReportPorts, ReportSlowStart } from "../exec/executor.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
-import { untilUnmounted, usesBlockDevice } from "./block-volumes.ts";
+import { mountsAtStart, untilUnmounted, usesBlockDevice } from "./block-volumes.ts";
 import { runningCapsule, saveCapsule } from "./capsule.ts";
 import { taskContainerSource } from "./engine-view.ts";
 import type { TaskFiles } from "./secrets/task-files.ts";
@@ -47,8 +47,7 @@ import type { Sidecars } from "./sidecars.ts";
 import { OneOffRelay } from "./one-off.ts";
 import { statusOf } from "./status.ts";
 import { declaredVolumes } from "../../proto/model/image/volumes.ts";
-import { anonymousPathsOf, keepAnonymousVolumes } from "./anonymous-volumes.ts";
-import { isBoundFile } from "../../proto/model/volume/bound-file.ts";
+import { anonymousPathsOf, keepAnonymousVolumes, startKeeping } from "./anonymous-volumes.ts";
 
 const SIGKILL = 9;
 /** How long a stop waits for traffic to drain. */
@@ -79,7 +78,6 @@ export class ContainerController implements Controller {
   #withdrawn = false;
   /** Set for a prepared task whose container is created only at start (see block-volumes.ts and trial.ts). */
   #readyImage: ContainerImage | undefined;
-  /** The VOLUME paths of the container's image. */
   #imageVolumes: readonly string[];
 
   constructor(options: {
@@ -99,7 +97,7 @@ export class ContainerController implements Controller {
     this.#sidecars = options.sidecars;
     this.#task = task;
     this.#imageVolumes = options.imageVolumes ?? [];
-    this.#keepVolumes();
+    startKeeping(this.#deps, task);
     this.#ports = task.routeTargets && new PortWatch(deps, task);
     this.#health = found.health;
     this.#onClose = options.onClose;
@@ -179,7 +177,7 @@ export class ContainerController implements Controller {
 
   update(task: NormalizedTask): void {
     this.#task = task;
-    this.#keepVolumes();
+    startKeeping(this.#deps, task);
     this.#engineView?.reconfigured();
   }
 
@@ -189,7 +187,7 @@ export class ContainerController implements Controller {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already created`);
     }
     const image = await this.#image(report, signal);
-    if (isPlaceholder(this.#task) || this.#mountsAtStart()) this.#readyImage = image;
+    if (isPlaceholder(this.#task) || mountsAtStart(this.#deps, this.#task)) this.#readyImage = image;
     else if (needsTrial(this.#task)) {
       await this.#create(image, { task: withoutNetworks(this.#task), report, isTrial: true }, signal);
       this.#readyImage = image;
@@ -292,7 +290,7 @@ export class ContainerController implements Controller {
   async #start(report: ReportPorts, onSlow: ReportSlowStart, signal: AbortSignal): Promise<void> {
     const isUnmade = this.#unit.existing.kind === "none" || this.#unit.existing.kind === "half";
     // #readyImage is lost if the daemon restarted after the task was prepared.
-    const isDeferred = mayHaveTrial(this.#task) || this.#mountsAtStart();
+    const isDeferred = mayHaveTrial(this.#task) || mountsAtStart(this.#deps, this.#task);
     if (isUnmade && (this.#readyImage !== undefined || isDeferred || this.#task.spec.networkOf !== undefined)) {
       const image = this.#readyImage ?? (await this.#image(ignored, signal));
       await this.#create(image, { task: this.#task, report: ignored }, signal);
@@ -345,18 +343,6 @@ export class ContainerController implements Controller {
     } catch (error) {
       throw withoutAlreadyExists(error);
     }
-  }
-
-  /** Mounting a bound file may replace it, which must wait until the previous task has made its last write. */
-  #mountsAtStart(): boolean {
-    return usesBlockDevice(this.#deps, this.#task) || this.spec.mounts.some(isBoundFile);
-  }
-
-  /** After a failure, `remove` tries again before it would delete the volumes. */
-  #keepVolumes(): void {
-    keepAnonymousVolumes(this.#deps, this.#task, new AbortController().signal).catch((error: unknown) =>
-      this.#deps.logger.error("failed to keep an anonymous volume", { task: this.#task.id, error: errorText(error) }),
-    );
   }
 
   #shipLog(): void {

@@ -23,6 +23,7 @@ import { isSingleReplica } from "../../proto/model/volume/storage.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
+import { wantsToRun } from "../../proto/model/task/state.ts";
 
 /** How much of a path a volume's name shows. */
 const PATH_LENGTH_MAX = 64;
@@ -34,8 +35,10 @@ export class AnonymousVolumePass implements Pass {
 
   observe(event: StoreEvent): void {
     if (event.kind === "task") {
-      if (event.action === "remove") this.#dirtyTasks.delete(event.object.id);
-      else if (event.object.status.container?.anonymousVolumes !== undefined) this.#dirtyTasks.add(event.object.id);
+      const { desiredState, id, replaces, status } = event.object;
+      if (event.action === "remove") this.#dirtyTasks.delete(id);
+      else if (status.container?.anonymousVolumes !== undefined) this.#dirtyTasks.add(id);
+      if (replaces !== "" && !wantsToRun(desiredState)) this.#dirtyTasks.add(replaces);
     } else if (event.kind === "service" && event.action === "update" && event.old !== undefined) {
       const { object, old } = event;
       if (keepsAnonymousVolumes(object.spec) && !keepsAnonymousVolumes(old.spec)) this.#dirtyServices.add(object.id);
@@ -66,9 +69,12 @@ function keepVolumes(tx: WriteTx, id: string, limit: number): StepResult {
   if (task === undefined || service === undefined || service.pendingDelete || !keepsAnonymousVolumes(service.spec))
     return 1;
   // A successor that was created without the mount has a volume of its own, which is the one to keep.
-  if (tx.tasks.bySlot(task).some(({ generation }) => generation > task.generation)) return 1;
+  // One that has failed leaves this task in place.
+  const later = tx.tasks.bySlot(task).filter(({ generation }) => generation > task.generation);
+  if (later.some(({ desiredState }) => wantsToRun(desiredState) || !wantsToRun(task.desiredState))) return 1;
   const { container } = task.spec;
   const paths = task.status.container?.anonymousVolumes?.paths ?? [];
+  if (paths.length === 0 && !container.mounts.some(isKeptVolume)) return 1;
   const ofService = service.spec.task.container.mounts;
   const own = [...container.mounts.filter(isKeptVolume), ...paths.map((path) => keptMount(service, { task, path }))];
   const kept = [...ofService.filter(isKeptVolume), ...own];

@@ -5,7 +5,7 @@ import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { cleanPath, isWithin } from "../../../proto/base/path.ts";
 import { because } from "../../../proto/base/reason.ts";
 import { Mount, Mount_Type, ServiceSpec } from "../../../proto/gen/specs.ts";
-import { PLANNED_DIGEST } from "../../../proto/model/image/project-files.ts";
+import { PLANNED_DIGEST, isPrivateCopy } from "../../../proto/model/image/project-files.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL, UP_LABEL } from "../../../proto/model/service/stack.ts";
 import { directoryOfVolume, inFirstSlot, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
@@ -31,7 +31,9 @@ export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[])
   return specs.flatMap((spec) => {
     const before = earlier.get(spec.name);
     if (before !== undefined) {
-      const checks = live.includes(before) ? [changedMounts, lostAnonymous, seedsInUse] : [changedMounts];
+      const checks = live.includes(before)
+        ? [changedMounts, lostAnonymous, lostPrivateCopies, seedsInUse]
+        : [changedMounts];
       return checks.flatMap((check) => check({ before, spec }));
     }
     const renamed = others.filter(({ task }) => task.container.image === spec.task.container.image);
@@ -127,6 +129,16 @@ function lostAnonymous({ before, spec }: Change): readonly string[] {
     .filter(({ source }) => isAnonymous(source, spec))
     .filter(({ target }) => (mountAt(before, target)?.source ?? "") === "")
     .map(({ target }) => `service ${spec.name}: ${target} gets a new volume, and what its task has there now is lost`);
+}
+
+/** 0.4.0 gave each task its own copy of a writable file, which cannot be brought into the file's volume. */
+function lostPrivateCopies({ before, spec }: Change): readonly string[] {
+  return before.task.container.mounts
+    .filter((old) => isPrivateCopy(old) && mountAt(spec, old.target)?.type === Mount_Type.VOLUME)
+    .map(
+      ({ source, target }) =>
+        `service ${spec.name}: ${target} moves to a volume, and what its task has written there is lost: to keep that, first copy it to ${source} with "tsswarm cp"`,
+    );
 }
 
 /** The client may run on the task's node, where it copies the directory that the task is writing to. */

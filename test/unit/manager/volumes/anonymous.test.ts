@@ -97,6 +97,17 @@ test("a task of 0.4.0 keeps its volume once the upgrade is finished, and then wa
   assert.match(cluster.reasonOf("db"), /db_anon\.data/);
 });
 
+test("a task that outlived a failed update keeps its volume too", () => {
+  const cluster = new VolumeCluster();
+  const { id } = cluster.start("db", []);
+  cluster.forceUpdate("db");
+  cluster.run();
+  for (const task of cluster.wanted("db")) if (task.id !== id) cluster.report(task, TaskState.REJECTED);
+  cluster.settle();
+  reportAnonymousVolumes(cluster, "/data");
+  assert.deepEqual([cluster.first("db").id, cluster.first("db").spec.container.mounts.map(isKeptVolume)], [id, [true]]);
+});
+
 test("a deployer can update and run such a service, but cannot choose the volume through its label", async () => {
   const bench = await Bench.open();
   await bench.createAsAdmin(service({}));

@@ -171,7 +171,7 @@ test("a file that was missing at first replaces its volume after a confirmation"
     /from volume shop_dir.app_x2e_ini to .*volume shop_file.app_x2e_ini.*add --yes/s,
   );
   await project.up("--yes");
-  assert.deepEqual(project.mounts("web"), ["./app.ini:/app.ini"]);
+  assert.deepEqual(project.mounts("web"), ["shop_file.app_x2e_ini/files:/app.ini"]);
 });
 
 test("one run lists all obstacles, including paths outside the project, and uploads nothing", async (t) => {
