@@ -5,7 +5,7 @@
 import type { Container } from "../../native/index.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
-import { SwarmError, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/objects.ts";

@@ -35,9 +35,11 @@ export class AnonymousVolumePass implements Pass {
 
   observe(event: StoreEvent): void {
     if (event.kind === "task") {
-      const { desiredState, id, replaces, status } = event.object;
+      const { desiredState, id, replaces, spec, status } = event.object;
       if (event.action === "remove") this.#dirtyTasks.delete(id);
-      else if (status.container?.anonymousVolumes !== undefined) this.#dirtyTasks.add(id);
+      // After a restore, only an adopted task may know the names.
+      else if (status.container?.anonymousVolumes !== undefined || hasKeptVolumes({ task: spec }))
+        this.#dirtyTasks.add(id);
       if (replaces !== "" && !wantsToRun(desiredState)) this.#dirtyTasks.add(replaces);
     } else if (event.kind === "service" && event.action === "update" && event.old !== undefined) {
       const { object, old } = event;

@@ -80,7 +80,7 @@ test("an image's VOLUME outlives updates and drains, and a one-off command canno
   await lab.run("service", "update", "--force", "db");
   await exec("echo -n b >> /var/lib/db/rows");
   const home = await nodeOf();
-  await lab.run("node", "drain", "--move-volumes", home);
+  await lab.run("node", "drain", "--wait", "--move-volumes", home);
   assert.notEqual(await nodeOf(), home);
   assert.equal((await exec("cat /var/lib/db/rows")).trim(), "ab");
 

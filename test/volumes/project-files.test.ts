@@ -14,7 +14,7 @@ services:
     image: tsswarm/demo:1
     read_only: true
     stop_grace_period: 0s
-    volumes: ["./conf:/conf:ro", "./extra:/conf/extra:ro", "./state.json:/etc/state.json"]
+    volumes: ["./conf:/conf:ro", "./extra:/conf/extra:ro", "./state.json:/etc/state.json:ro"]
     deploy:
       placement: { constraints: [node.role==worker] }
       update_config: { monitor: 1s }
