@@ -159,6 +159,20 @@ test("on shared storage a task is not replaced while only its daemon is gone", a
   await lab.remove("unattended");
 });
 
+test("on shared storage a task whose node is cut off is not replaced", async () => {
+  const assertWriters = await createWriter("cut");
+  const { host, task } = await running("cut");
+  await lab.cut(host, "both");
+  await lab.until((view) =>
+    view.wanted("cut").find((each) => /^volume cut .* is down or cut off/.test(volumeErrorOf(each) ?? "")),
+  );
+  assert.match((await lab.tsswarm("m1", ["why", "cut"])).stdout, new RegExp(`node drain --force ${host}`));
+  await lab.heal(host);
+  await lab.until((view) => (view.wanted("cut").every(({ id }) => id === task.id) ? true : undefined));
+  await assertWriters(1);
+  await lab.remove("cut");
+});
+
 test("warns of start-first with a volume, and of a VOLUME without a mount, through the CLI and the Docker API", async () => {
   const flags = [
     "-d",
