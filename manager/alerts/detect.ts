@@ -47,6 +47,7 @@ import type { ReadTx } from "../store/tx.ts";
 import { isHome } from "../volumes/copies.ts";
 import { conflictText, conflictsOf } from "../volumes/epochs/conflicts.ts";
 import { lostHomes } from "../volumes/remedies/lost-homes.ts";
+import { lostWriters } from "../volumes/remedies/lost-writers.ts";
 import { choices } from "../volumes/remedies/options.ts";
 import { adviceText } from "../volumes/remedies/remedies.ts";
 
@@ -158,7 +159,7 @@ export const CHECKS: readonly Check[] = [
 function nodeDownWithHomes(view: ReadTx, id: string): Finding {
   const finding = nodeDown(view.nodes.get(id));
   if (typeof finding === "string") return finding;
-  const reasons = [finding.reason, ...lostHomes(view, view.volumes.byNode(id), 1)];
+  const reasons = [finding.reason, ...lostWriters(view, id), ...lostHomes(view, view.volumes.byNode(id), 1)];
   return { ...finding, reason: reasons.filter((reason) => reason !== "").join("; ") };
 }
 

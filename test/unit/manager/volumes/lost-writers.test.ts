@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CHECKS } from "../../../../manager/alerts/detect.ts";
 import { isAwaitedWriter } from "../../../../manager/volumes/writers.ts";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
@@ -97,4 +98,10 @@ test("replicas that write to one shared volume anyway are replaced", () => {
   cluster.lose(task.nodeId);
   cluster.settle();
   assert.equal(startedElsewhere(cluster, task), 1);
+});
+
+test("the alert for the node names the service that waits, and the way out", () => {
+  const [cluster, { nodeId }] = cutOff();
+  const finding = CHECKS.find(({ event }) => event === "node-down")?.find(cluster.view, nodeId, cluster.nowMs);
+  assert.match(JSON.stringify(finding), /db may still write to shared storage there.*node drain --force host-./);
 });
