@@ -23,7 +23,7 @@ import { isSingleReplica } from "../../proto/model/volume/storage.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
-import { wantsToRun } from "../../proto/model/task/state.ts";
+import { wantsToRun, isTerminal } from "../../proto/model/task/state.ts";
 
 /** How much of a path a volume's name shows. */
 const PATH_LENGTH_MAX = 64;
@@ -35,12 +35,12 @@ export class AnonymousVolumePass implements Pass {
 
   observe(event: StoreEvent): void {
     if (event.kind === "task") {
-      const { desiredState, id, replaces, spec, status } = event.object;
+      const { id, replaces, spec, status } = event.object;
       if (event.action === "remove") this.#dirtyTasks.delete(id);
       // After a restore, only an adopted task may know the names.
       else if (status.container?.anonymousVolumes !== undefined || hasKeptVolumes({ task: spec }))
         this.#dirtyTasks.add(id);
-      if (replaces !== "" && !wantsToRun(desiredState)) this.#dirtyTasks.add(replaces);
+      if (replaces !== "" && !isLive(event.object)) this.#dirtyTasks.add(replaces);
     } else if (event.kind === "service" && event.action === "update" && event.old !== undefined) {
       const { object, old } = event;
       if (keepsAnonymousVolumes(object.spec) && !keepsAnonymousVolumes(old.spec)) this.#dirtyServices.add(object.id);
@@ -73,7 +73,7 @@ function keepVolumes(tx: WriteTx, id: string, limit: number): StepResult {
   // A successor that was created without the mount has a volume of its own, which is the one to keep.
   // One that has failed leaves this task in place.
   const later = tx.tasks.bySlot(task).filter(({ generation }) => generation > task.generation);
-  if (later.some(({ desiredState }) => wantsToRun(desiredState) || !wantsToRun(task.desiredState))) return 1;
+  if (later.some((other) => isLive(other) || !isLive(task))) return 1;
   const { container } = task.spec;
   const paths = task.status.container?.anonymousVolumes?.paths ?? [];
   if (paths.length === 0 && !container.mounts.some(isKeptVolume)) return 1;
@@ -99,6 +99,10 @@ function keepVolumes(tx: WriteTx, id: string, limit: number): StepResult {
   if (!equalValues(mounts, container.mounts)) tx.tasks.update(named.task);
   if (!equalValues(spec.task.container.mounts, ofService)) tx.services.update(named.service);
   return 2;
+}
+
+function isLive({ desiredState, status }: NormalizedTask): boolean {
+  return wantsToRun(desiredState) && !isTerminal(status.state);
 }
 
 /** The name depends on the task, so that it is never that of a volume which an earlier service left behind. */
