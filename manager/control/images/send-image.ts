@@ -29,7 +29,7 @@ export interface SendImageDeps {
 export interface ImageGrants {
   /** Grants access until the returned function is called. */
   send(nodeId: string, digest: string): () => void;
-  /** Whether the node can fetch images from peers. Older versions cannot. */
+  /** Whether the node can fetch images from peers. */
   takesPart(nodeId: string): boolean;
   readonly locations?: { filesStackOf(digest: string): string | undefined };
 }

@@ -110,7 +110,7 @@ test("a dnsrr service without a serving task yields to its own tasks of that hos
   assert.deepEqual(find(indexOf([member]), "db"), [100], "a virtual address stays, since clients keep it");
 });
 
-test("a template that an older manager sends is not a name", () => {
+test("an unrendered template is not a name", () => {
   assert.equal(find(indexOf([task(1, { hostname: "db-{{.Task.Slot}}" })]), "db-{{.Task.Slot}}"), undefined);
 });
 

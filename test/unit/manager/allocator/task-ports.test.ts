@@ -246,7 +246,7 @@ test("the mesh releases an earlier port that a service wants in host mode, and a
   assert.deepEqual(scene.mesh(), { "8080/tcp": thrice("web:1 80"), "9090/tcp": thrice("web:1 90") });
 });
 
-test("tasks of a table from an older manager are reached at the ports of their service", () => {
+test("tasks without ports of their own in the table are reached at the ports of their service", () => {
   const { table } = new Scene({ ports: [port(8_080, 80)] });
   const endpoints = new Map([...table.endpoints].map(([id, entry]) => [id, { ...entry, routes: undefined }]));
   const { networks, nodes, services } = table;

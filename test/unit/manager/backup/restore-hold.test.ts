@@ -180,7 +180,7 @@ test("a task with data waits for a node that is down or not in the backup, and o
   assert.equal(cluster.running("db").length, 1);
 });
 
-test("an older node's unknown task holds back the slots that it may fill, and no others", async () => {
+test("an unidentified task holds back the slots that it may fill, and no others", async () => {
   const cluster = await restored(spec("db", DATA), spec("gone"), spec("crashed"), spec("up", DATA));
   const failed = (task: NormalizedTask): Task =>
     bare({ ...task, status: { ...task.status, state: TaskState.FAILED, atMs: cluster.nowMs - 1_000 } });

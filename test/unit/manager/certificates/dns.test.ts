@@ -187,7 +187,7 @@ test("hosts outside the domains keep HTTP-01, and do not wait for those inside",
   assert.match(s.cluster.status({}, "*.example.com").message, /wildcard certificate without DNS-01/);
 });
 
-test("the settings are validated, survive an older client's update, and stay while a route needs them", async (t) => {
+test("the settings are validated, survive an update that omits them, and stay while a route needs them", async (t) => {
   const { cluster } = await dnsStage(t);
   await cluster.route("shop", { hosts: ["*.example.com"], tls: Tls.ACME });
   for (const [change, message] of [

@@ -55,7 +55,7 @@ test("only the thousand most recently used certificates are retained", async (t)
   assert.deepEqual([cluster.certificate("h999")?.host, cluster.certificate("h1000")], ["h999", undefined]);
 });
 
-test("ACME settings are validated, survive an older client's update, and take the EAB key with them", async (t) => {
+test("ACME settings are validated, survive an update that omits them, and take the EAB key with them", async (t) => {
   const { cluster } = await stage(t);
   const keys = (): readonly string[] =>
     cluster.store

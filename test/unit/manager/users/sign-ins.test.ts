@@ -146,7 +146,7 @@ test("a full cluster still renews sign-ins, and suspending their user makes room
   await signIn(late);
 });
 
-test("a sign-in survives an older client's update, the same settings and a new leader", async (t) => {
+test("a sign-in survives an update that omits it, the same settings and a new leader", async (t) => {
   const { control, group, signIn, update } = await open(t, 3);
   const session = await signIn();
   await update("staff", {});

@@ -111,7 +111,7 @@ test("stack wait waits for the stack's routes, and asks for none if it has none"
   assert.deepEqual(asked, [[id], [id]]);
 });
 
-test("an older client's deploy keeps the routes, the autoscaling and the shared volumes", async () => {
+test("a deploy that omits them keeps the routes, the autoscaling and the shared volumes", async () => {
   const file = (extension: object): StackSpec => {
     const services = { a: { image: "web:1", volumes: ["data:/data"], "x-tsswarm": extension } };
     return shop({ "compose.yml": JSON.stringify({ services, volumes: { data: {} } }) }).spec;

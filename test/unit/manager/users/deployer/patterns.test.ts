@@ -86,7 +86,7 @@ test("the admin is warned of the stacks that a pattern includes, and cannot gran
   await assert.rejects(bench.control.updateUser(request, LOCAL), /a pattern is the beginning of a stack name/);
 });
 
-test("an older client's update keeps the quotas", async () => {
+test("an update that omits the quotas keeps them", async () => {
   const { bench } = await open(["pr-*"]);
   bench.limit({ volumeBytes: 1, backups: 2, builds: 3 });
   for (const replacesQuotas of [false, true]) {

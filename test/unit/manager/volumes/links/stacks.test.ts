@@ -174,7 +174,7 @@ test("replicas gather on the only copy with data, and are rejected if there are 
   );
 });
 
-test("a service starts where its later follower can run, and an older client's update keeps the links", async () => {
+test("a service starts where its later follower can run, and an update that omits the links keeps them", async () => {
   const cluster = open();
   const constraints = ["node.id==n3"];
   await cluster.deploy(
