@@ -168,7 +168,7 @@ export class LocalCopies implements VolumeCopies {
       copyOf(record).state === "active" && !(await (await this.#catalog.backends.of(record)).hasData(volume));
     if (isUnused) return;
     throw preconditionError(
-      `the node already has a volume ${name} with data of its own; remove it there with "tsswarm volume rm ${name}", or use another name or node`,
+      `the node already has a volume ${name} with data of its own; remove it there with "tsswarm volume rm --local ${name}", or use another name or node`,
     );
   }
 

@@ -41,6 +41,11 @@ export function isPrunable(record: VolumeRecord): boolean {
   return record.driver === undefined && (state === "active" || (isSpare(record) && !diverged));
 }
 
+/** Whether it is needed even without a container. Pruning takes a replica only once the leader has replaced it. */
+export function isRetained(record: VolumeRecord): boolean {
+  return !isPrunable(record) || copyOf(record).state === "replica";
+}
+
 /** Whether a newer copy of that lineage has everything that this one has. */
 export function isSupersededIn(record: VolumeRecord, lineage: string): boolean {
   const copy = copyOf(record);

@@ -1,7 +1,7 @@
 // The Local service's handlers for this node's volumes.
 
 import { invalid } from "../../proto/base/errors.ts";
-import { ListVolumesResponse, type LocalService, Volume } from "../../proto/gen/local.ts";
+import { ListVolumesResponse, type LocalService, RemoveVolumeRequest_Scope as Scope, Volume } from "../../proto/gen/local.ts";
 import { compileFilters } from "../../proto/model/filters.ts";
 import { labelFilters } from "../../proto/model/prune-filters.ts";
 import { selectVolumes } from "../../proto/model/volume/filters.ts";
@@ -10,6 +10,7 @@ import type { Handlers } from "../../proto/rpc/methods.ts";
 import { paginate } from "../../proto/rpc/pages.ts";
 import { isExternal } from "./backends.ts";
 import type { LocalVolumes, Volume as FoundVolume } from "./local.ts";
+import { checkOnlyCopy } from "./only-copy.ts";
 import type { PluginVolume } from "./plugins/plugins.ts";
 import { type ClusterLink, pruneUnneeded } from "./prune.ts";
 import { isAnonymous } from "./record.ts";
@@ -69,8 +70,11 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
       const driver = await ownerOfUnused(name, signal);
       return { volume: driver === undefined ? message(volumes.get(name)) : unused({ name, driver }) };
     },
-    removeVolume: async ({ name }, { signal }) => {
+    removeVolume: async ({ name, scope = Scope.ONLY_COPY }, { signal }) => {
       const driver = await ownerOfUnused(name, signal);
+      const cluster = clusterOf();
+      if (scope === Scope.ONLY_COPY && driver === undefined && cluster !== undefined)
+        await checkOnlyCopy({ cluster, volumes }, name, signal);
       if (driver !== undefined) await volumes.create({ name, driver, labels: {}, options: {} }, signal);
       await volumes.remove(name, signal);
       await reportRemovals(signal);

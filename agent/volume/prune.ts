@@ -12,7 +12,7 @@ import type { VolumeReporter } from "./reporter.ts";
 /** Volumes are checked with the leader in batches just before removal, so that the response is still current. */
 const BATCH = 50;
 
-export type ClusterLink = Pick<VolumeReporter, "flush" | "isConnected" | "needed">;
+export type ClusterLink = Pick<VolumeReporter, "elsewhere" | "flush" | "isConnected" | "needed">;
 
 /**
  * Yields the removed volumes. If the leader cannot say which are needed, only anonymous volumes are removed. The prune
@@ -40,7 +40,7 @@ export async function* pruneUnneeded(
   if (kept === 0) return;
   const what = `${kept} named ${plural(kept, "volume was", "volumes were")} not pruned`;
   throw unavailable(
-    `${what}: no manager is available to confirm which volumes the services need; try again later, or remove volumes by name with "tsswarm volume rm"`,
+    `${what}: no manager is available to confirm which volumes the services need; try again later, or remove volumes by name with "tsswarm volume rm --local"`,
   );
 }
 

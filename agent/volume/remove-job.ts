@@ -1,4 +1,4 @@
-// The handlers of the jobs that delete a stack's volumes and images from this node.
+// The handlers of the jobs that delete volumes, and a stack's images, from this node.
 
 import { defined } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
@@ -20,7 +20,7 @@ export function removeHandler({ clock, volumes }: Readonly<{ clock: Clock; volum
     async run({ job: { volume: name, work }, progress, signal }) {
       const { createdAtMs, stack, waits } = defined(work?.$case === "remove" ? work.value : undefined, "the removal");
       const check = (record: VolumeRecord): void => {
-        if (record.labels[STACK_LABEL] !== stack || isExternal(record))
+        if (stack !== "" && (record.labels[STACK_LABEL] !== stack || isExternal(record)))
           throw new SwarmError("PermissionDenied", `volume ${name} is not a local volume of stack ${stack}`);
         if (createdAtMs !== undefined && Math.floor(record.createdAtMs) !== createdAtMs)
           throw new SwarmError("AlreadyExists", `volume ${name} was created again since its removal was requested`);

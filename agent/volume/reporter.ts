@@ -10,7 +10,7 @@ import type { Logger } from "../../proto/base/log.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
 import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
-import type { VolumeReport, VolumesOpen } from "../../proto/gen/volumes.ts";
+import type { NeededVolumesResponse, VolumeReport, VolumesOpen } from "../../proto/gen/volumes.ts";
 import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
 import { VolumeInventory } from "./inventory.ts";
@@ -20,7 +20,7 @@ const CHECK_EVERY_MS = 5_000;
 const REPORT_MS_MAX = 10_000;
 /** How long a command waits for its change to reach the leader. */
 const FLUSH_MS_MAX = 2_000;
-/** How long a prune waits for the leader. It is long enough for an election. */
+/** How long a prune or a removal waits for the leader. It is long enough for an election. */
 const REQUEST_MS_MAX = 10_000;
 const RETRY_MS = 200;
 
@@ -86,13 +86,22 @@ export class VolumeReporter {
   }
 
   /** Returns which of the given volumes (at most one page) a service refers to, or the reason why that is unknown. */
-  async needed(names: readonly string[], parent: AbortSignal): Promise<readonly string[] | "no leader"> {
+  async needed(names: readonly string[], signal: AbortSignal): Promise<readonly string[] | "no leader"> {
+    return (await this.#query(names, signal))?.names ?? "no leader";
+  }
+
+  /** Returns the hostnames of the other nodes that have a copy, or undefined if no leader can tell. */
+  async elsewhere(name: string, signal: AbortSignal): Promise<readonly string[] | undefined> {
+    return (await this.#query([name], signal))?.elsewhere?.names;
+  }
+
+  async #query(names: readonly string[], parent: AbortSignal): Promise<NeededVolumesResponse | undefined> {
     const { clock } = this.#options;
     try {
       return await withDeadline({ clock, ms: REQUEST_MS_MAX, what: "asking the leader", parent }, async (signal) => {
         for (;;) {
           try {
-            if (this.#leader !== undefined) return (await this.#leader.neededVolumes({ names }, { signal })).names;
+            if (this.#leader !== undefined) return await this.#leader.neededVolumes({ names }, { signal });
           } catch (error) {
             if (!isSwarmError(error)) throw error;
           }
@@ -101,7 +110,7 @@ export class VolumeReporter {
       });
     } catch (error) {
       parent.throwIfAborted();
-      if (isSwarmError(error, "DeadlineExceeded")) return "no leader";
+      if (isSwarmError(error, "DeadlineExceeded")) return undefined;
       throw error;
     }
   }

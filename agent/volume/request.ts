@@ -63,7 +63,7 @@ export function checkStack({ driver, labels, name, options }: VolumeRecord, stac
 export function checkSameDriver({ driver = VOLUME_DRIVER, name }: VolumeRecord, requested: string): void {
   if (requested === "" || requested === driver) return;
   throw preconditionError(
-    `volume ${name} already exists on this node with driver ${driver}, not ${requested}: use another name, or remove it with "tsswarm volume rm ${name}"`,
+    `volume ${name} already exists on this node with driver ${driver}, not ${requested}: use another name, or remove it with "tsswarm volume rm --local ${name}"`,
   );
 }
 

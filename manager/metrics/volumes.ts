@@ -5,7 +5,7 @@ import type { BackupState } from "../../proto/gen/backups.ts";
 import { VolumeMove_Phase } from "../../proto/gen/volume-moves.ts";
 import type { VolumeCopy } from "../../proto/gen/volumes.ts";
 import { type MetricFamily, type MetricLabels, type MetricPoint, gauge } from "../../proto/model/monitoring/metrics.ts";
-import { type BackupHealth, backupHealthOf } from "../../proto/model/volume/backup-health.ts";
+import { backupErrorOf, backupHealthOf } from "../../proto/model/volume/backup-health.ts";
 import { type VolumeSummary, backupSummaries } from "../../proto/model/volume/backup-summary.ts";
 import { replicaHealth } from "../../proto/model/volume/replica-health.ts";
 import { isUnprotected } from "../../proto/model/volume/protection.ts";
@@ -81,8 +81,8 @@ function backupFamilies(states: readonly BackupState[], now: UnixMs): readonly M
       labels: { volume: state.volume, destination: state.destinationName },
       value: valueOf(state),
     }));
-  const having = (health: BackupHealth): readonly MetricPoint[] =>
-    points((state) => Number(backupHealthOf(state, now) === health));
+  const failed = points((state) => Number(backupErrorOf(state) !== ""));
+  const overdue = points((state) => Number(backupHealthOf(state, now) === "overdue"));
   return [
     gauge(
       "tsswarm_backup_last_success_timestamp_seconds",

@@ -59,7 +59,7 @@ async function speed(bench: BenchLab, signal: AbortSignal): Promise<BenchRow> {
   const copy = `${labDir(lab.name)}/copy`;
   let [home, other] = ["w2", "w1"];
   const move = async (): Promise<number> => {
-    await bench.tsswarm(["volume", "rm", "large"], signal, { at: other });
+    await bench.tsswarm(["volume", "rm", "--local", "large"], signal, { at: other });
     await run(["sh", "-c", "sleep 5; sync"], options, signal);
     [home, other] = [other, home];
     const startedMs = performance.now();

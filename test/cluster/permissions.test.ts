@@ -128,7 +128,7 @@ test("the CLI's denial names the command that was run, and an alternative that w
       env: { TSSWARM_CONTEXT_DATA: JSON.stringify(file) },
     });
   for (const [user, line, command] of [
-    [users.viewer, "volume ls", "volume ls"],
+    [users.viewer, "volume ls -q", "volume ls"],
     [users.viewer, "network rm ingress", "network rm"],
     [users.deployer, "system prune -f", "system prune"],
   ] as const) {

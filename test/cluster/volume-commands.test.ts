@@ -88,7 +88,8 @@ test("prune on a worker keeps the volume of a service that is scaled to 0, throu
 });
 
 test("volume rm resets the database: it starts empty, not on the older copy", async () => {
-  await on("w2", "volume", "rm", "data");
+  assert.match((await lab.tsswarm("w2", ["volume", "rm", "data"])).stderr, /also has a copy on w1: .*--local.*--cluster/);
+  await on("w2", "volume", "rm", "--local", "data");
   assert.equal(await lab.run("volume", "ls", "--cluster", "--format", "{{.Node}} {{.Status}}"), "w1 stale\n");
   await lab.run("service", "scale", "-d", "db=1");
   await untilRows("w2", "x");

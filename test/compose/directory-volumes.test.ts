@@ -42,14 +42,16 @@ test("it is filled once, and not again after a move", async () => {
   const source = await project.nodeOf("db");
   await lab.run("volume", "move", VOLUME, source === "w1" ? "w2" : "w1");
   // The plain copy would keep a replica off its node.
-  await eventually(async () => (await lab.tsswarm(source, ["volume", "rm", VOLUME])).code === 0 || undefined);
+  await eventually(async () => (await lab.tsswarm(source, ["volume", "rm", "--local", VOLUME])).code === 0 || undefined);
   assert.equal(await contentsOnceRunning(), "33:750 conf rows one");
 });
 
-test("a backup and a restore give it a size and replicas", async () => {
+test("up gives it a size and replicas", async () => {
   const volumes = { "dir.data": { driver_opts: { size: "128m", replicas: 2, "replica-interval": "10s" } } };
   project.write({ "compose.override.yml": JSON.stringify({ volumes }) });
   assert.doesNotMatch(await project.run("up"), CHANGED);
+  assert.equal(await contents(), "33:750 conf rows one");
+  assert.equal(await lab.run("volume", "operations", "-q"), "");
   const [repository, passphrase] = [`${lab.scratch}/repository`, `${lab.scratch}/passphrase`];
   mkdirSync(repository);
   writeFileSync(passphrase, "correct horse battery staple");

@@ -84,7 +84,7 @@ test("a backup becomes a new volume, never an existing one, and hostile text sta
 });
 
 test("a deployer brings back their removed volume, and cannot act on others, like a viewer", async () => {
-  await run("volume rm shop_files");
+  await run("volume rm --local shop_files");
   const deployer = await openUser(browser, lab, ["dana", "--role", "deployer", "--stack", "shop"]);
   await deployer.goto("/volumes");
   await row(deployer, "Volumes", "shop_files").getByText("Backup only").waitFor();

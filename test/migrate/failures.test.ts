@@ -137,7 +137,7 @@ test("a stack that was removed from tsswarm with its volume returns to Docker's 
   await lab.run("stack", "rm", "shop");
   assert.match((await tryMigrate(swarm, "stack", ...STACKS)).stderr, /was then removed from tsswarm/);
   await eventually(
-    async () => (await lab.tsswarm("w1", ["volume", "rm", "shop_data"])).code === 0 || undefined,
+    async () => (await lab.tsswarm("w1", ["volume", "rm", "--local", "shop_data"])).code === 0 || undefined,
     () => "the volume is removed",
   );
   assert.match(await migrate(swarm, "back", ...STACKS), /tsswarm no longer has volume shop_data/);

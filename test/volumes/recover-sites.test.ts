@@ -58,7 +58,7 @@ test("the printed commands and key rebuild the cluster, and the survivor's data 
   await untilPrints("exec free.1 cat /v/rows", /^saved$/);
   await on("m2", asManager);
   await on("w1", ["swarm", "leave"]);
-  await on("w1", ["volume", "rm", "lost"]);
+  await on("w1", ["volume", "rm", "--local", "lost"]);
   await on("w1", asWorker);
   assert.match(await on("m2", ["system", "recover", "--timeout=30s"]), /The recovery is complete/);
   await untilPrints("exec lost.1 cat /v/rows", /^saved$/);

@@ -66,7 +66,7 @@ export async function removeWithVolumes(
     for (const name of kept)
       warn(
         context,
-        `volume ${name} stays, because it is a bound directory, external or not used by the file: "tsswarm volume rm" deletes it`,
+        `volume ${name} stays, because it is a bound directory, external or not used by the file: "tsswarm volume rm --cluster ${name}" deletes it`,
       );
   });
 }

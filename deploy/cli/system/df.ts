@@ -90,7 +90,7 @@ async function gatherUsage(context: Context): Promise<Usage> {
 
 function summary({ cache, containers, images, imagesBytes, imagesReclaimableBytes, volumes }: Usage): readonly Row[] {
   const ended = containers.filter(({ isRunning }) => !isRunning);
-  const unused = volumes.filter(({ volume }) => volume?.containers === 0);
+  const unused = volumes.filter(({ isRetained, volume }) => volume?.containers === 0 && isRetained !== true);
   const ownCache = cache.filter(({ Shared }) => !Shared).map(({ Size, InUse }) => ({ sizeBytes: Size, InUse }));
   const usedImages = images.filter(({ image }) => (image?.containers ?? 0) > 0);
   return [

@@ -4,29 +4,20 @@ import type { Command } from "commander";
 import { invalid, isSwarmError, notFound } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Volume } from "../../../proto/gen/local.ts";
-import { collectPages } from "../../../proto/rpc/pages.ts";
 import { volumeJson } from "../../docker/json/volume.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
-import { labelTexts } from "../../client/describe/labels.ts";
-import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { type PruneOptions, FORMAT_HELP, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
-import { forEachRef } from "../refs.ts";
 import { addBackupCommands } from "./backups/commands.ts";
-import { addHomeCommands, listClusterVolumes } from "./cluster.ts";
+import { addHomeCommands  } from "./cluster.ts";
 import { addFailover } from "./failover.ts";
+import { addListCommand } from "./list.ts";
 import { addMoveCommand } from "./move.ts";
 import { addOperationCommands } from "./operations.ts";
 import { removeUnusedVolumes, volumePruneRequest } from "./prune.ts";
+import { addRemoveCommand } from "./remove.ts";
 import { addSnapshotsCommand } from "./snapshots.ts";
-
-const COLUMNS: Columns = [
-  ["DRIVER", "Driver"],
-  ["VOLUME NAME", "Name"],
-];
-/** Docker's placeholder for fields of cluster volumes and for values that it does not compute in a list. */
-const UNKNOWN = "N/A";
 
 interface CreateOptions {
   readonly name?: string;
@@ -52,24 +43,7 @@ export function addVolume(command: Command, context: Context): void {
     )
     .action((name: string | undefined, options: CreateOptions) => createVolume(context, name, options));
 
-  command
-    .command("ls")
-    .alias("list")
-    .description("List volumes")
-    .option("--cluster", "List the named volumes of all nodes, with their size, users and status")
-    .option(
-      "-f, --filter <filter>",
-      "Provide filter values (dangling, driver, label, name; with --cluster also node, service, status)",
-      collectFilter,
-    )
-    .option("--format <string>", FORMAT_HELP)
-    .option("-q, --quiet", "Only display volume names")
-    .action(async (options: ListOptions & { cluster?: boolean }) => {
-      if (options.cluster === true) return listClusterVolumes(context, options);
-      const local = await context.local();
-      const { volumes } = await collectPages(local.listVolumes({ filters: filtersOf(options.filter) }, { signal }));
-      printList(context, { rows: volumes.map(volumeRow), columns: COLUMNS, id: "Name" }, options);
-    });
+  addListCommand(command, context);
 
   command
     .command("inspect")
@@ -90,23 +64,7 @@ export function addVolume(command: Command, context: Context): void {
       });
     });
 
-  command
-    .command("rm")
-    .alias("remove")
-    .description("Remove one or more volumes. You cannot remove a volume that is in use by a container.")
-    .argument("<volume...>")
-    .option("-f, --force", "Do not error if the volume does not exist")
-    .action(async (names: readonly string[], options: { force?: boolean }) => {
-      const local = await context.local();
-      await forEachRef(context, names, async (name) => {
-        try {
-          await local.removeVolume({ name }, { signal });
-        } catch (error) {
-          if (options.force !== true || !isSwarmError(error, "NotFound")) throw error;
-        }
-        print(context, name);
-      });
-    });
+  addRemoveCommand(command, context);
 
   command
     .command("prune")
@@ -143,19 +101,4 @@ async function pruneVolumes(context: Context, options: PruneOptions): Promise<vo
   const warning = `WARNING! This will remove ${which} local volumes not used by at least one container.`;
   if (options.force !== true && !(await confirmed(context, warning))) return;
   print(context, `Total reclaimed space: ${printDecimalBytes(await removeUnusedVolumes(context, options), 4)}`);
-}
-
-function volumeRow({ driver, labels, mountpoint, name, scope }: Volume): Row {
-  return {
-    Availability: UNKNOWN,
-    Driver: driver,
-    Group: UNKNOWN,
-    Labels: labelTexts(labels).join(","),
-    Links: UNKNOWN,
-    Mountpoint: mountpoint,
-    Name: name,
-    Scope: scope || "local",
-    Size: UNKNOWN,
-    Status: UNKNOWN,
-  };
 }

@@ -2,9 +2,10 @@
 
 import { notFound } from "../../../proto/base/errors.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";
-import { type LocalService, Volume } from "../../../proto/gen/local.ts";
+import { type LocalService, RemoveVolumeRequest_Scope as Scope, Volume } from "../../../proto/gen/local.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { requireSimplePatterns } from "../../../proto/model/users/patterns.ts";
+import { denied } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { selectVolumes } from "../../../proto/model/volume/filters.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
@@ -36,7 +37,9 @@ export function deployerVolumes(
       if (volume?.name !== name) throw notFound(`get ${name}: no such volume in the stacks of user ${user.spec.name}`);
       return { volume };
     },
-    async removeVolume({ name }, context) {
+    async removeVolume({ name, scope }, context) {
+      if (scope === Scope.THIS_NODE)
+        throw denied(user, "may not remove only one node's copy: omit --local to remove all copies");
       await control.removeStackVolume({ name, stack: "" }, context);
       return {};
     },

@@ -1,7 +1,7 @@
 // Reports the disk usage of images, containers and volumes. Results are streamed, because large volumes are slow to
 // measure.
 
-import { type AgentComponents, containerUsage, directoryBytes, volumeMessage } from "../../../agent/index.ts";
+import { type AgentComponents, containerUsage, directoryBytes, isRetained, volumeMessage } from "../../../agent/index.ts";
 import { writableTree } from "../../../native/index.ts";
 import { type ContainerUsage, DiskUsageResponse, ImageUsage } from "../../../proto/gen/local.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";
@@ -40,6 +40,6 @@ export async function* diskUsage(
   }
   for (const volume of volumes.list()) {
     const size = await volumes.sizeBytes(volume, signal);
-    yield { ...empty, volumes: [{ volume: volumeMessage(volume), sizeBytes: size }] };
+    yield { ...empty, volumes: [{ volume: volumeMessage(volume), sizeBytes: size, isRetained: isRetained(volume) }] };
   }
 }

@@ -1,7 +1,7 @@
 // The routes for this node's volumes.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { PruneVolumesRequest, Volume } from "../../../proto/gen/local.ts";
+import { PruneVolumesRequest, RemoveVolumeRequest_Scope as Scope, Volume } from "../../../proto/gen/local.ts";
 import { takeBoolean } from "../../../proto/model/filters.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { volumeJson } from "../../docker/json/volume.ts";
@@ -38,7 +38,7 @@ export const VOLUME_ROUTES: Routes = {
   },
   "DELETE /volumes/{ref}": async (request, { local }) => {
     try {
-      await local.removeVolume({ name: request.ref }, request);
+      await local.removeVolume({ name: request.ref, scope: Scope.DOCKER_API }, request);
     } catch (error) {
       if (!request.query.boolean("force") || !isSwarmError(error, "NotFound")) throw error;
     }

@@ -1,5 +1,6 @@
 // Hands a group's volumes from one cluster to the other, each on its own node.
 
+import { RemoveVolumeRequest_Scope } from "../../../proto/gen/local.ts";
 import { errorText, hasReason, unlessCode } from "../../../proto/base/errors.ts";
 import { CopyDockerVolumeRequest_Step as Step } from "../../../proto/gen/migrate.ts";
 import { type VolumeCopy as StoredCopy, VolumeDisk_State } from "../../../proto/gen/volumes.ts";
@@ -41,7 +42,7 @@ export async function removeVolumes(move: Move, migration: Migration): Promise<v
     Object.keys(disk.kept?.ids ?? {}).length === 0;
   const remove = ({ name, nodeId }: Pick<StoredCopy, "name" | "nodeId">): Promise<string | undefined> =>
     onHost(client, hostOf(hosts, nodeId), (local) =>
-      local.removeVolume({ name }, client).catch(unlessCode("NotFound")),
+      local.removeVolume({ name, scope: RemoveVolumeRequest_Scope.THIS_NODE }, client).catch(unlessCode("NotFound")),
     ).then(
       () => undefined,
       (error: unknown) => {

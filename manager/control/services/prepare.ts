@@ -22,6 +22,7 @@ import { fieldError } from "../validate/fields.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
 import { validateServiceSpec } from "../validate/service.ts";
 import { checkFailover } from "../validate/failover.ts";
+import { checkVolumeOptions } from "../validate/volume-options.ts";
 import { checkVolumeSizes } from "../validate/volume-sizes.ts";
 import { allowListWarnings } from "./allow-warnings.ts";
 import { autoscaleWarnings } from "./autoscale.ts";
@@ -81,6 +82,7 @@ export function checkAgainstCluster(
   checkSidecars(view, spec, before?.spec);
   checkHostSysctls(view, spec, before?.spec);
   checkVolumeSizes(view, spec, before);
+  checkVolumeOptions(view, spec, before);
   checkFailover(view, spec, before?.spec);
   checkNotSplit(view, { before, spec });
   if (before !== undefined) checkNoCopyDropped(view, before, spec);

@@ -33,7 +33,7 @@ export function ownVolumes(
           caller,
           `may not remove volume ${request.name}, which is not a local volume of their stacks: that requires the admin role`,
         );
-      return removeStackVolume(deps, { ...request, ownedIn }, signal);
+      return removeStackVolume(deps, { ...request, anyOwner: false, ownedIn }, signal);
     },
   };
 }

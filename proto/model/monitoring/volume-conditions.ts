@@ -31,15 +31,15 @@ export function backupDamaged(destination: BackupDestination | undefined): Findi
   return { objectName: name, reason, occurrence: repository?.damage === undefined ? "unchecked" : "damaged" };
 }
 
-export function backupFailed(state: BackupState | undefined, now: UnixMs): Finding {
-  if (state === undefined || backupHealthOf(state, now) !== "failed") return "well";
+export function backupFailed(state: BackupState | undefined): Finding {
+  if (state === undefined || backupErrorOf(state) === "") return "well";
   return { objectName: backupName(state), reason: backupErrorOf(state) };
 }
 
 export function backupOverdue(state: BackupState | undefined, now: UnixMs): Finding {
   const health = state && backupHealthOf(state, now);
-  if (state === undefined || health === "ok") return "well";
-  if (health === "failed") return "undecided";
+  if (state === undefined) return "well";
+  if (health !== "overdue") return state.error === "" ? "well" : "undecided";
   return { objectName: backupName(state), reason: `it was due at ${new Date(state.dueAtMs).toISOString()}` };
 }
 

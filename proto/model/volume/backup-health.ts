@@ -21,10 +21,11 @@ export type BackupHealth = "ok" | "failed" | "overdue";
 
 type Progress = Pick<BackupState, "dueAtMs" | "error" | "cleanupError" | "missingImages">;
 
-/** A failure lasts until the next success, and takes precedence. */
+/** A failure lasts until the next success. */
 export function backupHealthOf(state: Progress, now: UnixMs): BackupHealth {
-  if (backupErrorOf(state) !== "") return "failed";
-  return now >= (overdueAtMs(state) ?? Infinity) ? "overdue" : "ok";
+  // A failed attempt explains why a backup is late. An earlier one that was stored with a problem does not.
+  if (state.error === "" && now >= (overdueAtMs(state) ?? Infinity)) return "overdue";
+  return backupErrorOf(state) === "" ? "ok" : "failed";
 }
 
 /** Why the latest backup failed or is incomplete, or why old ones were not removed after it. Empty if all is well. */
@@ -33,7 +34,7 @@ export function backupErrorOf(state: Progress): string {
 }
 
 /** Empty if the latest backup has every image that it needs. */
-function whyIncomplete({ missingImages }: Progress): string {
+export function whyIncomplete({ missingImages }: Progress): string {
   if (missingImages.length === 0) return "";
   const names = shortList([...new Set(missingImages.map(({ name }) => name))], NAMED_MAX);
   return `the backup lacks images that services need (${names}): load or pull them on a manager, and back up again`;

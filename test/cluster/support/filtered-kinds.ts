@@ -55,7 +55,7 @@ export const FILTERED_KINDS: readonly FilteredKind[] = [
   {
     name: "volumes",
     create: (Name, Labels) => ["POST /volumes/create", { Name, Labels }],
-    ls: "volume ls",
+    ls: "volume ls --local",
     listPath: "/volumes?",
     nameFilter: "pattern",
     prune: { command: "volume prune -a", path: "/volumes/prune", all: "all=true" },

@@ -1,12 +1,12 @@
 // `volume backup`: runs a backup and waits for it, or stores a schedule.
 
-import { invalid } from "../../../../proto/base/errors.ts";
+import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { capitalize } from "../../../../proto/base/text.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { parseDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
 import type { DismissBackupAlertsRequest } from "../../../../proto/gen/backup-control.ts";
 import type { PreCommand } from "../../../../proto/gen/backup-specs.ts";
-import { backupSubject, shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import { backupSubject, shortBackupId, whyIncomplete } from "../../../../proto/model/volume/backup-health.ts";
 import {
   KEEP_RULES,
   type KeepRule,
@@ -81,6 +81,12 @@ async function backUpNow(context: Context, volume: string, options: BackupOption
   }
   const id = shortBackupId(state.snapshotId);
   const size = printDecimalBytes(state.sizeBytes);
+  const problem = whyIncomplete(state);
+  if (problem !== "") {
+    if (quiet) print(context, id);
+    warnAll(context, state.warnings);
+    throw preconditionError(`backup ${id} is stored in ${state.destinationName}, but ${problem}`);
+  }
   print(context, quiet ? id : `Backed up ${subject} (${size}) to ${state.destinationName} as ${id}.`);
   warnAll(context, state.warnings);
 }

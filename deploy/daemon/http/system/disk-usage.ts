@@ -1,6 +1,6 @@
 // GET /system/df. Measures only the requested types, because large volumes are slow to measure.
 
-import { volumeMessage } from "../../../../agent/index.ts";
+import { isRetained, volumeMessage } from "../../../../agent/index.ts";
 import { sum } from "../../../../proto/base/arrays.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { imageSummaryJson } from "../../../docker/json/image.ts";
@@ -50,7 +50,7 @@ export const diskUsage: CheckedRoute<"GET /system/df"> = async (request, backend
 
 function usageOf<Item>(
   Items: readonly Item[],
-  measure: (item: Item) => { readonly bytes: number; readonly isActive: boolean },
+  measure: (item: Item, index: number) => { readonly bytes: number; readonly isActive: boolean },
 ): Usage<Item> {
   const all = Items.map(measure);
   const unused = all.filter(({ isActive }) => !isActive);
@@ -89,12 +89,17 @@ async function containerUsage(request: ApiRequest, backend: Backend): Promise<Us
 }
 
 async function volumeUsage({ signal }: ApiRequest, { components: { volumes } }: Backend): Promise<Usage> {
-  const all = await Array.fromAsync(volumes.list(), async (volume) => {
+  const listed = volumes.list();
+  const all = await Array.fromAsync(listed, async (volume) => {
     const message = volumeMessage(volume);
     const UsageData = { Size: await volumes.sizeBytes(volume, signal), RefCount: message.containers };
     return { ...(volumeJson(message) as JsonObject), UsageData };
   });
-  return usageOf(all, ({ UsageData }) => ({ bytes: UsageData.Size, isActive: UsageData.RefCount > 0 }));
+  const retained = listed.map(isRetained);
+  return usageOf(all, ({ UsageData }, index) => ({
+    bytes: UsageData.Size,
+    isActive: UsageData.RefCount > 0 || retained[index] === true,
+  }));
 }
 
 async function buildCacheUsage(backend: Backend): Promise<Usage<BuildCacheRecord>> {

@@ -10,6 +10,7 @@ import { LocalVolumes, VolumeReporter, createVolumeHandlers } from "../../../../
 import { GATE_WAIT_MS } from "../../../../agent/volume/replica-gate.ts";
 import { findNode } from "../../../../manager/control/nodes/nodes.ts";
 import { newStep } from "../../../../manager/control/stack/deployments.ts";
+import { RemoveVolumeRequest_Scope as Scope } from "../../../../proto/gen/local.ts";
 import { neededVolumes, reportVolumes } from "../../../../manager/dispatcher/volume-reports.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
@@ -139,11 +140,29 @@ test("named volumes are reported when a session starts, and after that only what
 test("volume rm releases the home before it returns, and older copies become stale", async (t) => {
   const node = await withHome(t);
   await node.connect();
-  await node.handlers.removeVolume({ name: "data" }, CALL);
+  const both = /also has a copy on \S+: "tsswarm volume rm --local data" .*"tsswarm volume rm --cluster data"/;
+  await assert.rejects(async () => node.handlers.removeVolume({ name: "data" }, CALL), both);
+  assert.deepEqual(node.names(), ["data"]);
+  await node.handlers.removeVolume({ name: "data", scope: Scope.THIS_NODE }, CALL);
   assert.deepEqual(copiesOf(node.store), { "n2.data": "hasData stale" });
   assert.deepEqual(readdirSync(join(node.dir, ".removed")), []);
   // A task that was placed just before the removal gets a new volume.
   await node.require("data");
+});
+
+test("volume rm deletes an only copy, and does not guess if the volume is elsewhere or the leader cannot tell", async (t) => {
+  const node = await withHome(t);
+  const remove = async (name: string, scope?: Scope): Promise<unknown> => node.handlers.removeVolume({ name, scope }, CALL);
+  await node.create("alone");
+  await node.connect({ neededVolumes: () => Promise.resolve({ names: [] }) });
+  await assert.rejects(remove("alone"), /other nodes may have copies.*--local alone/);
+  await node.disconnect();
+  await node.connect();
+  await remove("alone");
+  await remove("data", Scope.DOCKER_API);
+  await assert.rejects(remove("data"), /is not on this node, but on .*--cluster data/);
+  await assert.rejects(remove("unknown"), { code: "NotFound" });
+  assert.deepEqual(node.names(), []);
 });
 
 test("a removal without a leader survives a restart, frees the files, and comes before the new volume", async (t) => {
