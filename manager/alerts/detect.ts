@@ -115,7 +115,7 @@ export const CHECKS: readonly Check[] = [
   {
     event: "backup-failed",
     objectType: "backup",
-    find: (view, id, now) => backupFailed(view.backupStates.get(id), now),
+    find: (view, id) => backupFailed(view.backupStates.get(id)),
   },
   {
     event: "backup-overdue",

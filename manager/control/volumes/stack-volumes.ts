@@ -8,6 +8,7 @@ import { isPrimary } from "../../../proto/model/volume/replica-health.ts";
 import { sizeOption } from "../../../proto/model/volume/sized.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { existingCopies } from "../../volumes/existing.ts";
 import { VolumeNames, plannedServices } from "../../volumes/names.ts";
 import { desiredOptionsOf } from "../../volumes/replicas/desired.ts";
 import { compareText } from "../text.ts";
@@ -18,10 +19,10 @@ export interface VolumeSelection extends StackVolumesRequest {
 }
 
 /** A record from before 0.4.0 lacks the label until its node reports again, so it is selected by name. */
-export function stackCopies(view: ReadTx, { name, ownedIn, stack }: VolumeSelection): readonly NormalizedVolumeCopy[] {
-  return (name === "" ? view.volumes.all() : view.volumes.byName(name))
-    .filter((copy) => copy.reported && !copy.missing && !copy.shared && copy.stack !== "")
-    .filter(({ nodeId }) => view.nodes.get(nodeId) !== undefined)
+export function stackCopies(view: ReadTx, { anyOwner, name, ownedIn, stack }: VolumeSelection): readonly NormalizedVolumeCopy[] {
+  if (anyOwner === true && ownedIn === undefined) return existingCopies(view, name);
+  return existingCopies(view, name)
+    .filter((copy) => !copy.shared && copy.stack !== "")
     .filter(
       (copy) => stack === "" || (copy.stack === undefined ? copy.name.startsWith(`${stack}_`) : copy.stack === stack),
     )
