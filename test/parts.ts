@@ -136,6 +136,7 @@ export const PARTS: readonly Part[] = [
   suite("volumes", {
     core: {
       "volumes/move.test.ts": "a volume moves while its task writes",
+      "volumes/replicas.test.ts": "a plain volume is converted, and removed with its replica",
       "volumes/selinux-labels.test.ts": "SELinux labels do not travel with a volume",
       "volumes/restore-in-use.test.ts": "a backup and its restore",
       "volumes/failover.test.ts": "a failover to a replica, and the old node's return",

@@ -1,7 +1,12 @@
 // The Local service's handlers for this node's volumes.
 
 import { invalid } from "../../proto/base/errors.ts";
-import { ListVolumesResponse, type LocalService, RemoveVolumeRequest_Scope as Scope, Volume } from "../../proto/gen/local.ts";
+import {
+  ListVolumesResponse,
+  type LocalService,
+  RemoveVolumeRequest_Scope as Scope,
+  Volume,
+} from "../../proto/gen/local.ts";
 import { compileFilters } from "../../proto/model/filters.ts";
 import { labelFilters } from "../../proto/model/prune-filters.ts";
 import { selectVolumes } from "../../proto/model/volume/filters.ts";

@@ -3,6 +3,7 @@
 import { invalid } from "../../proto/base/errors.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
 import {
+  type NeededVolumesResponse,
   type ReportVolumesRequest,
   type ReportVolumesResponse,
   VolumeDisk_State,
@@ -13,7 +14,8 @@ import { isReplica } from "../../proto/model/volume/replica-health.ts";
 import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { copyOn, isHome } from "../volumes/copies.ts";
+import { copyOn, hostOf, isHome } from "../volumes/copies.ts";
+import { existingCopies } from "../volumes/existing.ts";
 import { isOutdated } from "../volumes/epochs/blocked.ts";
 import { VolumeNames, currentAndPreviousMounts, plannedServices } from "../volumes/names.ts";
 import { isSurplus } from "../volumes/replicas/surplus.ts";
@@ -48,11 +50,7 @@ function isReplaced(tx: ReadTx, nodeId: string, { disk, name }: VolumeReport): b
   return copy !== undefined && isOutdated(tx, copy);
 }
 
-export function neededVolumes(
-  view: ReadTx,
-  node: NormalizedNode,
-  names: readonly string[],
-): { readonly names: readonly string[] } {
+export function neededVolumes(view: ReadTx, node: NormalizedNode, names: readonly string[]): NeededVolumesResponse {
   checkNames(names);
   const servicesOf = new VolumeNames(view, currentAndPreviousMounts, plannedServices(view)).on(node);
   const isNeeded = (name: string): boolean => {
@@ -62,7 +60,12 @@ export function neededVolumes(
     if (isReplica(copy)) return !isSurplus(view, copy);
     return servicesOf(name).length > 0 && !wasMovedAway(view, node, name);
   };
-  return { names: names.filter(isNeeded) };
+  const hosts = (name: string): readonly string[] =>
+    existingCopies(view, name).flatMap((copy) => (copy.nodeId === node.id || copy.shared ? [] : hostOf(view, copy)));
+  return {
+    names: names.filter(isNeeded),
+    elsewhere: names.length === 1 ? { names: names.flatMap(hosts).sort() } : undefined,
+  };
 }
 
 /** Whether the node's copy is retired, and the copy that replaced it is known to exist. */

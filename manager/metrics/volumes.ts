@@ -89,8 +89,8 @@ function backupFamilies(states: readonly BackupState[], now: UnixMs): readonly M
       "When a backup last succeeded, or 0.",
       points(({ succeededAtMs }) => succeededAtMs / 1_000),
     ),
-    gauge("tsswarm_backup_failed", "1 from a failed backup until the next success.", having("failed")),
-    gauge("tsswarm_backup_overdue", "1 if a scheduled backup is late and has not failed.", having("overdue")),
+    gauge("tsswarm_backup_failed", "1 from a failed backup until the next success.", failed),
+    gauge("tsswarm_backup_overdue", "1 if a scheduled backup is late and has not failed.", overdue),
   ];
 }
 

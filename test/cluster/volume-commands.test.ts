@@ -88,7 +88,10 @@ test("prune on a worker keeps the volume of a service that is scaled to 0, throu
 });
 
 test("volume rm resets the database: it starts empty, not on the older copy", async () => {
-  assert.match((await lab.tsswarm("w2", ["volume", "rm", "data"])).stderr, /also has a copy on w1: .*--local.*--cluster/);
+  assert.match(
+    (await lab.tsswarm("w2", ["volume", "rm", "data"])).stderr,
+    /also has a copy on w1: .*--local.*--cluster/,
+  );
   await on("w2", "volume", "rm", "--local", "data");
   assert.equal(await lab.run("volume", "ls", "--cluster", "--format", "{{.Node}} {{.Status}}"), "w1 stale\n");
   await lab.run("service", "scale", "-d", "db=1");

@@ -42,7 +42,9 @@ test("it is filled once, and not again after a move", async () => {
   const source = await project.nodeOf("db");
   await lab.run("volume", "move", VOLUME, source === "w1" ? "w2" : "w1");
   // The plain copy would keep a replica off its node.
-  await eventually(async () => (await lab.tsswarm(source, ["volume", "rm", "--local", VOLUME])).code === 0 || undefined);
+  await eventually(
+    async () => (await lab.tsswarm(source, ["volume", "rm", "--local", VOLUME])).code === 0 || undefined,
+  );
   assert.equal(await contentsOnceRunning(), "33:750 conf rows one");
 });
 

@@ -131,7 +131,9 @@ function checkTarget({ epoch, hello, run }: Transfer, { running, volume }: Locke
   if (volume === undefined) throw refuse("it was removed from this node");
   const copy = copyOf(volume.record);
   if (kindOf(volume.record) !== "sized" || copy.lineage !== hello.lineage)
-    throw refuse(`this node has an unrelated volume of that name; remove it there with "tsswarm volume rm --local ${name}"`);
+    throw refuse(
+      `this node has an unrelated volume of that name; remove it there with "tsswarm volume rm --local ${name}"`,
+    );
   if (!isSpare(volume.record)) throw refuse("the copy on this node has not been retired");
   if (Math.max(copy.epoch, copy.newerEpoch ?? 0) > epoch) throw refuse(`this node knows a newer epoch than ${epoch}`);
   if (running.length > 0)

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { printDecimalBytes, printDuration } from "../../../proto/base/units.ts";
-import type { ClusterVolume } from "../../../proto/gen/volumes.ts";
+import type { ClusterVolume, ListClusterVolumesResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { protectionState } from "../../../proto/model/volume/protection.ts";
@@ -26,13 +26,21 @@ const OPTIONAL = [
   { title: "FAILOVER", field: "Failover", cell: failoverOf },
 ];
 
-export async function listClusterVolumes(context: Context, options: ListOptions): Promise<void> {
+export async function clusterVolumes(context: Context, options: ListOptions): Promise<ListClusterVolumesResponse> {
   const control = await context.control();
   const { format = "table", quiet = false } = options;
   // Measuring sizes walks every directory of every volume.
   const sizes = !quiet && (format === "table" || /Size|json/.test(format));
   const request = { filters: filtersOf(options.filter), sizes };
-  const { volumes, warnings } = await collectPages(control.listClusterVolumes(request, { signal: context.signal }));
+  return collectPages(control.listClusterVolumes(request, { signal: context.signal }));
+}
+
+export function printClusterVolumes(
+  context: Context,
+  { volumes, warnings }: ListClusterVolumesResponse,
+  options: ListOptions,
+): void {
+  const { format = "table", quiet = false } = options;
   const shown = quiet ? [...new Map(volumes.map((volume) => [volume.name, volume])).values()] : volumes;
   const used = OPTIONAL.filter(({ cell }) => volumes.some((volume) => cell(volume) !== ""));
   const fields = OPTIONAL.filter((each) => used.includes(each) || format.includes(each.field));

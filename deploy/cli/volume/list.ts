@@ -55,7 +55,9 @@ async function printTable(context: Context, options: ListOptions): Promise<void>
   // The cluster does not know anonymous volumes, or those of a plugin that no task has used. "dangling" means something
   // else there, so a local match could be a volume that the cluster has left out.
   const keys = filtersOf(options.filter).map(({ key }) => key);
-  const own = keys.some((key) => CLUSTER_FILTERS.includes(key)) ? [] : await localVolumes(context, options).catch(unlessViewer);
+  const own = keys.some((key) => CLUSTER_FILTERS.includes(key))
+    ? []
+    : await localVolumes(context, options).catch(unlessViewer);
   const known = new Set(listed.volumes.map(({ name }) => name));
   const hostname = description?.hostname ?? "";
   const others = own

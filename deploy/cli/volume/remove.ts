@@ -35,11 +35,14 @@ export function addRemoveCommand(command: Command, context: Context): void {
 }
 
 async function remove(context: Context, name: string, options: RemoveOptions): Promise<void> {
-  try {
-    if (options.cluster === true) return await removeAllCopies(context, name);
-  } catch (error) {
-    // The cluster does not know anonymous volumes, so this node may still have it.
-    if (!isSwarmError(error, "NotFound")) throw error;
+  if (options.cluster === true) {
+    try {
+      await removeAllCopies(context, name);
+      return;
+    } catch (error) {
+      // The cluster does not know anonymous volumes, so this node may still have it.
+      if (!isSwarmError(error, "NotFound")) throw error;
+    }
   }
   const scope = options.local === true ? Scope.THIS_NODE : Scope.ONLY_COPY;
   await (await context.local()).removeVolume({ name, scope }, { signal: context.signal });

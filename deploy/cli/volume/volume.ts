@@ -1,16 +1,16 @@
 // `tsswarm volume`: manages this node's volumes. The cluster-wide commands are in cluster.ts.
 
 import type { Command } from "commander";
-import { invalid, isSwarmError, notFound } from "../../../proto/base/errors.ts";
+import { invalid, notFound } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Volume } from "../../../proto/gen/local.ts";
 import { volumeJson } from "../../docker/json/volume.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { type PruneOptions, FORMAT_HELP, collect, collectFilter, filtersOf, labelsOf } from "../options.ts";
+import { type PruneOptions, FORMAT_HELP, collect, collectFilter, labelsOf } from "../options.ts";
 import { addBackupCommands } from "./backups/commands.ts";
-import { addHomeCommands  } from "./cluster.ts";
+import { addHomeCommands } from "./cluster.ts";
 import { addFailover } from "./failover.ts";
 import { addListCommand } from "./list.ts";
 import { addMoveCommand } from "./move.ts";

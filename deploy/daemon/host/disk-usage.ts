@@ -1,7 +1,13 @@
 // Reports the disk usage of images, containers and volumes. Results are streamed, because large volumes are slow to
 // measure.
 
-import { type AgentComponents, containerUsage, directoryBytes, isRetained, volumeMessage } from "../../../agent/index.ts";
+import {
+  type AgentComponents,
+  containerUsage,
+  directoryBytes,
+  isRetained,
+  volumeMessage,
+} from "../../../agent/index.ts";
 import { writableTree } from "../../../native/index.ts";
 import { type ContainerUsage, DiskUsageResponse, ImageUsage } from "../../../proto/gen/local.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";

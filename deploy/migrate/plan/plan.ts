@@ -80,7 +80,9 @@ function measure(
 ): Promise<GroupPlan["copies"]> {
   const existing = cluster.volumes.filter((copy) => copy.name === name).map(({ hostname }) => hostname);
   if (existing.length > 0)
-    throw invalid(`tsswarm already has one on ${existing.join(", ")}: remove it there with "tsswarm volume rm --local"`);
+    throw invalid(
+      `tsswarm already has one on ${existing.join(", ")}: remove it there with "tsswarm volume rm --local"`,
+    );
   return all(copiesOf(swarm, services, name), async (copy) => {
     const { entries, sizeBytes } = await copyStep(client, swarm.hosts, { ...copy, step: Step.MEASURE });
     return { ...copy, entries, sizeBytes };

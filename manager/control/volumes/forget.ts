@@ -45,7 +45,7 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
     if (isGone && tasks.length > 0) tx.volumes.update(placeholder);
     else if (isGone) tx.volumes.remove(home.id);
   }
-  const kept = `volume ${name} stays on node ${hostname} as a stale copy, and no task that needs it starts there until you run "tsswarm volume rm ${name}" on that node`;
+  const kept = `volume ${name} stays on node ${hostname} as a stale copy, and no task that needs it starts there until you run "tsswarm volume rm --local ${name}" on that node`;
   const spare = `volume ${name} has a replica on ${nodesOf(tx, replicas)}, and no task that needs the volume starts there until you promote or remove it`;
   return {
     nodeId,

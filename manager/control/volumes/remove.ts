@@ -1,4 +1,4 @@
-// Deletes all copies of a stack's volume, one job at a time. Each node checks the label and its containers again.
+// Deletes all copies of a volume, one job at a time. Each node checks the label and its containers again.
 
 import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
@@ -9,6 +9,7 @@ import { because } from "../../../proto/base/reason.ts";
 import { shortList } from "../../../proto/base/text.ts";
 import type { RemoveResponse } from "../../../proto/gen/control.ts";
 import { newId } from "../../../proto/model/ids.ts";
+import { levelOfVersion } from "../../../proto/model/levels.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { isPrimary } from "../../../proto/model/volume/replica-health.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
@@ -24,6 +25,7 @@ import { type VolumeSelection, stackCopies, usersIn } from "./stack-volumes.ts";
 /** A removed task's container, or a transfer to a replica, holds the volume for a short time. */
 const FAILURES_MAX = 10;
 const RETRY_MS = 500;
+const ANY_OWNER_LEVEL = 5;
 
 interface RemovalDeps {
   readonly store: Store;
@@ -71,7 +73,7 @@ async function removeNextCopy(
     const next = copies.find(isPrimary) ?? copies[0];
     if (next === undefined) return undefined;
     const { createdAtMs, name, nodeId, stack = "" } = next;
-    checkRemovable(tx, name, copies);
+    checkRemovable(tx, selection, copies);
     createJob(tx, {
       id,
       ownerId: id,
@@ -97,7 +99,11 @@ async function removeNextCopy(
   }
 }
 
-function checkRemovable(view: ReadTx, name: string, copies: readonly NormalizedVolumeCopy[]): void {
+function checkRemovable(
+  view: ReadTx,
+  { anyOwner, name }: VolumeSelection,
+  copies: readonly NormalizedVolumeCopy[],
+): void {
   const users = usersIn(view)(copies);
   if (users.length > 0)
     throw preconditionError(
@@ -113,7 +119,14 @@ function checkRemovable(view: ReadTx, name: string, copies: readonly NormalizedV
       throw preconditionError(
         `remove ${name}: node ${host} has a copy and is down: try again when it is back or removed`,
       );
-    if (copy.stack === undefined)
+    if (copy.stack !== undefined && copy.stack !== "") continue;
+    // The node then checks no owner, which only an admin may request and a 0.4.0 node rejects.
+    if (
+      levelOfVersion(view.nodes.get(copy.nodeId)?.description.engineVersion ?? "") < ANY_OWNER_LEVEL &&
+      anyOwner === true
+    )
+      throw preconditionError(`remove ${name}: upgrade node ${host} first, or run "tsswarm volume rm ${name}" there`);
+    if (anyOwner !== true)
       throw preconditionError(
         `remove ${name}: node ${host} has not reported which stack its copy belongs to: try again`,
       );

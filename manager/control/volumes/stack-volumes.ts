@@ -19,7 +19,10 @@ export interface VolumeSelection extends StackVolumesRequest {
 }
 
 /** A record from before 0.4.0 lacks the label until its node reports again, so it is selected by name. */
-export function stackCopies(view: ReadTx, { anyOwner, name, ownedIn, stack }: VolumeSelection): readonly NormalizedVolumeCopy[] {
+export function stackCopies(
+  view: ReadTx,
+  { anyOwner, name, ownedIn, stack }: VolumeSelection,
+): readonly NormalizedVolumeCopy[] {
   if (anyOwner === true && ownedIn === undefined) return existingCopies(view, name);
   return existingCopies(view, name)
     .filter((copy) => !copy.shared && copy.stack !== "")

@@ -72,5 +72,5 @@ function seesReason(reader: Reader, { event, objectId, objectName, objectType }:
   if (event === "move-failed")
     return survivesMask("volumeMove", view.volumeMoves.all(), (moves) => moveFailed(objectId, moves));
   const state = event === "backup-failed" ? view.backupStates.get(objectId) : undefined;
-  return state !== undefined && survivesMask("backupState", [state], ([only]) => backupFailed(only, reader.nowMs));
+  return state !== undefined && survivesMask("backupState", [state], ([only]) => backupFailed(only));
 }

@@ -6,7 +6,7 @@ import { type VolumeRecord, copyOf } from "../../../agent/volume/record.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
-import type { ActivateWork, CopyWork, RetireWork, VolumeJob } from "../../../proto/gen/volume-jobs.ts";
+import type { ActivateWork, ConvertWork, CopyWork, RetireWork, VolumeJob } from "../../../proto/gen/volume-jobs.ts";
 import type { VolumeReport } from "../../../proto/gen/volumes.ts";
 import { sizedOptions, storedOptions } from "../../../proto/model/volume/sized.ts";
 import { dataOf, isReader } from "../hosts.ts";
@@ -71,7 +71,7 @@ export class NodeCopies {
 
   /** Does nothing while a task uses the volume. */
   remove(name: string): void {
-    if (!this.#isInUse(name) && this.#copies.delete(name)) this.#world.trace(`${this.#nodeId} removes volume ${name}`);
+    if (!this.isInUse(name) && this.#copies.delete(name)) this.#world.trace(`${this.#nodeId} removes volume ${name}`);
   }
 
   /** Returns the ID of the backup that the job made, if any. Throws a SwarmError if the job fails. */
@@ -93,6 +93,7 @@ export class NodeCopies {
       if (work.$case === "restore") this.staged.set(stagedId, { copy });
     } else if (work?.$case === "activate") this.#activate(volume, work.value);
     else if (work?.$case === "remove") this.#expire(volume);
+    else if (work?.$case === "convert") this.#convert(volume, work.value);
     else if (work?.$case === "retire") this.#retire(volume, work.value);
     else if (work?.$case === "copy") this.#copy(this.#pull(job, work.value), work.value);
     else if (work?.$case === "replicate") this.beginTransfer(job, work.value.epoch)();
@@ -111,9 +112,9 @@ export class NodeCopies {
     const peer = defined(this.#world.nodes.get(peerNodeId), "the peer").copies;
     const source = peer.#current(volume);
     if (copyOf(source).epoch !== epoch) throw preconditionError("the peer's copy has another epoch");
-    if (final && peer.#isInUse(volume)) throw preconditionError("the volume is in use");
+    if (final && peer.isInUse(volume)) throw preconditionError("the volume is in use");
     if (final) peer.#copies.set(volume, { ...source, copy: { ...copyOf(source), state: "sealed" } });
-    return this.#newCopy({ ...source, lastWrite: source.lastWrite + (peer.#isInUse(volume) ? " (in part)" : "") });
+    return this.#newCopy({ ...source, lastWrite: source.lastWrite + (peer.isInUse(volume) ? " (in part)" : "") });
   }
 
   #copy(source: Copy, { final, sized, stagedId }: CopyWork): void {
@@ -127,13 +128,19 @@ export class NodeCopies {
     if (final) this.staged.set(stagedId, { copy: source, isInPlace });
   }
 
+  #convert(name: string, { final, options }: ConvertWork): void {
+    const copy = this.#current(name);
+    if (!final || "size" in copy.options) return;
+    this.#copies.set(name, { ...copy, options });
+  }
+
   #replicate(source: Copy): void {
     const { epoch, lineage } = copyOf(source);
     const copy = { state: "replica", lineage, epoch, replicatedAtMs: source.createdAtMs } as const;
     const existing = this.#copies.get(source.name) ?? { ...source, copy };
     const own = copyOf(existing);
     const isBehind = own.lineage === lineage && Math.max(own.epoch, own.newerEpoch ?? 0) <= epoch;
-    if (!isSpare(existing) || !isBehind || this.#isInUse(source.name))
+    if (!isSpare(existing) || !isBehind || this.isInUse(source.name))
       throw preconditionError("the copy cannot become a replica");
     this.#copies.set(source.name, { ...source, createdAtMs: existing.createdAtMs, copy });
   }
@@ -171,7 +178,7 @@ export class NodeCopies {
 
   #checkReplaceable(name: string, { lineage, overwrite }: Pick<ActivateWork, "lineage" | "overwrite">): void {
     const existing = this.#copies.get(name);
-    if (this.#isInUse(name) || (existing !== undefined && !overwrite && !isSupersededIn(existing, lineage)))
+    if (this.isInUse(name) || (existing !== undefined && !overwrite && !isSupersededIn(existing, lineage)))
       throw preconditionError("the volume cannot be replaced");
   }
 
@@ -205,7 +212,7 @@ export class NodeCopies {
     return copy;
   }
 
-  #isInUse(name: string): boolean {
+  isInUse(name: string): boolean {
     return this.#world.hosts.usersOf(name).some(({ nodeId }) => nodeId === this.#nodeId);
   }
 }

@@ -62,6 +62,7 @@ export class NodeJobs {
       const { volume, work } = assigned.job;
       if (status.state !== State.RUNNING || work?.$case === "reserve" || work?.$case === "lease") continue;
       if (scheduler.nowMs < (this.#dueMs.get(assigned) ?? 0)) continue;
+      if (work?.$case === "convert" && work.value.final && this.copies.isInUse(volume)) continue;
       if (mayFail && this.#random.float() > 0.1) continue;
       // A failed recovery would wait for the operator.
       const next = { ...status, ...this.#run(assigned, mayFail && volume !== LOST_VOLUME ? 0.1 : 0) };

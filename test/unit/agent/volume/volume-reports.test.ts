@@ -152,7 +152,8 @@ test("volume rm releases the home before it returns, and older copies become sta
 
 test("volume rm deletes an only copy, and does not guess if the volume is elsewhere or the leader cannot tell", async (t) => {
   const node = await withHome(t);
-  const remove = async (name: string, scope?: Scope): Promise<unknown> => node.handlers.removeVolume({ name, scope }, CALL);
+  const remove = async (name: string, scope?: Scope): Promise<unknown> =>
+    node.handlers.removeVolume({ name, scope }, CALL);
   await node.create("alone");
   await node.connect({ neededVolumes: () => Promise.resolve({ names: [] }) });
   await assert.rejects(remove("alone"), /other nodes may have copies.*--local alone/);

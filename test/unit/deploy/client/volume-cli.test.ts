@@ -14,7 +14,7 @@ import type { Context } from "../../../../deploy/cli/context.ts";
 import { addVolume } from "../../../../deploy/cli/volume/volume.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
-import type { LocalService } from "../../../../proto/gen/local.ts";
+import { InfoResponse, type LocalService } from "../../../../proto/gen/local.ts";
 import type { Client } from "../../../../proto/rpc/methods.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 
@@ -45,7 +45,11 @@ async function run(words: readonly string[], input = ""): Promise<Said> {
   let code = 0;
   const context: Context = {
     ...createDaemonClient({
-      local: () => Promise.resolve(Object.fromEntries(calls) as Client<typeof LocalService>),
+      local: () =>
+        Promise.resolve({
+          ...(Object.fromEntries(calls) as Client<typeof LocalService>),
+          info: () => Promise.resolve(InfoResponse.create()),
+        }),
       control: () => Promise.reject(new Error("volumes are the node's own")),
       http: () => Promise.reject(new Error("nothing is asked of Docker's API")),
       signal: new AbortController().signal,

@@ -180,7 +180,7 @@ function* volumeProblems(snapshot: Snapshot, nowMs: number): Generator<Problem> 
   for (const state of backupStates.values()) {
     yield* problem("New backup series", backupSeriesLeft(state), state.volume);
     yield* problem("Backup schedule ended", backupScheduleEnded(state), state.volume);
-    yield* problem("Backup failed", backupFailed(state, nowMs), state.volume);
+    yield* problem("Backup failed", backupFailed(state), state.volume);
     yield* problem("Backup overdue", backupOverdue(state, nowMs), state.volume);
   }
   for (const test of restoreTests.values())

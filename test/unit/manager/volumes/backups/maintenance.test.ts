@@ -12,7 +12,7 @@ import { type VolumeJobStatus, VolumeJobStatus_State } from "../../../../../prot
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { damageMark } from "../../../../../proto/model/volume/damage.ts";
 import { REPOSITORY_BUSY } from "../../../../../proto/model/volume/repository.ts";
-import { backupFailed } from "../../../../../proto/model/monitoring/volume-conditions.ts";
+import { backupFailed, backupOverdue } from "../../../../../proto/model/monitoring/volume-conditions.ts";
 import { BackupCluster } from "../../../../support/clusters/backup-cluster.ts";
 import { local } from "../../../../support/clusters/volume-cluster.ts";
 
@@ -266,10 +266,12 @@ test("retention keeps the last copy of an image, and an alert fires, until a bac
   await cluster.ok("backup --cluster-state --schedule @hourly --keep-last 1");
   await cluster.ok("destination prune");
   assert.deepEqual(numbers(cluster), [1, 3]);
-  assert.match(JSON.stringify(backupFailed(cluster.state(""), cluster.nowMs)), /lacks images .*app:1/);
+  assert.match(JSON.stringify(backupFailed(cluster.state(""))), /lacks images .*app:1/);
+  assert.equal(backupOverdue(cluster.state(""), cluster.nowMs), "well");
+  assert.match(JSON.stringify(backupOverdue(cluster.state(""), cluster.nowMs + 3 * HOUR_MS)), /it was due at/);
   await cluster.pass(HOUR_MS);
   assert.deepEqual(numbers(cluster), [4]);
-  assert.equal(backupFailed(cluster.state(""), cluster.nowMs), "well");
+  assert.equal(backupFailed(cluster.state("")), "well");
 });
 
 test("retention fails at once while the extent of the damage is unknown", async (t) => {
