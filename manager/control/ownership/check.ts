@@ -2,11 +2,10 @@
 // something can still be deployed, scaled and rolled back.
 
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
-import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { type NormalizedStep, STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { plannedServices } from "../../volumes/names.ts";
-import type { Draft } from "../stack/draft.ts";
 import { expiryOf } from "../stack/expiry.ts";
 import { belongsTo } from "../stack/members.ts";
 import type { Neighbors } from "./neighbors.ts";
@@ -15,8 +14,14 @@ import { checkVolumeOwners } from "./volumes.ts";
 
 type Spec = NormalizedServiceSpec;
 
+/** The part of a `Draft` that is checked. */
+interface Planned {
+  readonly stack: string;
+  readonly steps: readonly { readonly step: NormalizedStep }[];
+}
+
 /** Call it in the transaction that accepts the deploy, so that the later of two sees the first. Throws FailedPrecondition. */
-export function checkDeployOwnership(view: ReadTx, draft: Draft, { isPreview }: Pick<Neighbors, "isPreview">): void {
+export function checkDeployOwnership(view: ReadTx, draft: Planned, { isPreview }: Pick<Neighbors, "isPreview">): void {
   const { stack } = draft;
   const steps = draft.steps.map(({ step }) => step);
   const specs = steps.flatMap(({ service }) => (service === undefined ? [] : normalizeServiceSpec(service)));
