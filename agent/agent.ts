@@ -90,6 +90,8 @@ export interface AgentOptions {
   readonly volumeJobs?: VolumeJobFollower;
   /** Arms and disarms the leases of this node's volumes. */
   readonly volumeLeases?: Pick<VolumeFollower, "run">;
+  /** Reports what this node has at the host paths that services write to. */
+  readonly hostPaths?: Pick<VolumeFollower, "run">;
   readonly reportHost?: ReportHost | undefined;
   /** Serves this node's resource usage. */
   readonly stats?: ServeStats;
@@ -386,6 +388,7 @@ export class Agent {
             volumes: this.#options.volumes,
             volumeJobs: this.#options.volumeJobs,
             volumeLeases: this.#options.volumeLeases,
+            hostPaths: this.#options.hostPaths,
             reportHost: this.#options.reportHost,
             logins: this.#options.logins,
             onRedis: this.#options.onRedis,

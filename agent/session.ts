@@ -74,6 +74,7 @@ export interface SessionOptions {
   /** If absent, this node runs no volume jobs. */
   readonly volumeJobs?: VolumeJobFollower | undefined;
   readonly volumeLeases?: Pick<VolumeFollower, "run"> | undefined;
+  readonly hostPaths?: Pick<VolumeFollower, "run"> | undefined;
   readonly reportHost?: ReportHost | undefined;
   /** Called for each session message, including the first. */
   readonly onMessage: (message: SessionMessage) => Promise<void>;
@@ -146,11 +147,12 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     group.spawn(() => follow(options, messages, description));
     group.spawn((stop) => sendHeartbeats(options, sessionId, stop));
     group.spawn((stop) => takeAssignments(options, sessionId, stop));
-    const { images, networks, reportHost, volumeJobs, volumeLeases, volumes } = options;
+    const { hostPaths, images, networks, reportHost, volumeJobs, volumeLeases, volumes } = options;
     if (reportHost !== undefined) group.spawn((stop) => reportHost(options.client, sessionId, stop));
     if (volumeJobs !== undefined) group.spawn((stop) => volumeJobs.report(options.client, sessionId, stop));
     if (volumeLeases !== undefined) group.spawn((stop) => volumeLeases.run(options.client, sessionId, stop));
     if (volumes !== undefined) group.spawn((stop) => volumes.run(options.client, sessionId, stop));
+    if (hostPaths !== undefined) group.spawn((stop) => hostPaths.run(options.client, sessionId, stop));
     if (images !== undefined) group.spawn((stop) => images.follower.run(images.client, stop));
     if (networks !== undefined) group.spawn((stop) => followNetworks(networks, first.value, stop));
     group.spawn(async (stop) => {

@@ -4,6 +4,7 @@ import type { IdMap } from "../../native/index.ts";
 import type { MachineOptions } from "../../proto/gen/containers.ts";
 import type { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
 import type { NetworkRequest } from "../network/request.ts";
+import type { ExpectedPaths } from "../volume/host-storage.ts";
 
 export interface ContainerRequest {
   /** [0-9a-f]{64} */
@@ -27,6 +28,7 @@ export interface ContainerRequest {
    * ones.
    */
   readonly requiredVolumes?: readonly string[] | undefined;
+  readonly expectedPaths?: ExpectedPaths | undefined;
   /**
    * A bind mount of the Docker socket uses the host's socket at that path, if there is one, instead of this daemon's.
    */

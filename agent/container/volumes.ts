@@ -15,19 +15,24 @@ import type { ResolvedMount } from "./spec/mounts.ts";
 import type { ImageConfig } from "./spec/process.ts";
 import { READ_ONLY_LABEL, isKeepable } from "../../proto/model/volume/anonymous.ts";
 import { isWithin } from "../../proto/base/path.ts";
+import { checkHostPaths } from "../volume/host-storage.ts";
 
 /**
  * Returns the request with each volume replaced by its directory. The volumes are prepared, and held until the
  * container releases them.
  */
 export async function withVolumes<
-  Request extends Pick<ContainerRequest, "id" | "isOfBuild" | "isOneOff" | "requiredVolumes" | "spec" | "title">,
+  Request extends Pick<
+    ContainerRequest,
+    "expectedPaths" | "id" | "isOfBuild" | "isOneOff" | "requiredVolumes" | "spec" | "title"
+  >,
 >(
   request: Request,
   { image, volumes }: { readonly image: ContainerImage; readonly volumes: ContainerVolumes },
   signal: AbortSignal,
 ): Promise<Request> {
   const { id, requiredVolumes: required, spec, title } = request;
+  if (request.expectedPaths !== undefined) await checkHostPaths(request.expectedPaths);
   const requested = spec.mounts;
   const declared = request.isOfBuild === true ? [] : Object.keys(image.config.config?.Volumes ?? {});
   const ofImage = imageVolumes(requested, declared);

@@ -11,6 +11,7 @@ import { VolumePlugins } from "../volume/plugins/plugins.ts";
 import { VolumeReporter } from "../volume/reporter.ts";
 import { lazyRestic } from "../volume/restic/lazy.ts";
 import type { DockerCopies } from "../volume/rsync/docker-copies.ts";
+import { HostPathReporter } from "../volume/host-path-reporter.ts";
 import type { SubsystemOptions } from "./options.ts";
 
 export interface VolumeComponents {
@@ -18,6 +19,7 @@ export interface VolumeComponents {
   readonly repositories: Repositories;
   readonly volumes: LocalVolumes;
   readonly volumeReporter: VolumeReporter;
+  readonly hostPathReporter: HostPathReporter;
   readonly volumeJobs: VolumeJobs;
   readonly volumeLeases: VolumeLeases;
   readonly volumePlugins: VolumePlugins;
@@ -63,6 +65,7 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
     volumePlugins: plugins,
     openDockerCopies: async () => new (await import("../volume/rsync/docker-copies.ts")).DockerCopies(volumes, clock),
     volumeReporter: new VolumeReporter({ volumes, clock, logger }),
+    hostPathReporter: new HostPathReporter({ clock, logger }),
     volumeJobs: new VolumeJobs({ ...jobDeps, handlerOf: jobHandlers(jobDeps), staging: volumes.staging }),
   };
 }

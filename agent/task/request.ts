@@ -36,6 +36,7 @@ export function requestOf(requested: NormalizedTask, node: TemplateNode): Contai
     network: networkRequestOf(task),
     ...(task.spec.oneOff && { isOneOff: true }),
     requiredVolumes: task.volumes?.required,
+    expectedPaths: task.volumes,
     // Existing services may bind a real Docker daemon's socket, from before tsswarm had its own. Stacks were introduced
     // later, so they never do.
     prefersHostDocker: container.labels[STACK_LABEL] === undefined,

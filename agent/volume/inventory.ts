@@ -2,15 +2,23 @@
 
 import { DIRECTORY_LABEL, SEED_LABEL } from "../../proto/model/volume/directory.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
-import { NodeVolume, type VolumeDisk, type VolumeReport, type VolumesOpen } from "../../proto/gen/volumes.ts";
+import {
+  HostStorage,
+  NodeVolume,
+  type VolumeDisk,
+  type VolumeReport,
+  type VolumesOpen,
+} from "../../proto/gen/volumes.ts";
 import { byLabels, compileFilters } from "../../proto/model/filters.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { batchesOf } from "../../proto/rpc/pages.ts";
+import { hasLocalDevice, localDeviceOf } from "../../proto/model/volume/host-path.ts";
 import { isExternal } from "./backends.ts";
 import type { LocalVolumes } from "./local.ts";
 import type { VolumeRecord } from "./record.ts";
 import type { Removal } from "./removals.ts";
 import { boundFileState } from "./bound-file.ts";
+import { hostStorageOf, readHostMounts } from "./host-storage.ts";
 
 /** Limit on previously empty volumes to recheck in one pass. Beyond it, they are rechecked in rotation. */
 const RECHECKS_MAX = 256;
@@ -40,6 +48,7 @@ export class VolumeInventory {
     await this.#check([...records.values()], signal);
     const disks = new Map<string, VolumeDisk | undefined>();
     for (const [name, record] of records) disks.set(name, await this.#volumes.diskOf(record));
+    const devices = await deviceStorage([...records.values()]);
     const reports = [...new Set([...removals.keys(), ...records.keys()])].sort().map((name) => {
       const record = records.get(name);
       const disk = disks.get(name);
@@ -53,6 +62,7 @@ export class VolumeInventory {
         ...(record === undefined || isExternal(record) ? {} : { createdAtMs: Math.floor(record.createdAtMs) }),
         ...(record === undefined || isExternal(record) ? {} : { stack: record.labels[STACK_LABEL] ?? "" }),
         ...(disk === undefined ? {} : { disk }),
+        ...(devices.has(name) ? { hostStorage: devices.get(name) } : {}),
         ...(path === undefined ? {} : { directory: { path, content } }),
       };
     });
@@ -61,9 +71,15 @@ export class VolumeInventory {
 
   /** Sends the names first, so that the listing is complete even if measuring sizes outlasts the manager's timeout. */
   async *list(
-    { drivers, files, labels, sizes }: VolumesOpen,
+    { drivers, files, labels, path, sizes }: VolumesOpen,
     signal: AbortSignal,
   ): AsyncGenerator<StreamFrame, void, undefined> {
+    if (path !== undefined) {
+      const isAbsent = (await hostStorageOf(path, await readHostMounts())) === HostStorage.ABSENT;
+      yield frameOf(isAbsent ? [] : [{ name: path, shared: false, driver: "" }]);
+      yield { frame: { $case: "exit", value: { code: 0 } } };
+      return;
+    }
     if (drivers === true) {
       const names = (await this.#volumes.plugins?.drivers()) ?? [];
       yield { frame: { $case: "volumes", value: { volumes: [], drivers: { names } } } };
@@ -99,6 +115,19 @@ export class VolumeInventory {
       else this.#emptyAt.set(record, this.#checks);
     }
   }
+}
+
+/** Maps the volumes on local devices to where their data is. A device that is absent now is still this node's own. */
+async function deviceStorage(records: readonly VolumeRecord[]): Promise<ReadonlyMap<string, HostStorage>> {
+  const onDevices = records.filter(({ driver, options }) => driver === undefined && hasLocalDevice(options));
+  const mounts = onDevices.length === 0 ? [] : await readHostMounts();
+  const found = new Map<string, HostStorage>();
+  for (const { name, options } of onDevices) {
+    const path = localDeviceOf(options);
+    const storage = path === undefined ? HostStorage.LOCAL : await hostStorageOf(path, mounts);
+    if (storage !== undefined) found.set(name, storage === HostStorage.FILE_SERVER ? storage : HostStorage.LOCAL);
+  }
+  return found;
 }
 
 function frameOf(volumes: readonly NodeVolume[]): StreamFrame {

@@ -35,6 +35,7 @@ import {
 } from "./services/services.ts";
 import { yieldBetweenPages } from "../../proto/rpc/pages.ts";
 import type { ReplicateFilesRequest } from "../../proto/gen/control.ts";
+import { isHostPath } from "../../proto/model/volume/host-path.ts";
 import { type PlanDrainDeps, planDrain } from "./plan/drain.ts";
 import { type PlanDeps, planService } from "./plan/plan.ts";
 import { rebalance } from "./services/rebalance.ts";
@@ -71,6 +72,7 @@ import { type WebhookDeps, listWebhooks, removeWebhook, setWebhook, testWebhook 
 import { type WhyDeps, why } from "./why/why.ts";
 import { recoveryStatus, resumeRecovery } from "./recovery.ts";
 import { type RunDeps, runService, watchRun } from "./one-off/handlers.ts";
+import { usePath } from "./volumes/use-path.ts";
 
 export interface ControlDeps
   extends
@@ -169,7 +171,8 @@ export function createControl(deps: ControlDeps): ClusterControl {
     revokeJoinToken: ({ ref }) => revokeJoinToken(deps, ref),
 
     listClusterVolumes: (request, { signal }) => listClusterVolumes(deps, request, signal),
-    useVolume: (request) => store.update((tx) => useVolume(tx, request)),
+    useVolume: (request, { signal }) =>
+      isHostPath(request.name) ? usePath(deps, request, signal) : store.update((tx) => useVolume(tx, request)),
     listStackVolumes: paged((request) => listStackVolumes(store.view(), request)),
     removeStackVolume: (request, { signal }) => removeStackVolume(deps, request, signal),
     forgetVolume: (request) => store.update((tx) => forgetVolume(tx, request)),

@@ -52,6 +52,7 @@ import { type PeerEndpoints, VolumeJobSet, nodesAffectedBy } from "./volume-jobs
 import { failOrphanedJobs, jobReports } from "./volume-jobs/job-writes.ts";
 import { neededVolumes, reportVolumes } from "./volume-reports.ts";
 import { MemoryPressure } from "./memory-pressure.ts";
+import { reportHostPaths } from "./host-path-reports.ts";
 
 const WINDOW_MS = 100;
 /** Number of batches that go immediately after an idle period. */
@@ -142,6 +143,8 @@ export class Dispatcher {
       },
       reportVolumes: (request, { caller }) =>
         reportVolumes(store, request, () => this.#sessions.current(caller, request.sessionId).nodeId),
+      reportHostPaths: (request, { caller }) =>
+        reportHostPaths(store, request, () => this.#sessions.current(caller, request.sessionId).nodeId),
       neededVolumes: ({ names }, { caller }) =>
         Promise.try(() => neededVolumes(store.view(), this.#sessions.node(nodeOf(caller).nodeId), names)),
       armVolumeLease: async (request, { caller }) => {

@@ -4,7 +4,7 @@
 import { isBoundPort } from "../../proto/model/network/port.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { DRAIN_CAUSE } from "../../proto/model/service/move-plan.ts";
-import { isPerSlot, storageKindOf } from "../../proto/model/volume/storage.ts";
+import { isOnNode, isPerSlot } from "../../proto/model/volume/storage.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 import { lacksStaticAddress, staticNetworks } from "../placement/standby.ts";
 
@@ -117,7 +117,7 @@ function turnOf(task: NormalizedTask, isAttracted: boolean): Turn {
   // Its predecessor was stopped because there is room now (orchestrator/evictions.ts).
   if (task.cause === DRAIN_CAUSE && task.replaces === "") return 0;
   if (task.replaces !== "" && staticNetworks(task).length > 0 && !lacksStaticAddress(task)) return 0;
-  if (task.generation > 1 && task.spec.container.mounts.some((mount) => storageKindOf(mount) === "local")) return 1;
+  if (task.generation > 1 && task.spec.container.mounts.some(isOnNode)) return 1;
   return isAttracted ? 3 : 2;
 }
 

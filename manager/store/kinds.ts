@@ -51,6 +51,7 @@ import { isSameSlot, slotKey } from "./slot-name.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
 import { isTemplate } from "../../proto/model/task/template.ts";
 import { isOneOff } from "../../proto/model/service/one-off.ts";
+import { dataSourceOf, storageKindOf } from "../../proto/model/volume/storage.ts";
 import type { Types } from "./kind-types.ts";
 
 export const ANY_TEMPLATE = "{{";
@@ -186,8 +187,9 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
       byVolume: byEach({
         keyOf: ({ pendingDelete, spec }) =>
           spec.task.container.mounts
-            .filter(({ type }) => type === Mount_Type.VOLUME && !pendingDelete)
-            .map(({ source }) => (isTemplate(source) ? ANY_TEMPLATE : source)),
+            .filter((mount) => (mount.type === Mount_Type.VOLUME || storageKindOf(mount) === "host") && !pendingDelete)
+            .flatMap((mount) => [...new Set([mount.source, dataSourceOf(mount)])])
+            .map((source) => (isTemplate(source) ? ANY_TEMPLATE : source)),
         isSame: (a, { b }) => a.spec === b.spec && a.pendingDelete === b.pendingDelete,
       }),
       byFollowed: byEach({

@@ -11,6 +11,8 @@ import type {
 } from "../../proto/model/objects.ts";
 import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
+import { dataTitle, isHostPath } from "../../proto/model/volume/host-path.ts";
+import { HostStorage } from "../../proto/gen/volumes.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { isAdmitted } from "./admission.ts";
 import { copyOn, hostOf, withHome } from "./copies.ts";
@@ -18,7 +20,7 @@ import { conflictText } from "./epochs/conflicts.ts";
 import { nodesOf, waitsForVolumes } from "./obstacle.ts";
 import { unusedData } from "./per-node.ts";
 import { ownHomeOf, requirementsOf, storedHomeOf } from "./requirements.ts";
-import { type VolumeUse, usesOf } from "./uses.ts";
+import { type VolumeUse, usesOf, writablePathsOf } from "./uses.ts";
 
 export interface VolumeAssignment {
   readonly volumes: TaskVolumes | undefined;
@@ -51,15 +53,18 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
   const required = waitsForVolumes(tx, service) ? uses.filter((use) => here(use).hasData || here(use).shared) : [];
   const warning =
     uses.length === 0 ? replicaWarning(tx, placed) : uses.flatMap((use) => warningOf(tx, placed, use) ?? []).join("; ");
+  const names = required.map(({ name }) => name);
+  const paths = writablePathsOf(task, service.spec).filter(() => waitsForVolumes(tx, service));
   const volumes = {
-    required: required.map(({ name }) => name),
-    requiredPaths: [],
-    servedPaths: [],
+    required: names.filter((name) => !isHostPath(name)),
+    requiredPaths: paths.filter((path) => names.includes(path) && !copyOn(tx, node, path).shared),
+    servedPaths: paths.filter((path) => copyOn(tx, node, path).hostStorage === HostStorage.FILE_SERVER),
     warning,
     movesHome: moved.length > 0,
   };
+  const checks = volumes.required.length + volumes.requiredPaths.length + volumes.servedPaths.length;
   return {
-    volumes: required.length > 0 || warning !== "" || volumes.movesHome ? volumes : undefined,
+    volumes: checks > 0 || warning !== "" || volumes.movesHome ? volumes : undefined,
     // The others become homes when the task has started.
     copies: first
       .map(here)
@@ -71,14 +76,15 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
 function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner }: VolumeUse): string | undefined {
   const here = copyOn(tx, node, name);
   const host = nodeName(node);
-  if (here.missing) return `volume ${name} is missing on ${host}; the task uses a new, empty volume`;
+  if (here.missing) return `${dataTitle(name)} is missing on ${host}; the task uses a new, empty volume`;
   const requirement = requirementsOf(tx, service, task).find((each) => each.name === name);
   const isRight = requirement?.copies.some(({ id }) => id === here.id) === true;
   if (isRight && !requirement.isAmbiguous) return conflictText(tx, here);
-  const others = requirement?.copies ?? (isOwner ? tx.volumes.byName(name).filter(({ stale }) => !stale) : []);
+  const others =
+    requirement?.copies ?? (isOwner && !isHostPath(name) ? tx.volumes.byName(name).filter(({ stale }) => !stale) : []);
   const left = others.filter(({ hasData, id, shared }) => id !== here.id && (hasData || shared));
   if (left.length === 0)
-    return here.stale && here.hasData ? `the task uses a stale copy of volume ${name} on ${host}` : undefined;
+    return here.stale && here.hasData ? `the task uses a stale copy of ${dataTitle(name)} on ${host}` : undefined;
   return leftBehind(tx, here, left);
 }
 
@@ -90,5 +96,5 @@ function replicaWarning(tx: ReadTx, { service, task, node }: Placed): string {
 
 function leftBehind(tx: ReadTx, here: NormalizedVolumeCopy, left: readonly NormalizedVolumeCopy[]): string {
   const uses = here.hasData ? "another copy" : "a new, empty volume";
-  return `the data of volume ${here.name} stayed on ${nodesOf(tx, left)}; the task uses ${uses} on ${hostOf(tx, here)}`;
+  return `the data of ${dataTitle(here.name)} stayed on ${nodesOf(tx, left)}; the task uses ${uses} on ${hostOf(tx, here)}`;
 }

@@ -1,11 +1,14 @@
 // Updates the records of volume copies.
 // Invariant: a service has at most one home for each volume name, and a home is never stale.
 
-import { VolumeCopy } from "../../proto/gen/volumes.ts";
+import { HostStorage, VolumeCopy } from "../../proto/gen/volumes.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { withMeta } from "../../proto/model/service/stack.ts";
 import { isTemplate } from "../../proto/model/task/template.ts";
+import { HOST_PATH_HOMES } from "../../proto/model/features.ts";
+import { isHostPath } from "../../proto/model/volume/host-path.ts";
+import { dataSourceOf } from "../../proto/model/volume/storage.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 
@@ -19,7 +22,11 @@ export function copyId({ name, nodeId }: { readonly name: string; readonly nodeI
 /** Returns the stored record of the volume on this node, or a new unsaved one. */
 export function copyOn(tx: ReadTx, node: NormalizedNode, name: string): NormalizedVolumeCopy {
   const id = copyId({ name, nodeId: node.id });
-  return tx.volumes.get(id) ?? withMeta(VolumeCopy.create({ id, name, nodeId: node.id, hostname: nodeName(node) }));
+  const hostStorage = isHostPath(name) ? HostStorage.LOCAL : undefined;
+  return (
+    tx.volumes.get(id) ??
+    withMeta(VolumeCopy.create({ id, name, nodeId: node.id, hostname: nodeName(node), hostStorage }))
+  );
 }
 
 export function hostOf(tx: ReadTx, { hostname, nodeId }: Pick<NormalizedVolumeCopy, "hostname" | "nodeId">): string {
@@ -33,9 +40,11 @@ export function isHome({ homeOf }: NormalizedVolumeCopy): boolean {
 
 /** Whether a service that has its home on this copy still exists and may mount it. */
 export function isHomeInUse(tx: ReadTx, { homeOf, name }: NormalizedVolumeCopy): boolean {
+  const mayBe = (source: string): boolean =>
+    source === name || (isTemplate(source) && isHostPath(source) === isHostPath(name));
   return homeOf
     .flatMap((serviceName) => liveServiceNamed(tx, serviceName) ?? [])
-    .some(({ spec }) => spec.task.container.mounts.some(({ source }) => source === name || isTemplate(source)));
+    .some(({ spec }) => spec.task.container.mounts.map(dataSourceOf).some(mayBe));
 }
 
 /**
@@ -74,6 +83,7 @@ export function withoutHome(tx: ReadTx, copy: NormalizedVolumeCopy): readonly No
 
 export function putCopies(tx: WriteTx, copies: readonly NormalizedVolumeCopy[]): void {
   for (const copy of copies) {
+    if (isHostPath(copy.name) && !tx.allows(HOST_PATH_HOMES)) continue;
     if (tx.volumes.get(copy.id) === undefined) tx.volumes.create(copy);
     else tx.volumes.update(copy);
   }

@@ -10,6 +10,7 @@ import { isPausing, isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { Obstacle } from "../../proto/model/volume/wait.ts";
 import { type Filter, acceptsAll } from "../placement/filters.ts";
 import { hasSingleCopy, isPerSlot } from "../../proto/model/volume/storage.ts";
+import { dataTitle, isHostPath } from "../../proto/model/volume/host-path.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -32,6 +33,7 @@ import { type Requirement, requirementsOf, satisfies } from "./requirements.ts";
 import { type VolumeUse, usesOf } from "./uses.ts";
 import { earlierWriters, waitingFor } from "./writers.ts";
 import { awaitedRecovery } from "./recovery/gate.ts";
+import { pathHomesOf } from "./host-paths/requirements.ts";
 
 export interface VolumeFilter extends Filter {
   /**
@@ -82,7 +84,9 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
     tx.volumes.byName(name).some((copy) => mayBeNewest(tx, copy)),
   );
   if (unsure !== undefined)
-    return nowhere({ reason: `the restore must finish first, because volume ${unsure.name} may have a newer copy` });
+    return nowhere({
+      reason: `the restore must finish first, because ${dataTitle(unsure.name)} may have a newer copy`,
+    });
   const blocked = blockedNodes(tx, task);
   if (blocked.size === 0) return byData({ ...requested, service });
   const reason = blockedRequirement(tx, awaitedData(tx, service, task));
@@ -166,10 +170,10 @@ function onlyWithData(
   const { tx, book, service, filters } = question;
   const rejectionOf = ({ node }: NodeLoad): string | undefined => {
     const unmet = requirements.find((each) => !satisfies([each], node.id));
-    if (unmet !== undefined) return `volume ${unmet.name} has its data on ${nodesOf(tx, unmet.copies)}`;
+    if (unmet !== undefined) return `${dataTitle(unmet.name)} has its data on ${nodesOf(tx, unmet.copies)}`;
     const stale = staleCopyOn(tx, uses, node.id);
     if (stale === undefined) return undefined;
-    return `volume ${stale.name} on ${nodeName(node)} is a stale copy: ${adviceText([...choices(tx, [stale]), removal(tx, stale)])}`;
+    return `${dataTitle(stale.name)} on ${nodeName(node)} is a stale copy: ${adviceText([...choices(tx, [stale]), removal(tx, stale)])}`;
   };
   const isRight = (load: NodeLoad): boolean =>
     satisfies(requirements, load.node.id) && staleCopyOn(tx, uses, load.node.id) === undefined;
@@ -181,7 +185,7 @@ function onlyWithData(
     const durable = obstacleOf(tx, service, requirements);
     if (durable !== undefined) return durable;
     if (copy !== undefined && rejection !== undefined)
-      return `volume ${copy.name} is on ${hostOf(tx, copy)}, ${cannotTake(rejection)}`;
+      return `${dataTitle(copy.name)} is on ${hostOf(tx, copy)}, ${cannotTake(rejection)}`;
     const otherwiseFit = home ?? [...book.all()].find((load) => acceptsAll(filters, load));
     return otherwiseFit === undefined ? undefined : rejectionOf(otherwiseFit);
   };
@@ -250,6 +254,7 @@ function preferred(
   // Only data keeps a task on a node where it fails repeatedly.
   const isSound = (load: NodeLoad): boolean => !load.isFaulty(service.id, task.meta.createdAtMs);
   const loads = [...book.all()].filter((load) => isAllowed(load) && acceptsAll(filters, load));
+  const hasPath = uses.some(({ isOwner, name }) => isOwner && isHostPath(name));
   const best = new Set(
     narrowed(loads, [
       ({ node }) => staleCopyOn(tx, uses, node.id) === undefined,
@@ -259,6 +264,8 @@ function preferred(
       ...room,
       (load) => isSound(load) || copies.some(({ hasData, nodeId }) => hasData && nodeId === load.node.id),
       ...ofJob.map(({ nodeId }) => onOneOf([nodeId])),
+      // A directory that was renamed is still on the same node.
+      onOneOf(hasPath && hasOneSlot(service) ? pathHomesOf(tx, service).map(({ nodeId }) => nodeId) : []),
       onOneOf(copies.map(({ nodeId }) => nodeId)),
     ]),
   );

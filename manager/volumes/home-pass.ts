@@ -11,6 +11,7 @@ import type {
 } from "../../proto/model/objects.ts";
 import { isJob, replicasOf } from "../../proto/model/service/mode.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { isHostPath } from "../../proto/model/volume/host-path.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
@@ -19,6 +20,7 @@ import { isReplacedSince } from "./epochs/blocked.ts";
 import { followRejoined } from "./rejoined.ts";
 import { missesSingleCopy, storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf, writtenBy } from "./uses.ts";
+import { filledPaths, withoutSharers } from "./host-paths/records.ts";
 
 export class HomePass implements Pass {
   readonly name = "homes";
@@ -27,6 +29,8 @@ export class HomePass implements Pass {
   readonly #dirtyNodes = new Set<string>();
   readonly #dirtyTasks = new Set<string>();
   readonly #dirtyCopies = new Set<string>();
+  /** The homes of host paths could not be stored before. */
+  #hasNewLevel = false;
 
   observe(event: StoreEvent): void {
     if (event.kind === "task") this.#observeTask(event.object, event.action === "remove");
@@ -34,16 +38,24 @@ export class HomePass implements Pass {
       if (event.action === "update" && event.object.spec !== event.old?.spec) this.#dirtyServices.add(event.object.id);
       else if (event.action === "remove") this.#dirtyServices.delete(event.object.id);
     } else if (event.kind === "node" && event.action === "remove") this.#dirtyNodes.add(event.object.id);
+    else if (event.kind === "cluster" && event.action === "update")
+      this.#hasNewLevel ||= event.object.needsLevel !== event.old?.needsLevel;
     else if (event.kind === "volume") {
       this.#dirtyCopies.add(event.object.id);
-      if (event.action === "remove") this.#dirtyNodes.add(event.object.nodeId);
+      const isLocalNow = event.action === "update" && event.old?.shared === true && !event.object.shared;
+      if (event.action === "remove" || isLocalNow) this.#dirtyNodes.add(event.object.nodeId);
     }
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    const servicesSeen = visit(tx, this.#dirtyServices, (id) =>
-      tx.services.get(id)?.spec.task.container.mounts.length === 0 ? 1 : this.#mark(tx.tasks.byService(id)),
-    );
+    if (this.#hasNewLevel) for (const { id } of tx.services.all()) this.#dirtyServices.add(id);
+    this.#hasNewLevel = false;
+    const servicesSeen = visit(tx, this.#dirtyServices, (id) => {
+      const spec = tx.services.get(id)?.spec;
+      if (spec?.task.container.mounts.length === 0) return 1;
+      for (const copy of tx.volumes.byServiceName(spec?.name ?? "")) this.#dirtyCopies.add(copy.id);
+      return this.#mark(tx.tasks.byService(id));
+    });
     const nodesSeen = visit(tx, this.#dirtyNodes, (id) => {
       const copies = tx.nodes.get(id) === undefined ? tx.volumes.byNode(id) : [];
       for (const copy of copies) this.#dirtyCopies.add(copy.id);
@@ -76,6 +88,7 @@ export class HomePass implements Pass {
     const node = tx.nodes.get(task.nodeId);
     if (node === undefined) return 1;
     const copies = [
+      ...filledPaths(tx, { service, task, node }),
       ...(isJob(service.spec) ? filledByJob(tx, task, node).filter(({ name }) => !names.includes(name)) : []),
       ...names.flatMap((name) => changesOf(tx, { service, task, node }, name)),
     ];
@@ -116,6 +129,7 @@ function filledByJob(tx: ReadTx, task: NormalizedTask, node: NormalizedNode): re
   const endedAtMs = isTerminal(task.status.state) ? task.endedAtMs : Infinity;
   return writtenBy(task)
     .map((name) => copyOn(tx, node, name))
+    .filter(({ name }) => !isHostPath(name))
     .filter(({ hasData, meta, reported, shared }) => reported && !hasData && !shared && meta.updatedAtMs <= endedAtMs)
     .map((copy) => ({ ...copy, hasData: true }));
 }
@@ -131,7 +145,8 @@ function hasTakenOver(tx: ReadTx, task: NormalizedTask): boolean {
 function tidyCopy(tx: WriteTx, id: string, limit: number): StepResult {
   const copy = tx.volumes.get(id);
   if (copy === undefined) return 1;
-  const followed = followRejoined(tx, copy.name);
+  const released = withoutSharers(tx, copy);
+  const followed = released === undefined ? followRejoined(tx, copy.name) : [released];
   if (followed.length > 0) {
     if (!tx.fits(limit, followed)) return "full";
     putCopies(tx, followed);

@@ -7,6 +7,7 @@ import { type NormalizedNode, type NormalizedService, normalizeServiceSpec } fro
 import { taskName } from "../../proto/model/task/name.ts";
 import { type TemplateContext, renderTemplate, isTemplate } from "../../proto/model/task/template.ts";
 import { specsOf } from "../../proto/model/service/working-spec.ts";
+import { dataSourceOf, storageKindOf } from "../../proto/model/volume/storage.ts";
 import { activeDeploymentSteps, liveServices } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
@@ -85,7 +86,8 @@ export function plannedServices(tx: ReadTx): readonly PlannedService[] {
 
 function namedBy(service: PlannedService, mounts: readonly Mount[]): readonly Named[] {
   const volumes = mounts.filter(({ source, type }) => type === Mount_Type.VOLUME && source !== "");
-  return [...new Set(volumes.map(({ source }) => source))].map((source) => ({ service, source }));
+  const paths = mounts.filter((mount) => storageKindOf(mount) === "host").map(dataSourceOf);
+  return [...new Set([...volumes.map(({ source }) => source), ...paths])].map((source) => ({ service, source }));
 }
 
 function filledIn(source: string, info: TemplateContext): readonly string[] {

@@ -12,6 +12,7 @@ import type {
 } from "../../proto/model/objects.ts";
 import { capabilityFilters } from "../placement/filters.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { dataTitle } from "../../proto/model/volume/host-path.ts";
 import { NodeLoad } from "../placement/node-load.ts";
 import type { Rejection } from "../placement/rejections.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -56,14 +57,14 @@ export function obstacleOf(
 ): string | undefined {
   const ambiguous = requirements.find(({ isAmbiguous }) => isAmbiguous);
   if (ambiguous !== undefined)
-    return `volume ${ambiguous.name} has data on ${nodesOf(tx, ambiguous.copies)}: ${adviceText(choices(tx, ambiguous.copies))}`;
+    return `${dataTitle(ambiguous.name)} has data on ${nodesOf(tx, ambiguous.copies)}: ${adviceText(choices(tx, ambiguous.copies))}`;
   const isUsable = (copy: NormalizedVolumeCopy): boolean => troubleOf(tx, service, copy) === undefined;
   for (const { copies } of requirements)
     if (!copies.some(isUsable)) return copies.map((copy) => troubleOf(tx, service, copy)).at(0);
   const [first] = requirements;
   if (first === undefined || first.copies.some((copy) => isUsable(copy) && satisfies(requirements, copy.nodeId)))
     return undefined;
-  const locations = requirements.map(({ copies, name }) => `volume ${name} is on ${nodesOf(tx, copies)}`);
+  const locations = requirements.map(({ copies, name }) => `${dataTitle(name)} is on ${nodesOf(tx, copies)}`);
   const beside = first.copies
     .filter(isUsable)
     .flatMap(({ nodeId }) => tx.nodes.get(nodeId) ?? [])
@@ -85,7 +86,7 @@ export function obstacleOf(
 function troubleOf(tx: ReadTx, service: NormalizedService, copy: NormalizedVolumeCopy): string | undefined {
   const node = tx.nodes.get(copy.nodeId);
   const host = hostOf(tx, copy);
-  const where = `volume ${copy.name} is on ${host}`;
+  const where = `${dataTitle(copy.name)} is on ${host}`;
   const lost = explainLost(tx, copy, { service });
   if (node === undefined || lost !== undefined) return lost;
   if (node.spec.availability !== NodeSpec_Availability.ACTIVE) {

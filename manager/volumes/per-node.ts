@@ -6,7 +6,7 @@ import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "..
 import { isGlobal } from "../../proto/model/service/mode.ts";
 import { TaskState, isServing, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { awaitsActivation, epochOf } from "../../proto/model/volume/epoch.ts";
-import { mountSourceForSlot, rejectsMount, storageKindOf } from "../../proto/model/volume/storage.ts";
+import { dataNameOf, declaredMount, isOnNode, rejectsMount, storageKindOf } from "../../proto/model/volume/storage.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import { predecessorOf } from "../placement/standby.ts";
 import { isOnDownNode } from "../store/lookups.ts";
@@ -15,16 +15,19 @@ import { copyId, isHome } from "./copies.ts";
 import { whyBlocked } from "./epochs/blocked.ts";
 import { rejoinedCopyOf } from "./rejoined.ts";
 import { type Requirement, prefersWaiting, requirementsOf } from "./requirements.ts";
-import { type VolumeTask, hasStarted, nextTaskOf, usesOf } from "./uses.ts";
+import { type VolumeTask, hasStarted, nextTaskOf, usesOf, writablePathsOf } from "./uses.ts";
+import { servedCopiesFor } from "./host-paths/requirements.ts";
 
 type Copies = readonly NormalizedVolumeCopy[];
 
 /** The current copies with data of the task's volumes: the designated ones first, and then the oldest. */
 export function copiesWithData(tx: ReadTx, service: NormalizedService, task: VolumeTask): Copies {
-  const mounts = task.spec.container.mounts.filter((mount) => storageKindOf(mount) === "local");
+  const mounts = task.spec.container.mounts
+    .map((mount) => declaredMount(service.spec, mount))
+    .filter((mount) => isOnNode(mount) && !(mount.readOnly && storageKindOf(mount) === "host"));
   if (mounts.length === 0 || isGlobal(service.spec) || !prefersWaiting(tx, service)) return [];
   return mounts
-    .flatMap((mount) => tx.volumes.byName(mountSourceForSlot(mount, task)).filter((copy) => !rejectsMount(copy, mount)))
+    .flatMap((mount) => tx.volumes.byName(dataNameOf(mount, task)).filter((copy) => !rejectsMount(copy, mount)))
     .filter(({ hasData, shared, stale }) => hasData && !shared && !stale)
     .filter((copy) => isHome(copy) || awaitsActivation(copy) || !(whyBlocked(tx, copy) ?? rejoinedCopyOf(tx, copy)))
     .sort((a, b) => Number(isDesignated(b)) - Number(isDesignated(a)) || a.meta.createdAtMs - b.meta.createdAtMs);
@@ -40,6 +43,8 @@ export function unusedData(tx: ReadTx, service: NormalizedService, task: VolumeT
 /** Like `requirementsOf`, but includes the data that the first of several replicas waits for. */
 export function awaitedData(tx: ReadTx, service: NormalizedService, task: VolumeTask): readonly Requirement[] {
   if (usesOf(service, task).length > 0) return requirementsOf(tx, service, task);
+  const served = servedData(tx, service, task);
+  if (served.length > 0) return served;
   const filled = unusedData(tx, service, task);
   const [first] = filled;
   if (first === undefined) return [];
@@ -60,6 +65,15 @@ export function awaitedData(tx: ReadTx, service: NormalizedService, task: Volume
   const sinceMs = first.homeOf.includes(service.spec.name) ? first.meta.createdAtMs : -Infinity;
   const copies = filled.filter((copy) => isDesignated(copy) || (isHome(first) && copy.meta.createdAtMs > sinceMs));
   return [{ name, copies, isAmbiguous: false }];
+}
+
+/** Replicas stay off the nodes that lack their file server, except those where they have written before. */
+function servedData(tx: ReadTx, service: NormalizedService, task: VolumeTask): readonly Requirement[] {
+  return writablePathsOf(task, service.spec).flatMap((name) => {
+    const served = servedCopiesFor(tx, service, name);
+    const own = tx.volumes.byName(name).filter(({ hasData, shared, stale }) => hasData && !shared && !stale);
+    return served.length === 0 ? [] : { name, copies: [...served, ...own], isAmbiguous: false };
+  });
 }
 
 /** Returns the IDs of the nodes that each get a replica before any other does, out of those that `fits` accepts. */

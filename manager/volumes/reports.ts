@@ -1,10 +1,12 @@
 // Applies a node's volume report to the stored records, writing only what differs.
 
 import { equalValues } from "../../proto/base/equal.ts";
-import type { ReportVolumesRequest, VolumeReport } from "../../proto/gen/volumes.ts";
+import { HostStorage, type ReportVolumesRequest, type VolumeReport } from "../../proto/gen/volumes.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { awaitsActivation } from "../../proto/model/volume/epoch.ts";
 import { VOLUMES_MAX } from "../../proto/model/volume/volume.ts";
+import { isHostPath } from "../../proto/model/volume/host-path.ts";
+import { HOST_PATH_HOMES } from "../../proto/model/features.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
 import { withConflict } from "./epochs/conflicts.ts";
@@ -30,7 +32,7 @@ export function withAbsent(
   const listed = new Set(volumes.map(({ name }) => name));
   const absent = tx.volumes
     .byNode(nodeId)
-    .filter(({ name }) => name > after && (through === "" || name <= through) && !listed.has(name))
+    .filter(({ name }) => name > after && (through === "" || name <= through) && !listed.has(name) && !isHostPath(name))
     .map(({ name }) => ({ name, removed: false, present: false, hasData: false, shared: false }));
   return [...volumes, ...absent];
 }
@@ -60,7 +62,7 @@ function storeReport(
 ): boolean {
   const copy = copyOn(tx, node, report.name);
   const isStored = tx.volumes.get(copy.id) !== undefined;
-  if (!isStored && isFull) return true;
+  if ((!isStored && isFull) || isHostPath(report.name)) return true;
   for (const other of report.removed && isHome(copy) && !awaitsStagedCopy(copy) ? withoutHome(tx, copy) : []) {
     if (other.id === copy.id) continue;
     if (!tx.fits(CHANGES_MAX, [other])) return false;
@@ -74,9 +76,10 @@ function storeReport(
           path: report.directory.path.slice(0, PATH_LENGTH_MAX),
           content: report.directory.content.slice(0, HASH_LENGTH_MAX),
         };
+  const hostStorage = tx.allows(HOST_PATH_HOMES) ? report.hostStorage : undefined;
   const isOther = report.removed || (copy.expiryId !== undefined && report.createdAtMs !== copy.createdAtMs);
   const after = report.present
-    ? withConflict(tx, node, present(isOther ? blank(copy) : copy, { ...report, stack, directory }))
+    ? withConflict(tx, node, present(isOther ? blank(copy) : copy, { ...report, stack, directory, hostStorage }))
     : absent(copy, report);
   const next =
     after !== undefined && report.present ? withReportedOrigin({ before: copy, after }, report, tx.atMs) : after;
@@ -90,7 +93,13 @@ function storeReport(
 function blank(copy: NormalizedVolumeCopy): NormalizedVolumeCopy {
   // The staged copy of a pending activation does not depend on the volume that it replaces.
   if (awaitsStagedCopy(copy)) return { ...copy, disk: undefined };
-  const epochs = { disk: undefined, activation: undefined, retirement: undefined, expiryId: undefined };
+  const epochs = {
+    disk: undefined,
+    activation: undefined,
+    retirement: undefined,
+    expiryId: undefined,
+    hostStorage: undefined,
+  };
   return { ...copy, ...epochs, homeOf: [], needs: [], hasData: false, stale: false, missing: false, inConflict: false };
 }
 
@@ -100,7 +109,7 @@ function awaitsStagedCopy(copy: NormalizedVolumeCopy): boolean {
 
 function present(copy: NormalizedVolumeCopy, report: VolumeReport): NormalizedVolumeCopy {
   const { directory, disk, hasData, shared, stack } = report;
-  if (shared) return { ...copy, homeOf: [], stale: false, missing: false, reported: true, shared };
+  if (shared) return external(copy, report.hostStorage ?? copy.hostStorage);
   // An empty volume recreated under the same name is not the lost one.
   const isRecreated = (disk?.epoch ?? 0) === 0 && (copy.disk?.epoch ?? 0) > 0;
   const isLost = !hasData && (isRecreated || (copy.missing && (disk?.epoch ?? 0) === 0));
@@ -121,7 +130,17 @@ function present(copy: NormalizedVolumeCopy, report: VolumeReport): NormalizedVo
     shared,
     stack,
     directory,
+    hostStorage: undefined,
   };
+}
+
+/** A volume on one of the node's own devices has a home, although its data is outside the directory of volumes. */
+function external(copy: NormalizedVolumeCopy, hostStorage: HostStorage | undefined): NormalizedVolumeCopy {
+  const found = { ...copy, missing: false, reported: true };
+  if (hostStorage !== HostStorage.LOCAL) return { ...found, homeOf: [], stale: false, shared: true, hostStorage };
+  // The file server is not mounted, and its mount point must not pass for the data.
+  if (copy.hostStorage === HostStorage.FILE_SERVER) return { ...found, missing: true };
+  return { ...found, shared: false, hostStorage };
 }
 
 function absent(copy: NormalizedVolumeCopy, { removed }: VolumeReport): NormalizedVolumeCopy | undefined {
@@ -136,6 +155,7 @@ function absent(copy: NormalizedVolumeCopy, { removed }: VolumeReport): Normaliz
 function isSame(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
   const flags = [
     "hasData",
+    "hostStorage",
     "inConflict",
     "missing",
     "reported",

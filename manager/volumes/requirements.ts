@@ -2,7 +2,14 @@
 
 import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
-import { hasSingleCopy, isSingleCopy, isSingleReplica, volumePolicyOf } from "../../proto/model/volume/storage.ts";
+import {
+  dataSourceOf,
+  hasSingleCopy,
+  isSingleCopy,
+  isSingleReplica,
+  volumePolicyOf,
+} from "../../proto/model/volume/storage.ts";
+import { isHostPath, isOnHost } from "../../proto/model/volume/host-path.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome, isHomeInUse } from "./copies.ts";
@@ -13,6 +20,7 @@ import { awaitsReboot } from "./reboot-hold.ts";
 import { rejoinedCopyOf } from "./rejoined.ts";
 import { hasReplicas } from "./replicas/desired.ts";
 import { type VolumeTask, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
+import { localCopiesFor, nestedHomeOf, servedCopiesFor } from "./host-paths/requirements.ts";
 
 export interface Requirement {
   readonly name: string;
@@ -54,7 +62,13 @@ export function ownHomeOf(
 }
 
 function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: VolumeUse): readonly Requirement[] {
-  const all = tx.volumes.byName(use.name).toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  const isPath = isHostPath(use.name);
+  const served = isPath ? servedCopiesFor(tx, service, use.name) : [];
+  if (served.length > 0) return [anyOf(use, served)];
+  const nested = isPath && use.isOwner ? nestedHomeOf(tx, service, use.name) : undefined;
+  if (nested !== undefined) return [{ name: nested.name, copies: [nested], isAmbiguous: false }];
+  const known = isPath ? localCopiesFor(tx, service, use.name) : tx.volumes.byName(use.name);
+  const all = known.toSorted((a, b) => (a.id < b.id ? -1 : 1));
   const allowed = all.filter(({ nodeId }) => mayRunOn(tx, service, nodeId));
   if (allowed.some(isHome)) return [amongHomes(tx, use, allowed.filter(isHome))];
   // Constraints may keep services apart, each on its own copy. Data left by a removed service belongs to this one.
@@ -77,7 +91,10 @@ function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: Vol
   const usable = found.filter((copy) => whyBlocked(tx, copy) === undefined);
   const reachable = usable.filter((copy) => allowed.includes(copy));
   if (reachable.length > 0) return [{ ...anyOf(use, reachable), isAmbiguous: use.isOwner && reachable.length > 1 }];
-  return found.length === 0 ? [] : [anyOf(use, usable.length > 0 ? usable : found)];
+  if (found.length > 0) return [anyOf(use, usable.length > 0 ? usable : found)];
+  // Any other node would create a plain volume of that name instead.
+  const devices = use.isOwner && !isPath ? allowed.filter((copy) => isOnHost(copy) && !copy.stale) : [];
+  return devices.length === 0 ? [] : [anyOf(use, devices)];
 }
 
 /** The service's own policy, unless its data's node reboots. A move can also make it wait for a while. */
@@ -91,7 +108,7 @@ export function prefersWaiting(tx: ReadTx, service: NormalizedService): boolean 
 }
 
 function usesSingleCopy({ spec }: NormalizedService, name: string): boolean {
-  return spec.task.container.mounts.some((mount) => mount.source === name && isSingleCopy(spec, mount));
+  return spec.task.container.mounts.some((mount) => dataSourceOf(mount) === name && isSingleCopy(spec, mount));
 }
 
 function withRivals(tx: ReadTx, requirement: Requirement): Requirement {

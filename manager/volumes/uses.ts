@@ -1,18 +1,21 @@
-// The named local volumes that decide where a task runs, and the other services that mount them.
+// The named local volumes and host paths that decide where a task runs, and the other services that mount them.
 
-import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import type { Mount } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
 import {
+  dataNameOf,
+  declaredMount,
+  isOnNode,
   isPerNode,
   isPerSlot,
   isSingleCopy,
   isSingleReplica,
-  mountSourceForSlot,
   storageKindOf,
 } from "../../proto/model/volume/storage.ts";
 import { isTemplate } from "../../proto/model/task/template.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
+import { isHostPath } from "../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export interface VolumeUse {
@@ -33,7 +36,7 @@ export function usesOf({ spec }: NormalizedService, task: VolumeTask): readonly 
   const owners = new Map<string, boolean>();
   for (const mount of mounts) {
     if (!affectsPlacement(spec, mount)) continue;
-    const name = mountSourceForSlot(mount, task);
+    const name = dataNameOf(declaredMount(spec, mount), task);
     if (!isTemplate(name)) owners.set(name, owners.get(name) === true || givesHome(spec, mount));
   }
   return [...owners].map(([name, isOwner]) => ({ name, isOwner }));
@@ -46,7 +49,7 @@ export function homedMounts({ spec }: NormalizedService): readonly Mount[] {
 
 /** Global services, and replicas that share a volume name, have one directory per node and can run anywhere. */
 export function affectsPlacement(spec: NormalizedServiceSpec, mount: Mount): boolean {
-  if (isGlobal(spec) || storageKindOf(mount) !== "local" || isPerNode(mount)) return false;
+  if (isGlobal(spec) || !isOnNode(declaredMount(spec, mount)) || isPerNode(mount)) return false;
   return isSingleReplica(spec) || isJob(spec) || isPerSlot(mount) || isSingleCopy(spec, mount);
 }
 
@@ -65,20 +68,32 @@ export function sharersOf(tx: ReadTx, task: VolumeTask, uses: readonly VolumeUse
   return tx.services.all().filter((other) => {
     if (other.id === task.serviceId || other.pendingDelete) return false;
     return (
-      other.spec.task.container.mounts.some(isVolume) && usesOf(other, nextTaskOf(other, task.slot)).some(isShared)
+      other.spec.task.container.mounts.some(isOnNode) && usesOf(other, nextTaskOf(other, task.slot)).some(isShared)
     );
   });
 }
 
-function isVolume({ type }: Mount): boolean {
-  return type === Mount_Type.VOLUME;
+/** The host paths that the task can write to. `spec` is its service's, which may declare some of them shared. */
+export function writablePathsOf(
+  task: VolumeTask,
+  spec: Pick<NormalizedServiceSpec, "task"> = { task: task.spec },
+): readonly string[] {
+  const names = task.spec.container.mounts
+    .map((mount) => declaredMount(spec, mount))
+    .filter((mount) => !mount.readOnly && storageKindOf(mount) === "host")
+    .map((mount) => dataNameOf(mount, task));
+  return [...new Set(names)].filter((name) => isHostPath(name) && !isTemplate(name));
 }
 
-/** The names of the local volumes that the task may have written to. */
-export function writtenBy(task: NormalizedTask): readonly string[] {
+/** The names of the local volumes and host paths that the task may have written to. */
+export function writtenBy(
+  task: NormalizedTask,
+  spec: Pick<NormalizedServiceSpec, "task"> = { task: task.spec },
+): readonly string[] {
   return task.spec.container.mounts
-    .filter((mount) => !mount.readOnly && storageKindOf(mount) === "local" && hasStarted(task))
-    .map((mount) => mountSourceForSlot(mount, task));
+    .map((mount) => declaredMount(spec, mount))
+    .filter((mount) => !mount.readOnly && isOnNode(mount) && hasStarted(task))
+    .map((mount) => dataNameOf(mount, task));
 }
 
 /** Whether the task's process is known to have started, and so may have written to its volumes. */

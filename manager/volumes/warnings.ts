@@ -16,6 +16,7 @@ import { isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import { partnersOf } from "../placement/followers.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { dataTitle, isHostPath } from "../../proto/model/volume/host-path.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyOn, hostOf, isHome } from "./copies.ts";
@@ -49,13 +50,15 @@ export function unavailableWarnings(view: ReadTx, service: NormalizedService, ta
     return [`new tasks of service ${service.spec.name} will wait, because ${obstacle}`];
   return requirements.map(
     ({ copies, name }) =>
-      `the data of volume ${name} is on ${nodesOf(view, copies)}, and a new task of service ${service.spec.name} may start without it: use --on-volume-unavailable wait to prevent that`,
+      `the data of ${dataTitle(name)} is on ${nodesOf(view, copies)}, and a new task of service ${service.spec.name} may start without it: use --on-volume-unavailable wait to prevent that`,
   );
 }
 
 /** Warns about services that mount the same volume name but get different copies. */
 function apart(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly string[] {
+  // Services that are pinned to different nodes mean to have their own directory at a host path.
   return usesOf(service, task).flatMap((use) => {
+    if (isHostPath(use.name)) return [];
     const own = nodesFor(view, { service, task }, use.name);
     const others = sharersOf(view, task, [use]).filter((other) => {
       const theirs = nodesFor(view, { service: other, task: nextTaskOf(other, task.slot) }, use.name);
@@ -66,7 +69,7 @@ function apart(view: ReadTx, service: NormalizedService, task: VolumeTask): read
     const homes = view.volumes.byName(use.name).filter(isHome);
     const where = homes.map((copy) => `${copy.homeOf.join(", ")} on ${hostOf(view, copy)}`).sort();
     return [
-      `services ${names.join(" and ")} mount volume ${use.name} on different nodes, so each has its own copy${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints${homes.length > 1 ? ` and ${adviceText(choices(view, homes))}` : ""}`,
+      `services ${names.join(" and ")} mount ${dataTitle(use.name)} on different nodes, so each has its own copy${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints${homes.length > 1 ? ` and ${adviceText(choices(view, homes))}` : ""}`,
     ];
   });
 }
@@ -101,12 +104,14 @@ function drainWarning(view: ReadTx, node: NormalizedNode, task: NormalizedTask):
   const names = (own.length > 0 ? own : ofPartners).filter(isOnlyHere).map(({ name }) => name);
   if (service === undefined || names.length === 0) return undefined;
   const host = nodeName(node);
-  const volumes = `${plural(names.length, "volume")} ${names.join(", ")}`;
+  const volumes = names.some(isHostPath)
+    ? names.map(dataTitle).join(", ")
+    : `${plural(names.length, "volume")} ${names.join(", ")}`;
   if (own.length > 0 && !waitsForVolumes(view, service))
     return `${taskName(task)} starts on another node without its data, which stays in ${volumes} on ${host}: use --on-volume-unavailable wait to prevent that`;
   if (isForceDrained(node))
     return `${taskName(task)} stops, and starts again only when ${host} is active: its data is in ${volumes} on ${host}`;
-  const copy = copyOn(view, node, names[0] ?? "");
+  const copy = copyOn(view, node, names.find(isHostPath) ?? names[0] ?? "");
   const advice = adviceFor(view, copy, { service, isDraining: true });
   return `${taskName(task)} keeps running on ${host}, because its data is in ${volumes} there: ${advice}. To stop it, run "tsswarm node drain --force ${nodeArgument(view, copy)}"`;
 }

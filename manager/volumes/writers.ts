@@ -11,11 +11,11 @@ import { isGlobal, isJob, maxConcurrentOf } from "../../proto/model/service/mode
 import {
   type SlotOfService,
   dataMountsOf,
+  dataNameOf,
   declaredMount,
   exclusiveMounts,
   isPerSlot,
   isSingleReplica,
-  isSystemPath,
   mountSourceForSlot,
   storageKindOf,
 } from "../../proto/model/volume/storage.ts";
@@ -31,6 +31,7 @@ import type { ReadTx } from "../store/tx.ts";
 import { copyId } from "./copies.ts";
 import { waitsForVolumes } from "./obstacle.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
+import { HostStorage } from "../../proto/gen/volumes.ts";
 
 export interface Writer {
   readonly task: NormalizedTask;
@@ -177,8 +178,10 @@ export function keysOf(mount: Mount, task: SlotOfService): readonly string[] {
     .map((source) => (source.startsWith("/") ? cleanPath(source) : source));
 }
 
-/** A volume is also shared storage if it was created with a `device` on the node and the service only names it. */
+/** The service says so, or the task's node has found the data on a file server or a plugin. */
 function isOnSharedStorage(tx: ReadTx, mount: Mount, task: NormalizedTask): boolean {
-  if (storageKindOf(mount) === "shared") return !isSystemPath(mount.source) || mount.type !== Mount_Type.BIND;
-  return tx.volumes.get(copyId({ name: mountSourceForSlot(mount, task), nodeId: task.nodeId }))?.shared === true;
+  const spec = tx.services.get(task.serviceId)?.spec;
+  if (storageKindOf(spec === undefined ? mount : declaredMount(spec, mount)) === "shared") return true;
+  const copy = tx.volumes.get(copyId({ name: dataNameOf(mount, task), nodeId: task.nodeId }));
+  return copy?.shared === true && copy.hostStorage !== HostStorage.SOCKET;
 }

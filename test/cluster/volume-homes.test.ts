@@ -2,7 +2,7 @@
 // data at the same time as its replacement.
 
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync, readFileSync, renameSync } from "node:fs";
 import { afterEach, test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
@@ -65,7 +65,7 @@ function obstacleOf(service: string): Promise<string> {
 async function createWriter(name: string): Promise<(count: number) => Promise<void>> {
   const dir = `${lab.scratch}/${name}`;
   mkdirSync(dir);
-  const mount = `src=${name},dst=/data,volume-opt=type=none,volume-opt=o=bind,volume-opt=device=${dir}`;
+  const mount = `src=${name},dst=/data,volume-opt=type=none,volume-opt=o=bind,volume-opt=device=${dir},shared-storage`;
   const created = await lab.tsswarm("m1", [
     "service",
     "create",
@@ -78,7 +78,7 @@ async function createWriter(name: string): Promise<(count: number) => Promise<vo
     DEMO,
     ...WRITER,
   ]);
-  assert.match(created.stderr, new RegExp(`^tasks that use volume ${name} can move to any node`));
+  assert.equal(created.code, 0, created.stderr);
   /** Asserts that `count` tasks have written, one after the other. */
   return async (count) => {
     const lines = await eventually(() => {
@@ -204,4 +204,26 @@ test("warns of start-first with a volume, and of a VOLUME without a mount, throu
   });
   assert.match(Warnings.join("\n"), twoWriters);
   await lab.remove("risky", "api");
+});
+
+test("a drain leaves a task with its host directory, until volume use says that it was copied", async () => {
+  const dir = `${lab.scratch}/host-data`;
+  await lab.create("hosted", ...QUICK, `--mount=type=bind,src=${dir},dst=/data,bind-create-src`, DEMO, ...COUNT_STARTS);
+  const first = await running("hosted");
+  const other = first.host === "w1" ? "w2" : "w1";
+  const drained = await lab.tsswarm("m1", ["node", "drain", "--wait", first.host]);
+  assert.notEqual(drained.code, 0);
+  assert.ok(drained.stderr.includes(`"tsswarm volume use ${dir} ${other}"`), drained.stderr);
+  assert.equal((await running("hosted")).task.id, first.task.id);
+  await assert.rejects(lab.run("volume", "use", dir, other), /still writes to host path/);
+  await lab.run("service", "scale", "hosted=0");
+  // Lab nodes share a disk, so the other node has whatever is at the path.
+  renameSync(dir, `${dir}.old`);
+  await assert.rejects(lab.run("volume", "use", dir, other), /does not report host path/);
+  renameSync(`${dir}.old`, dir);
+  await lab.run("volume", "use", dir, other);
+  await lab.run("service", "scale", "hosted=1");
+  assert.equal((await running("hosted", first)).host, other);
+  assert.equal(linesOf(`${dir}/starts`).length, 2);
+  await lab.remove("hosted");
 });

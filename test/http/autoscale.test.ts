@@ -78,7 +78,15 @@ test("a POST to a stopped service arrives with its body, also right after the st
 
 test("a service without a route scales on CPU", async () => {
   const flags = ["--autoscale=max=2,cpu=0.05,down-delay=2s", "--limit-cpu=0.2", "--stop-grace-period=1ms"];
-  await lab.create("work", ...flags, `--mount=type=bind,src=${lab.scratch},dst=/control`, DEMO, "sh", "-c", WORK);
+  await lab.create(
+    "work",
+    ...flags,
+    `--mount=type=bind,src=${lab.scratch},dst=/control,shared-storage`,
+    DEMO,
+    "sh",
+    "-c",
+    WORK,
+  );
   await writeFile(`${lab.scratch}/busy`, "");
   await lab.untilRunning("work", 2);
   assert.match(await lab.run("why", "work"), /last scaled from 1 to 2 .* CPUs at a target of 0.05 per task/);

@@ -41,7 +41,7 @@ test("the nodes that need it reboot under traffic, and the database keeps its ro
   for (const node of ["m1", "m2", "m3"]) hosts.requireReboot(node);
   const mounts = [
     "--mount=source=data,target=/data,volume-opt=size=256m,volume-opt=replicas=2",
-    `--mount=type=bind,src=${lab.scratch},dst=/out`,
+    `--mount=type=bind,src=${lab.scratch},dst=/out,shared-storage`,
   ];
   await Promise.all([
     lab.create("web", ON_MANAGERS, "--replicas=2", "--publish=8080:80", ...SERVER),

@@ -119,6 +119,7 @@ export class NodeAgent {
           receiveImage({ store: components.images, peers: components.peers, clock }, open, signal),
       },
       volumes: components.volumeReporter,
+      hostPaths: components.hostPathReporter,
       volumeJobs: components.volumeJobs,
       volumeLeases: components.volumeLeases.leader,
       reportHost: this.#host?.report,

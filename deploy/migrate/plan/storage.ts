@@ -6,13 +6,7 @@ import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { completionsOf, isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { isTemplate, renderTemplate, templateFieldsOf } from "../../../proto/model/task/template.ts";
-import {
-  dataMountsOf,
-  isOnFileServer,
-  isPerSlot,
-  isSystemPath,
-  storageKindOf,
-} from "../../../proto/model/volume/storage.ts";
+import { dataMountsOf, isOnFileServer, isPerSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { type DockerService, SERVICE_ID_LABEL, isRunning } from "../docker-types.ts";
 import type { MovedService } from "../record.ts";
@@ -24,8 +18,6 @@ type Storage = Pick<MovedService, "isBound" | "namedVolumes" | "nodeIds" | "spec
   readonly hasData: boolean;
 };
 
-/** Data that is stored in Docker's directory, unlike a bind of all its volumes or logs. */
-const IN_DOCKER = /^\/var\/lib\/docker\/(?!containers(\/|$)|volumes\/?$)./;
 /** Docker generates these names. */
 const ANONYMOUS = /^[0-9a-f]{64}$/;
 
@@ -56,10 +48,8 @@ export function planStorage(
     .toSorted((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0))
     .flatMap(({ NodeID }) => used.find(({ dockerNode }) => dockerNode.ID === NodeID)?.node.id ?? []);
   const nodeIds = local.some(isPerSlot) ? checkedOrder(spec.name, bySlot) : [...new Set(bySlot)];
-  const written = dataMountsOf(mounts).filter(
-    ({ source, type }) => type !== Mount_Type.BIND || !isSystemPath(source) || IN_DOCKER.test(source),
-  );
-  const onHost = written.filter((mount) => storageKindOf(mount) === "shared" && !isOnFileServer(mount));
+  const written = dataMountsOf(mounts);
+  const onHost = written.filter((mount) => !isOnFileServer(mount) && storageKindOf(mount) !== "local");
   const paths = onHost.map(({ source }) => source).join(", ");
   const [home] = isSingle && paths !== "" ? used : [];
   if (home !== undefined) note(`a constraint keeps it on ${home.name}, because it writes to ${paths} there`);

@@ -7,6 +7,7 @@ import { RecoveredVolume, RecoveredVolume_State as State, RecoveryBackup } from 
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { isAwaited, recoveryOf } from "../../../proto/model/recovery.ts";
 import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
+import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import { newestBackup, requireChosen } from "../../control/backups/choose.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { currentCopies } from "../../volumes/backups/source.ts";
@@ -75,7 +76,7 @@ export function volumesToRecover(
 /** A name stands for one volume, or for one on each node. */
 function lostVolumesOf(view: ReadTx, name: string, backups: readonly ListedBackup[]): readonly LostVolume[] {
   const copies = currentCopies(view, name);
-  if (copies.some(({ shared }) => shared)) return [];
+  if (copies.some((copy) => copy.shared || isOnHost(copy))) return [];
   if (copies.length <= 1 && (copies.some(isHome) || !isMountedPerNode(view, name)))
     return [{ hostname: "", copy: copies[0], backups }];
   const hosts = new Set([...copies.map((copy) => hostOf(view, copy)), ...backups.map(({ node }) => node)]);

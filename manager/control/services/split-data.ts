@@ -15,7 +15,7 @@ import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { withSharingOf } from "../../../proto/model/volume/sharing.ts";
-import { isSingleReplica, rejectsMount } from "../../../proto/model/volume/storage.ts";
+import { isSingleReplica, rejectsMount, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isHome, isHomeInUse } from "../../volumes/copies.ts";
 import { nodesOf } from "../../volumes/obstacle.ts";
@@ -106,7 +106,8 @@ function titleOf({ mount, name }: Spread): string {
   return `${mount.type === Mount_Type.BIND ? "host path" : "volume"} ${name}`;
 }
 
-function choicesFor({ before, spec }: SpecChange, { source, target }: Mount): string {
+function choicesFor({ before, spec }: SpecChange, mount: Mount): string {
+  const { source, target } = mount;
   const isMounted = before?.spec.task.container.mounts.some((each) => each.source === source && each.target === target);
   const how = (option: string, key: string): string => {
     const byFlag =
@@ -116,8 +117,12 @@ function choicesFor({ before, spec }: SpecChange, { source, target }: Mount): st
     return STACK_LABEL in spec.labels ? `list ${target} under x-tsswarm.${key} in the file, or ${byFlag}` : byFlag;
   };
   const perNode = `to give each node its own copy, ${how("per-node", "per_node_volumes")}`;
-  if (isGlobal(spec)) return perNode;
+  const shared =
+    storageKindOf(mount) === "host"
+      ? [`if every node has the same files there, ${how("shared-storage", "shared_storage")}`]
+      : [];
+  if (isGlobal(spec)) return [perNode, ...shared].join("; ");
   const perSlot = "to give each replica a new, empty one, put {{.Task.Slot}} in its name";
   const single = `to run all replicas on that one copy, ${how("single-copy", "single_copy_volumes")}`;
-  return [...(allowsSingleCopy(spec) ? [single] : []), perNode, perSlot].join("; ");
+  return [...(allowsSingleCopy(spec) ? [single] : []), perNode, perSlot, ...shared].join("; ");
 }

@@ -8,7 +8,7 @@ import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX } from "../../../proto/model
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { UP_LABEL } from "../../../proto/model/service/stack.ts";
-import { isOnFileServer, isSystemPath, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { storageKindOf } from "../../../proto/model/volume/storage.ts";
 import { singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isPinnedByName } from "../../volumes/spread.ts";
@@ -18,7 +18,7 @@ import { checkList, checkText } from "../validate/fields.ts";
 const NAMED_MAX = 3;
 
 export function storageWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
-  return [...twoWriterWarnings(spec), ...sharedStorageWarnings(view, spec)];
+  return [...twoWriterWarnings(spec), ...readOnlyPathWarnings(view, spec)];
 }
 
 /** Throws InvalidArgument if the list or a path is too long. */
@@ -40,19 +40,13 @@ function twoWriterWarnings(spec: NormalizedServiceSpec): string[] {
   ];
 }
 
-function sharedStorageWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
-  // A Compose file was written for one host, so even what it only reads may be missing elsewhere.
-  const isUp = UP_LABEL in spec.labels;
-  const mounts = spec.task.container.mounts
-    .filter((mount) => storageKindOf(mount) === "shared" && !isOnFileServer(mount))
-    .filter(({ readOnly, source }) => (isUp ? !isSystemPath(source) : !readOnly));
-  if (mounts.length === 0 || isGlobal(spec) || isPinned(view, spec)) return [];
-  const fix = isUp
-    ? "use a relative path, or pin the service with node.hostname==NODE in deploy.placement.constraints"
-    : "use a named volume without a device, or pin the service with --constraint node.hostname==NODE";
+/** A Compose file was written for one host, so what it only reads may be missing elsewhere. */
+function readOnlyPathWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
+  const mounts = spec.task.container.mounts.filter((mount) => mount.readOnly && storageKindOf(mount) === "host");
+  if (!(UP_LABEL in spec.labels) || mounts.length === 0 || isGlobal(spec) || isPinned(view, spec)) return [];
   return [
     `tasks that use ${listed(mounts.map(mountTitle))} can move to any node, and the data does not move with them: ` +
-      `unless every node has the same storage there, ${fix}`,
+      "unless every node has the same storage there, use a relative path, or pin the service with node.hostname==NODE in deploy.placement.constraints",
   ];
 }
 

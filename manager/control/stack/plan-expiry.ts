@@ -9,6 +9,7 @@ import { imageDigestOf } from "../../../proto/model/image/service-image.ts";
 import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { LIFETIME_MS, type NormalizedExpiry } from "../../../proto/model/service/expiry.ts";
 import { STACK_LABEL, withMeta } from "../../../proto/model/service/stack.ts";
+import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkNumber } from "../validate/fields.ts";
 import { type Requester, checkNotExpired, expiryOf, hasServices, isRestoredAside, renewed } from "./expiry.ts";
@@ -48,7 +49,9 @@ export function plannedExpiry(view: ReadTx, deploy: Deploy, now: UnixMs): Normal
 function firstExpiry(view: ReadTx, { id, options, stack }: Deploy, now: UnixMs): NormalizedExpiry {
   // A record from before 0.4.0 lacks the label until its node reports again.
   const mayBeOwn = (copy: NormalizedVolumeCopy): boolean =>
-    copy.stack === undefined ? !copy.shared && copy.hasData && copy.name.startsWith(`${stack}_`) : copy.stack === stack;
+    copy.stack === undefined
+      ? !copy.shared && !isOnHost(copy) && copy.hasData && copy.name.startsWith(`${stack}_`)
+      : copy.stack === stack;
   const copies = view.volumes.all().filter((copy) => copy.expiryId === undefined && mayBeOwn(copy));
   const externalVolumes = copies.filter((copy) => isRestoredAside(view, copy)).map(({ name }) => name);
   const volume = copies.find(({ name }) => !externalVolumes.includes(name));

@@ -17,6 +17,7 @@ import { VOLUMES_MAX, VOLUME_DRIVER } from "../../../proto/model/volume/volume.t
 import { paginate, yieldBetweenPages } from "../../../proto/rpc/pages.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
 import { isUnprotected, lostWritesNote, protectionNote } from "../../../proto/model/volume/protection.ts";
+import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId, copyOn, isHome } from "../../volumes/copies.ts";
@@ -118,7 +119,7 @@ function rowsOf(
   for (const node of view.nodes.all()) {
     for (const { name, shared } of live.get(node.id)?.values() ?? []) {
       const copy = copyOn(view, node, name);
-      copies.set(copy.id, { ...copy, shared });
+      copies.set(copy.id, { ...copy, shared: isOnHost(copy) ? copy.shared : shared });
     }
   }
   return [...Map.groupBy(copies.values(), ({ nodeId }) => nodeId)].flatMap(([nodeId, own]) => {

@@ -7,6 +7,7 @@ import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/
 import { awaitsActivation, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
+import { dataTitle, isOnHost } from "../../../proto/model/volume/host-path.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { claimantsOf } from "../../volumes/admission.ts";
 import { copyOn, putCopies, withHome } from "../../volumes/copies.ts";
@@ -37,7 +38,7 @@ export function useVolume(tx: WriteTx, { name, nodeRef, serviceRef }: UseVolumeR
     tx.volumes.update({ ...other, inConflict: false, stale: other.stale || !isReplica(other) });
   const warnings = [
     ...(isOutdated ? [`volume ${name} on node ${hostname} lacks any changes that were made on another node`] : []),
-    ...(copy.hasData ? [] : [`volume ${name} on node ${hostname} is empty`]),
+    ...(copy.hasData || isOnHost(copy) ? [] : [`volume ${name} on node ${hostname} is empty`]),
     ...(isDown(node) ? [`node ${hostname} is down`] : []),
   ];
   return { nodeId: node.id, hostname, services, warnings };
@@ -62,8 +63,7 @@ function replacedHomes(
 function usableCopy(tx: ReadTx, node: NormalizedNode, name: string): NormalizedVolumeCopy {
   const copy = copyOn(tx, node, name);
   const where = `node ${nodeName(node)}`;
-  if (copy.shared)
-    throw preconditionError(`volume ${name} on ${where} has a device option: shared storage has no home`);
+  if (copy.shared) throw preconditionError(`volume ${name} on ${where} is shared storage, which has no home`);
   if (isReplica(copy))
     throw preconditionError(
       `volume ${name} on ${where} is a replica: promote it with "tsswarm volume failover ${name} --node ${nodeArgument(tx, copy)}"`,
@@ -75,7 +75,7 @@ function usableCopy(tx: ReadTx, node: NormalizedNode, name: string): NormalizedV
 }
 
 /** Selects the services that have a home for the volume, including removed ones, and those that need one. */
-function chosenServices(
+export function chosenServices(
   tx: ReadTx,
   node: NormalizedNode,
   { name, serviceRef }: Pick<UseVolumeRequest, "name" | "serviceRef">,
@@ -85,9 +85,9 @@ function chosenServices(
   const rule = "only writable volumes of single-replica services and per-slot volumes have a home";
   if (serviceRef === "") {
     if (all.length > 0) return all;
-    throw preconditionError(`no service needs a home for volume ${name}: ${rule}`);
+    throw preconditionError(`no service needs a home for ${dataTitle(name)}: ${rule}`);
   }
   const service = all.includes(serviceRef) ? serviceRef : findService(tx, serviceRef).spec.name;
   if (all.includes(service)) return [service];
-  throw preconditionError(`service ${service} needs no home for volume ${name}: ${rule}`);
+  throw preconditionError(`service ${service} needs no home for ${dataTitle(name)}: ${rule}`);
 }

@@ -4,7 +4,7 @@ import type { RebootEffect } from "../../../proto/gen/maintenance.ts";
 import type { Workloads } from "../../../proto/gen/streams.ts";
 import { type Impact, Impact_Outcome } from "../../../proto/gen/whatif.ts";
 import { nodeName } from "../../../proto/model/node.ts";
-import type { NormalizedNode, NormalizedService } from "../../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import { volumesText } from "../../../proto/model/volume/move.ts";
@@ -14,8 +14,10 @@ import { type WhatIfDeps, predict } from "../../readiness/whatif/predict.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyOn, isHome } from "../../volumes/copies.ts";
 import { servicesOf } from "../../volumes/moves/group.ts";
-import { mountedBy } from "../../../proto/model/volume/storage.ts";
+import { dataNameOf, mountedBy } from "../../../proto/model/volume/storage.ts";
+import { dataTitle } from "../../../proto/model/volume/host-path.ts";
 import { switchesOn } from "../../volumes/moves/switches.ts";
+import { writablePathsOf } from "../../volumes/uses.ts";
 import { workloadEffects } from "./workloads.ts";
 
 export interface Prediction {
@@ -57,7 +59,7 @@ export function effectsOf(
     const { detail, kind, objectId, outcome } = impact;
     const key = `${kind}/${objectId}`;
     if (CLUSTER_KINDS.has(kind)) return effect(`${kind}: ${detail}`, outcome === Impact_Outcome.LOST ? key : "");
-    // A service's own volume impact is about storage that the cluster does not manage, such as a host path.
+    // A service's own volume impact is about storage that the cluster does not manage, such as an NFS export of the node.
     if (kind === "volume" && tx.services.get(objectId) !== undefined) return effect(`${impact.name}: ${detail}`, key);
     const service = kind === "service" ? tx.services.get(objectId) : undefined;
     const home = homesOf(tx, node, objectId).find((name) => !moving.has(name));
@@ -70,7 +72,14 @@ export function effectsOf(
 
 function homesOf(tx: ReadTx, node: NormalizedNode, serviceId: string): readonly string[] {
   const tasks = tx.tasks.byService(serviceId).filter((task) => task.nodeId === node.id && isServing(task));
-  return tasks.flatMap(mountedBy).filter((name) => isHome(copyOn(tx, node, name)));
+  return tasks.flatMap((task) => dataOf(tx, task)).filter((name) => isHome(copyOn(tx, node, name)));
+}
+
+function dataOf(tx: ReadTx, task: NormalizedTask): readonly string[] {
+  const spec = tx.services.get(task.serviceId)?.spec;
+  const declared = spec?.task.container.mounts.filter(({ sharedStorage }) => sharedStorage === true) ?? [];
+  const volumes = mountedBy(task).filter((name) => !declared.some((mount) => dataNameOf(mount, task) === name));
+  return [...writablePathsOf(task, spec), ...volumes];
 }
 
 interface Affected {
@@ -87,14 +96,14 @@ function outageOf(tx: ReadTx, { home, impact, node, service }: Affected): string
   if (isJob(service.spec) || tasksBefore === 0) return undefined;
   // Tasks with their own data may be shards, and only the user knows whether the others can stand in.
   if (tasksSurviving > 0 && home !== undefined && service.spec.minAvailable === undefined)
-    return `volume ${home} has no replica that can take over; if the other tasks are enough, set --min-available`;
+    return `${dataTitle(home)} has no replica that can take over; if the other tasks are enough, set --min-available`;
   if (tasksSurviving > 0)
     return tasksSurviving < minAvailable ? `it falls below its --min-available of ${minAvailable}` : undefined;
   const linked = new Set([service, ...partnersOf(tx, service)].map(({ id }) => id));
   const tasks = tx.tasks.byNode(node.id).filter((task) => linked.has(task.serviceId) && isServing(task));
   // The prediction follows the policy `empty`, which a reboot suspends.
-  const volume = home ?? tasks.flatMap(mountedBy).find((name) => !copyOn(tx, node, name).shared);
-  if (volume !== undefined) return `volume ${volume} has no replica that can take over`;
+  const volume = home ?? tasks.flatMap((task) => dataOf(tx, task)).find((name) => !copyOn(tx, node, name).shared);
+  if (volume !== undefined) return `${dataTitle(volume)} has no replica that can take over`;
   if (tasksAfter < Math.max(1, minAvailable)) return "no other node can take over";
   const overlaps = linked.size === 1 && tasks.length > 0 && tasks.every((task) => canMoveBeforeShutdown(task, service));
   return overlaps ? undefined : "it stops before it starts on another node";

@@ -9,6 +9,7 @@ import type { NormalizedService, NormalizedTask } from "../../../proto/model/obj
 import { isGlobal, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { failsOver } from "../../../proto/model/volume/sized.ts";
+import { dataTitle } from "../../../proto/model/volume/host-path.ts";
 import { whyNotPlaced } from "../../control/why/placement.ts";
 import { LoadBook } from "../../placement/load-book.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -101,7 +102,10 @@ function whyPending({ after, failedIds }: Outage, service: NormalizedService, ta
     copies.every(({ nodeId }) => failedIds.includes(nodeId)),
   );
   if (data !== undefined)
-    return { detail: `it waits for volume ${data.name}`, remedy: `after the failure, recover volume ${data.name}` };
+    return {
+      detail: `it waits for ${dataTitle(data.name)}`,
+      remedy: `after the failure, recover ${dataTitle(data.name)}`,
+    };
   const { lostMount, node } = earlierWriters(after, service, task).find((each) => each.lostMount !== undefined) ?? {};
   if (lostMount !== undefined && node !== undefined)
     return {

@@ -1,11 +1,11 @@
-// Predicts what happens to data that the cluster does not manage: host paths, and storage that a failed node serves.
+// Predicts what happens to storage that a failed node serves.
 
-import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
+import type { Mount } from "../../../proto/gen/specs.ts";
 import { Impact, Impact_Outcome } from "../../../proto/gen/whatif.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService } from "../../../proto/model/objects.ts";
-import { isSystemPath, storageKindOf } from "../../../proto/model/volume/storage.ts";
-import { type Outage, replacementOf, runningTasks } from "./outage.ts";
+import { storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { type Outage, runningTasks } from "./outage.ts";
 
 export function sharedStorageImpacts(outage: Outage, { id, spec }: NormalizedService): readonly Impact[] {
   const { before, failedIds } = outage;
@@ -14,21 +14,12 @@ export function sharedStorageImpacts(outage: Outage, { id, spec }: NormalizedSer
     const subject = { kind: "volume", objectId: id, name: mount.source };
     const tasks = runningTasks(before, id);
     const server = failedIds.flatMap((each) => before.nodes.get(each) ?? []).find((node) => serves(node, mount));
-    if (server !== undefined && tasks.length > 0)
-      return Impact.create({
-        ...subject,
-        outcome: Impact_Outcome.LOST,
-        detail: `${spec.name} mounts it from ${nodeName(server)}`,
-        remedy: "use redundant storage, or a volume with a replica",
-      });
-    const moves = tasks.some((task) => failedIds.includes(task.nodeId) && replacementOf(outage, task) !== undefined);
-    const path = hostPathOf(mount);
-    if (!moves || mount.readOnly || path === undefined || isSystemPath(path)) return [];
+    if (server === undefined || tasks.length === 0) return [];
     return Impact.create({
       ...subject,
-      outcome: Impact_Outcome.DEGRADED,
-      detail: `${spec.name} moves to another node, and finds its data only if ${path} is shared storage`,
-      remedy: "if it is not, use a named volume, or constrain the service to its node",
+      outcome: Impact_Outcome.LOST,
+      detail: `${spec.name} mounts it from ${nodeName(server)}`,
+      remedy: "use redundant storage, or a volume with a replica",
     });
   });
 }
@@ -39,9 +30,4 @@ function serves(node: NormalizedNode, { volumeOptions: { o = "", device = "" } }
     host !== undefined &&
     [nodeName(node), node.status.addr, ...(node.description.tunnel?.ownAddrs ?? [])].includes(host)
   );
-}
-
-function hostPathOf({ source, type, volumeOptions: { device = "" } }: Mount): string | undefined {
-  if (type === Mount_Type.BIND) return source;
-  return /^\/[^/]/.test(device) ? device : undefined;
 }

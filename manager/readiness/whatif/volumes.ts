@@ -13,6 +13,7 @@ import { adviceFor, whyLost } from "../../volumes/remedies/remedies.ts";
 import { promotable } from "../../volumes/replicas/promotion.ts";
 import { writtenBy } from "../../volumes/uses.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
+import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import { type Outage, nodeNames, replacementOf } from "./outage.ts";
 import { failoverImpact, frozenImpact, losesStandby, unprotectedClause } from "./failover.ts";
 
@@ -25,11 +26,13 @@ export function volumeImpacts(outage: Outage): readonly Impact[] {
     // A job's volume has no home, and matters between its runs too.
     const tasks = before.tasks.byNode(node.id).filter((task) => isServing(task) || task.jobIteration > 0);
     const primaries = before.volumes.byNode(node.id).filter((copy) => isUsedPrimary(before, copy));
-    return [...new Set([...primaries.map(({ name }) => name), ...tasks.flatMap(writtenBy)])].flatMap((name) =>
+    return [
+      ...new Set([...primaries.map(({ name }) => name), ...tasks.flatMap((task) => writtenIn(before, task))]),
+    ].flatMap((name) =>
       dataImpacts(
         outage,
         copyOn(before, node, name),
-        tasks.filter((task) => writtenBy(task).includes(name)),
+        tasks.filter((task) => writtenIn(before, task).includes(name)),
       ),
     );
   });
@@ -45,11 +48,15 @@ export function volumeImpacts(outage: Outage): readonly Impact[] {
 export function emptiedVolumes(outage: Outage, lost: NormalizedTask): readonly string[] {
   const next = replacementOf(outage, lost);
   if (next === undefined) return [];
-  return writtenBy(lost).filter((name) => {
+  return writtenIn(outage.before, lost).filter((name) => {
     const [from, to] = [lost, next].map(({ nodeId }) => outage.before.volumes.get(copyId({ name, nodeId })));
     if (from?.shared === true || !writtenBy(next).includes(name)) return false;
     return to?.hasData !== true || next.volumes?.movesHome === true;
   });
+}
+
+function writtenIn(view: ReadTx, task: NormalizedTask): readonly string[] {
+  return writtenBy(task, view.services.get(task.serviceId)?.spec);
 }
 
 function isUsedPrimary(view: ReadTx, copy: NormalizedVolumeCopy): boolean {
@@ -84,7 +91,7 @@ function dataImpacts(
   const isReplicated = liveReplicas(cut, copy).length > 0;
   const prevention = isReplicated
     ? ""
-    : "keep a replica (volume-opt=replicas=2) on a node that does not fail with it; ";
+    : `${isOnHost(copy) ? "move the data into a named volume, and " : ""}keep a replica (volume-opt=replicas=2) on a node that does not fail with it; `;
   const remedy = `${prevention}${hasQuorum ? "after the failure" : "once there is a quorum"}, ${startsEmpty ? adviceFor(cut, copy, { startsEmpty }) : recoveryAdvice(after, copy)}`;
   const detail = `${effect}it is on ${host}; ${whatRemains(outage, copy)}${unprotectedClause(outage, copy)}`;
   return [Impact.create({ ...subject, outcome: LOST, detail, remedy })];
@@ -106,6 +113,7 @@ function recoveryAdvice(after: ReadTx, copy: NormalizedVolumeCopy): string {
 }
 
 function whatRemains({ cut, now }: Outage, home: NormalizedVolumeCopy): string {
+  if (isOnHost(home)) return "the cluster neither replicates nor backs up a host path or a device";
   const [replica] = liveReplicas(cut, home);
   if (replica !== undefined)
     return `its replica on ${hostOf(cut, replica)} is ${age(replicaAgeMs(replica, now) ?? 0)} behind`;

@@ -6,6 +6,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedNode, NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../proto/model/volume/objects.ts";
+import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import { restoresFor } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { hostOf, isHome } from "../copies.ts";
@@ -85,9 +86,9 @@ export function whyNotReplaceable(
 ): string | undefined {
   const { overwrite, volume } = restore;
   const replaced = replacedCopies(tx, restore);
-  const shared = replaced.find((copy) => copy.shared);
+  const shared = replaced.find((copy) => copy.shared || isOnHost(copy));
   if (shared !== undefined)
-    return `volume ${volume} on ${hostOf(tx, shared)} is shared storage: restore the backup to another volume with --as`;
+    return `volume ${volume} on ${hostOf(tx, shared)} ${shared.shared ? "is shared storage" : "has a device option"}: restore the backup to another volume with --as`;
   const kept = overwrite ? undefined : replaced.find((copy) => mayHaveData(tx, copy));
   if (kept === undefined) return undefined;
   const host = hostOf(tx, kept);

@@ -6,6 +6,7 @@ import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
 import { currentAmong } from "../../../proto/model/volume/current.ts";
+import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf } from "../copies.ts";
 import { operationOn } from "../epochs/busy.ts";
@@ -81,5 +82,6 @@ function troubleOf(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
   const lost = explainLost(tx, copy);
   if (node === undefined || lost !== undefined) return lost;
   if (copy.shared) return `volume ${copy.name} on ${host} is shared storage: back it up where it is stored`;
+  if (isOnHost(copy)) return `volume ${copy.name} on ${host} has a device option: back it up where it is stored`;
   return explainBlocked(tx, copy) ?? whyUnsupported(node, "restic");
 }

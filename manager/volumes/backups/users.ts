@@ -4,7 +4,7 @@ import type { Mount } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
-import { mountSourceForSlot, mountedBy } from "../../../proto/model/volume/storage.ts";
+import { dataNameOf, mountedBy } from "../../../proto/model/volume/storage.ts";
 import { liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isForeignTo } from "../admission.ts";
@@ -19,7 +19,7 @@ export interface VolumeOwner {
 
 /** The slot for which the mount names this volume, or 1 if it does for all. */
 export function slotOfVolume(service: NormalizedService, mount: Mount, name: string): number | undefined {
-  const parts = mountSourceForSlot(mount, nextTaskOf(service, Number(ANY_SLOT))).split(ANY_SLOT);
+  const parts = dataNameOf(mount, nextTaskOf(service, Number(ANY_SLOT))).split(ANY_SLOT);
   if (parts.length > 1) return joiningSlot(name, parts);
   return parts[0] === name ? 1 : undefined;
 }

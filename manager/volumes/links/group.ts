@@ -6,7 +6,8 @@ import { Service } from "../../../proto/gen/objects.ts";
 import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import { type NormalizedStep, STACK_LABEL, StepState, hasEnded } from "../../../proto/model/service/stack.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
-import { isPerSlot } from "../../../proto/model/volume/storage.ts";
+import { dataSourceOf, isPerSlot } from "../../../proto/model/volume/storage.ts";
+import { isHostPath } from "../../../proto/model/volume/host-path.ts";
 import { ANY_TEMPLATE } from "../../store/kinds.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -73,9 +74,14 @@ function sharersOf(
   const isApart = (other: NormalizedService): boolean =>
     (home !== undefined && (storedHomeOf(tx, other, name) ?? home) !== home) || isForeignTo(tx, other, name);
   const planned = upcoming.filter(({ spec }) =>
-    spec.task.container.mounts.some(({ source }) => source === name || isTemplate(source)),
+    spec.task.container.mounts.map(dataSourceOf).some((source) => source === name || isTemplate(source)),
   );
-  return [...planned, ...tx.services.byVolume(name), ...tx.services.byVolume(ANY_TEMPLATE)].flatMap((other) =>
+  const users = [...planned, ...tx.services.byVolume(name), ...tx.services.byVolume(ANY_TEMPLATE)];
+  const writes = (other: NormalizedService): boolean =>
+    other.spec.task.container.mounts.some((mount) => !mount.readOnly && slotOfVolume(other, mount, name) !== undefined);
+  // A host path that nobody writes to, such as a configuration file, is expected on every node.
+  if (isHostPath(name) && !users.some(writes)) return [];
+  return users.flatMap((other) =>
     other.spec.task.container.mounts.flatMap((mount) => {
       const slot = slotOfVolume(other, mount, name);
       if (slot === undefined || !affectsPlacement(other.spec, mount) || isApart(other)) return [];

@@ -4,13 +4,14 @@ import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService } from "../../../proto/model/objects.ts";
 import { drainMovesVolumes, hasMoveFailed, isMoveActive } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
+import { dataSourceOf } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
 /** Whether the service's data is moving or about to, so that no task may start without it, whatever the policy. */
 export function followsMove(tx: ReadTx, service: NormalizedService): boolean {
   if (movesOf(tx, service).some((move) => isMoveActive(move) || isResuming(tx, service, move))) return true;
   const { spec } = service;
-  const isMounted = (name: string): boolean => spec.task.container.mounts.some(({ source }) => source === name);
+  const isMounted = (name: string): boolean => spec.task.container.mounts.some((mount) => dataSourceOf(mount) === name);
   return tx.nodes
     .all()
     .filter((node) => drainMovesVolumes(node) && !isDown(node))

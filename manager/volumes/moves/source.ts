@@ -10,6 +10,7 @@ import { leastAvailable } from "../../../proto/model/service/move-plan.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { awaitsActivation, diskStateOf } from "../../../proto/model/volume/epoch.ts";
 import type { VolumeEngine } from "../../../proto/model/volume/jobs.ts";
+import { dataTitle, isOnHost } from "../../../proto/model/volume/host-path.ts";
 import { isForceDrained } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isAdmitted } from "../admission.ts";
@@ -17,7 +18,7 @@ import { copyId, copyOn } from "../copies.ts";
 import { whyUnsupported } from "../jobs.ts";
 import { VolumeNames } from "../names.ts";
 import { nodeArgument } from "../remedies/options.ts";
-import { explainBlocked, explainLost } from "../remedies/remedies.ts";
+import { adviceFor, explainBlocked, explainLost } from "../remedies/remedies.ts";
 import { affectsPlacement } from "../uses.ts";
 import type { MoveGroup } from "./group.ts";
 
@@ -39,6 +40,8 @@ export function whyStuck(tx: ReadTx, group: MoveGroup, maySeal = false): string 
   const reasons = volumes.map((name) => {
     const copy = tx.volumes.get(copyId({ name, nodeId: source.id }));
     if (copy === undefined) return `node ${host} no longer has volume ${name}`;
+    if (isOnHost(copy) && !copy.shared)
+      return `${dataTitle(name)} on ${host} is not storage that the cluster can copy: ${adviceFor(tx, copy, { isDraining: true })}`;
     return whyUnsupported(source, engineOf(copy)) ?? whyNotCurrent(tx, copy, { host, maySeal });
   });
   return reasons.find((reason) => reason !== undefined) ?? whyPerNode(tx, group) ?? whyAlwaysNeeded(group);

@@ -11,6 +11,7 @@ import { TaskState } from "../../../proto/model/task/state.ts";
 import { canBeRetired, lineageOf } from "../../../proto/model/volume/epoch.ts";
 import { isBeforeCommit, isPlaceholder } from "../../../proto/model/volume/move.ts";
 import { mountsAny } from "../../../proto/model/volume/storage.ts";
+import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import { chooseAmong } from "../../placement/choose.ts";
 import { LoadBook } from "../../placement/load-book.ts";
 import { NodeLoad } from "../../placement/node-load.ts";
@@ -118,7 +119,7 @@ function whyConflicting(
   { name, node }: { readonly name: string; readonly node: NormalizedNode },
 ): string | undefined {
   const there = tx.volumes.get(copyId({ name, nodeId: node.id }));
-  if (there === undefined || !(there.hasData || there.shared || isHome(there))) return undefined;
+  if (there === undefined || !(there.hasData || there.shared || isOnHost(there) || isHome(there))) return undefined;
   const own = copyOn(tx, source, name);
   const remedy = `remove it there with "tsswarm volume rm ${name}" if it is not needed`;
   const isOutdated = !isHome(there) && (!canBeRetired(there) || isLeftByMove(tx, there));

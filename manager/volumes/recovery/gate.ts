@@ -52,5 +52,5 @@ function needs(tx: ReadTx, task: NormalizedTask, { hostname, name, services }: R
 }
 
 function isExternal(mount: Mount): boolean {
-  return mount.type === Mount_Type.VOLUME && storageKindOf(mount) === "shared";
+  return storageKindOf(mount) === "shared" || (mount.type === Mount_Type.VOLUME && storageKindOf(mount) === "host");
 }

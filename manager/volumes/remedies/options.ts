@@ -6,6 +6,7 @@ import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "..
 import { backupTimeText } from "../../../proto/model/volume/backup-age.ts";
 import { awaitsActivation, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
+import { dataArgument, isHostPath, isOnHost } from "../../../proto/model/volume/host-path.ts";
 import { isAvailable } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { lastBackupOf } from "../backups/last-backup.ts";
@@ -48,6 +49,7 @@ export function moves(
   home: NormalizedVolumeCopy,
   nodes: readonly NormalizedNode[] = nodesFor(tx, home),
 ): readonly Remedy[] {
+  if (isOnHost(home)) return manualCopies(tx, home, nodes);
   const engine = (home.disk?.capacityBytes ?? 0) > 0 ? "btrfs" : "rsync";
   const isFree = (copy: NormalizedVolumeCopy): boolean =>
     !copy.hasData || (copy.disk?.diverged === false && relativesOf(tx, home).includes(copy));
@@ -59,6 +61,24 @@ export function moves(
   const from = hasSeveralHomes(tx, home) ? ` --from ${nodeArgument(tx, home)}` : "";
   const command = `tsswarm volume move ${home.name} ${nodeArgument(tx, target)}${from}`;
   return [{ kind: "move", action: `move ${home.name}`, command }];
+}
+
+/** Prefers the node of a host that has joined again, which needs no copy. */
+function manualCopies(tx: ReadTx, home: NormalizedVolumeCopy, nodes: readonly NormalizedNode[]): readonly Remedy[] {
+  const others = nodes.filter(({ id }) => id !== home.nodeId);
+  const same = others.find((node) => nodeName(node) === hostOf(tx, home));
+  const target = same ?? others[0];
+  if (target === undefined) return [];
+  const copying = `${isUp(tx, home) ? "stop its tasks, " : ""}copy the data to ${nodeName(target)} yourself`;
+  const action = same === undefined ? `${copying} and record that` : `record that ${nodeName(same)} still has it`;
+  return [{ kind: "choose", action, command: useCommand(tx, copyOn(tx, target, home.name), home) }];
+}
+
+/** Unrelated services may have their homes at the same host path. */
+function useCommand(tx: ReadTx, copy: NormalizedVolumeCopy, home: NormalizedVolumeCopy = copy): string {
+  const isAmbiguous = isHostPath(copy.name) && hasSeveralHomes(tx, copy);
+  const service = isAmbiguous ? ` --service ${home.homeOf[0] ?? "SERVICE"}` : "";
+  return `tsswarm volume use ${dataArgument(copy.name)} ${nodeArgument(tx, copy)}${service}`;
 }
 
 export function failovers(tx: ReadTx, lost: NormalizedVolumeCopy): readonly Remedy[] {
@@ -84,6 +104,7 @@ export function failovers(tx: ReadTx, lost: NormalizedVolumeCopy): readonly Reme
 
 /** With `startsEmpty`, a task will be running on a new volume by the time the command is run. */
 export function restores(tx: ReadTx, lost: NormalizedVolumeCopy, startsEmpty = false): readonly Remedy[] {
+  if (isOnHost(lost)) return [];
   const { name } = lost;
   const backup = lastBackupOf(tx, name);
   if (backup === undefined) {
@@ -117,7 +138,7 @@ export function choices(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): re
     .map((copy) => ({
       kind: "choose",
       action: `use the ${copy.stale || isOutdated(tx, copy) ? "older " : ""}copy on ${hostOf(tx, copy)}`,
-      command: `tsswarm volume use ${copy.name} ${nodeArgument(tx, copy)}`,
+      command: useCommand(tx, copy),
     }));
 }
 

@@ -8,6 +8,7 @@ import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "..
 import { awaitsActivation, diskStateOf, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
 import { failoverText } from "../../../proto/model/volume/protection.ts";
+import { dataArgument, dataTitle, isHostPath, isOnHost } from "../../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome, isHomeInUse } from "../copies.ts";
 import { awaitsOperation, relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
@@ -42,6 +43,7 @@ export function remediesFor(tx: ReadTx, copy: NormalizedVolumeCopy, situation: S
     return [...choices(tx, [copy]), removal(tx, copy)];
   const nodes = nodesFor(tx, copy, service);
   const fit = tx.volumes.byName(copy.name).filter(({ nodeId }) => nodes.some(({ id }) => id === nodeId));
+  if (isOnHost(copy)) return hostRemedies(tx, copy, { ...situation, nodes });
   if (isUsable(copy)) {
     const others = fit.filter(({ id }) => id !== copy.id);
     const harmless = isDraining ? [draining(tx, copy)] : withoutLoss(tx, copy, nodes);
@@ -63,6 +65,28 @@ export function remediesFor(tx: ReadTx, copy: NormalizedVolumeCopy, situation: S
     ...choices(tx, fit).filter(({ command }) => first.every((each) => each.command !== command)),
     ...(startsEmpty ? [] : givingUp(tx, copy, service)),
   ];
+}
+
+/** The cluster cannot copy a host path or a device, and another service's copy of a path is no substitute. */
+function hostRemedies(
+  tx: ReadTx,
+  copy: NormalizedVolumeCopy,
+  {
+    isDraining = false,
+    nodes,
+    service,
+    startsEmpty = false,
+  }: Situation & { readonly nodes: readonly NormalizedNode[] },
+): readonly Remedy[] {
+  const isLost = whyLost(tx, copy) !== undefined;
+  const returning = isLost ? waiting(tx, copy) : isDraining ? [] : withoutLoss(tx, copy, nodes);
+  const declaring: Remedy = {
+    kind: "wait",
+    action: "add the mount option shared-storage if every node has the same files there",
+  };
+  if (copy.shared) return [...returning, { kind: "wait", action: "mount its file server on another node" }, declaring];
+  const last = isLost ? (startsEmpty ? [] : givingUp(tx, copy, service)) : leavingBehind(tx, service);
+  return [...returning.filter(({ kind }) => kind === "wait"), ...moves(tx, copy, nodes), declaring, ...last];
 }
 
 /** The remedies as text. For a deployer's volume, it says which of them need an admin. */
@@ -90,11 +114,11 @@ export function whyLost(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefi
   const node = tx.nodes.get(copy.nodeId);
   const host = hostOf(tx, copy);
   if (rejoinedCopyOf(tx, copy) !== undefined)
-    return `volume ${copy.name} is on ${host}, which has joined again as a new node`;
-  if (node === undefined) return `volume ${copy.name} is on ${host}, which was removed from the cluster`;
+    return `${dataTitle(copy.name)} is on ${host}, which has joined again as a new node`;
+  if (node === undefined) return `${dataTitle(copy.name)} is on ${host}, which was removed from the cluster`;
   if (isDown(node))
-    return `volume ${copy.name} is on ${host}, which is ${node.status.locked === true ? "locked" : "down"}`;
-  return copy.missing ? `volume ${copy.name} is missing on ${host}` : undefined;
+    return `${dataTitle(copy.name)} is on ${host}, which is ${node.status.locked === true ? "locked" : "down"}`;
+  return copy.missing ? `${dataTitle(copy.name)} is missing on ${host}` : undefined;
 }
 
 /** `whyLost` with the advice. */
@@ -118,7 +142,7 @@ function waiting(tx: ReadTx, copy: NormalizedVolumeCopy): readonly Remedy[] {
   if (hasLeft(tx, copy)) return wait(`join ${host} again if it still has the data`);
   if (tx.nodes.get(copy.nodeId)?.status.locked === true) return wait(unlockAdvice(host));
   if (isDown(tx.nodes.get(copy.nodeId))) return wait(`bring ${host} back`);
-  if (copy.missing) return wait("put its directory back");
+  if (copy.missing) return wait(copy.shared ? `mount its file server on ${host}` : "put its directory back");
   if (awaitsActivation(copy)) return wait(`fix that on ${host}`);
   const isBehind = diskStateOf(copy) !== VolumeDisk_State.ACTIVE || isOutdated(tx, copy);
   return isBehind ? wait("bring back the node with the newer copy") : [];
@@ -158,9 +182,11 @@ function givingUp(tx: ReadTx, copy: NormalizedVolumeCopy, service: NormalizedSer
   if (service !== undefined && !copy.homeOf.includes(service.spec.name) && isHomeInUse(tx, copy))
     return leavingBehind(tx, service);
   const node = hasSeveralHomes(tx, copy) ? ` --node ${nodeArgument(tx, copy)}` : "";
-  return [{ kind: "forget", action: "start on an empty volume", command: `tsswarm volume forget ${copy.name}${node}` }];
+  const action = isHostPath(copy.name) ? "start without the data" : "start on an empty volume";
+  return [{ kind: "forget", action, command: `tsswarm volume forget ${dataArgument(copy.name)}${node}` }];
 }
 
 export function removal(tx: ReadTx, copy: NormalizedVolumeCopy): Remedy {
+  if (isHostPath(copy.name)) return { kind: "forget", action: `delete it on ${hostOf(tx, copy)}` };
   return { kind: "forget", action: `remove it on ${hostOf(tx, copy)}`, command: `tsswarm volume rm ${copy.name}` };
 }

@@ -50,6 +50,7 @@ function comparable(spec: NormalizedTaskSpec): object {
     volumeShared: undefined,
     volumeSingleCopy: undefined,
     volumePerNode: undefined,
+    sharedStorage: undefined,
     volumeStaysPlain: undefined,
     volumeSeed: boundFileVersion(mount),
     volumeCreateSubpath: undefined,

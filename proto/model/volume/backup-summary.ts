@@ -6,6 +6,7 @@ import type { BackupSummary, RestoreTest } from "../../gen/restore-tests.ts";
 import type { VolumeCopy } from "../../gen/volumes.ts";
 import { backupHealthOf } from "./backup-health.ts";
 import { testedAtMs } from "./restore-test.ts";
+import { isOnHost } from "./host-path.ts";
 
 export type SummaryStatus =
   | "no backup"
@@ -26,11 +27,11 @@ interface Records {
   readonly tests: readonly RestoreTest[];
 }
 
-/** Sorted by name. Shared storage is left out, because it is backed up where it is stored. */
+/** Sorted by name. Shared storage, host paths and devices are left out, because they are backed up where they are stored. */
 export function backupSummaries(records: Records, now: UnixMs): readonly VolumeSummary[] {
   const statesOf = Map.groupBy(records.states, ({ volume }) => volume);
   const testsOf = Map.groupBy(records.tests, ({ volume }) => volume);
-  const local = records.copies.filter(({ shared }) => !shared).map(({ name }) => name);
+  const local = records.copies.filter((copy) => !copy.shared && !isOnHost(copy)).map(({ name }) => name);
   const names = [...new Set([...local, ...statesOf.keys(), ...testsOf.keys()])].filter((name) => name !== "");
   return names.sort().map((volume) => {
     const states = statesOf.get(volume) ?? [];

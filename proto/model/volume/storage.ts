@@ -3,38 +3,70 @@
 
 import { isSwarmError } from "../../base/errors.ts";
 import { type Mount, Mount_Type, VolumePolicy } from "../../gen/specs.ts";
+import { cleanPath } from "../../base/path.ts";
 import type { NormalizedCluster, NormalizedServiceSpec, NormalizedTask } from "../objects.ts";
 import { isGlobal } from "../service/mode.ts";
 import { peakReplicas } from "../service/autoscale.ts";
 import { type TemplateContext, renderTemplate, isTemplate, isWithin, templateFieldsOf } from "../task/template.ts";
 import { isPlugin } from "./drivers.ts";
+import { hasLocalDevice, isFileServerType, isHostPath, localDeviceOf } from "./host-path.ts";
 
 /**
  * - local: a named volume in a directory of the node.
- * - shared: a volume with a `device` or a plugin, or a bind mount, which other nodes may also reach.
- * - none: nothing that outlives the task.
+ * - host: a bind mount, or a volume on a local `device`. It is local, unless the node finds it on a file server.
+ * - shared: a volume on a file server or a plugin, or a mount with the option shared-storage.
+ * - none: nothing that outlives the task, or a part of the node's system.
  */
-export type StorageKind = "local" | "shared" | "none";
+export type StorageKind = "local" | "host" | "shared" | "none";
 
-/** Managers cannot inspect a node's files, so sockets are recognized by name. */
+/** Nodes report the sockets that have other names. */
 const NOT_DATA = /(^|[/._-])sock(et)?$|^\/(dev\/log|etc\/localtime|etc\/timezone)$/;
 const SYSTEM_TREES =
-  /^\/(dev|proc|sys|(var\/)?run(?!\/media)|(usr\/)?lib\/modules|usr\/share\/zoneinfo|var\/lib\/docker)(\/|$)/;
+  /^\/(dev|proc|sys|(var\/)?run(?!\/media)|(usr\/)?lib\/modules|usr\/share\/zoneinfo|var\/lib\/docker\/containers)(\/|$)/;
 const SYSTEM_FILES =
-  /^\/(etc\/(group|hostname|hosts|machine-id|os-release|passwd|resolv\.conf|ssl\/certs)|tmp|var\/log)?\/?$/;
-const FILE_SERVER_TYPES = /^(nfs4?|cifs|smb3)$/;
+  /^\/(etc\/(group|hostname|hosts|machine-id|os-release|passwd|resolv\.conf)|tmp|var\/log|var\/lib\/docker(\/volumes)?)?$/;
+const CERTIFICATES =
+  /^\/(etc\/(ssl\/(certs|cert\.pem)|pki\/(ca-trust|tls\/certs))|(etc|usr(\/local)?\/share)\/ca-certificates)(\/|$)/;
 
-export function storageKindOf({ source, type, volumeDriver, volumeOptions }: Mount): StorageKind {
+export function storageKindOf(mount: Mount): StorageKind {
+  const { sharedStorage, source, type, volumeDriver, volumeOptions } = mount;
+  const unlessDeclared = (kind: StorageKind): StorageKind => (sharedStorage === true ? "shared" : kind);
   if (type === Mount_Type.TMPFS || type === Mount_Type.IMAGE) return "none";
-  if (type === Mount_Type.BIND) return NOT_DATA.test(source) || isPerTask(source) ? "none" : "shared";
+  if (type === Mount_Type.BIND) return isSystemPath(source) || isPerTask(source) ? "none" : unlessDeclared("host");
   if (isPlugin(volumeDriver)) return source === "" || isPerTask(source) ? "none" : "shared";
-  if (volumeOptions["device"] !== undefined) return volumeOptions["type"] === "tmpfs" ? "none" : "shared";
-  return source === "" || isPerTask(source) ? "none" : "local";
+  if (volumeOptions["device"] === undefined)
+    return source === "" || isPerTask(source) ? "none" : unlessDeclared("local");
+  const { device = "" } = volumeOptions;
+  if (!hasLocalDevice(volumeOptions)) return volumeOptions["type"] === "tmpfs" ? "none" : "shared";
+  const isBind = /(^|,)r?bind(,|$)/.test(volumeOptions["o"] ?? "");
+  return (isBind && isSystemPath(device)) || isPerTask(device) ? "none" : unlessDeclared("host");
+}
+
+/** Whether each node has its own data there, as far as the spec tells. */
+export function isOnNode(mount: Mount): boolean {
+  const kind = storageKindOf(mount);
+  return kind === "local" || kind === "host";
 }
 
 /** Whether a host path belongs to the node's system, so that each node rightly has its own. */
 export function isSystemPath(path: string): boolean {
-  return NOT_DATA.test(path) || SYSTEM_TREES.test(path) || SYSTEM_FILES.test(path);
+  const clean = isHostPath(path) ? cleanPath(path) : path;
+  return [NOT_DATA, SYSTEM_TREES, SYSTEM_FILES, CERTIFICATES].some((pattern) => pattern.test(clean));
+}
+
+/** What the records of the mount's data are named after: a host path, or else the volume. It may be a template. */
+export function dataSourceOf(mount: Mount): string {
+  if (storageKindOf(mount) !== "host") return mount.source;
+  const path = localDeviceOf(mount.volumeOptions) ?? mount.source;
+  if (!isHostPath(path)) return path;
+  // Slots that each have a volume on the same device are on different nodes, and one path has only one home.
+  return isPerSlot(mount) && !isPerSlot({ ...mount, source: path }) ? mount.source : cleanPath(path);
+}
+
+/** The name of the records of the mount's data. It stays a template as in `mountSourceForSlot`. */
+export function dataNameOf(mount: Mount, slot: SlotOfService): string {
+  const name = mountSourceForSlot({ ...mount, source: dataSourceOf(mount) }, slot);
+  return isHostPath(name) ? cleanPath(name) : name;
 }
 
 /** The writable mounts that hold data. */
@@ -42,9 +74,10 @@ export function dataMountsOf(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.filter((mount) => !mount.readOnly && storageKindOf(mount) !== "none");
 }
 
-/** NFS, CIFS or a plugin: every node is expected to see the same files. */
-export function isOnFileServer({ type, volumeDriver, volumeOptions }: Mount): boolean {
-  return type === Mount_Type.VOLUME && (isPlugin(volumeDriver) || FILE_SERVER_TYPES.test(volumeOptions["type"] ?? ""));
+/** A file server, a plugin or the option shared-storage: every node is expected to see the same files. */
+export function isOnFileServer({ sharedStorage, type, volumeDriver, volumeOptions }: Mount): boolean {
+  if (sharedStorage === true) return true;
+  return type === Mount_Type.VOLUME && (isPlugin(volumeDriver) || isFileServerType(volumeOptions["type"] ?? ""));
 }
 
 export function isPerSlot({ source }: Mount): boolean {
@@ -80,7 +113,7 @@ export function declaredMount({ task }: Pick<NormalizedServiceSpec, "task">, mou
 export function isSingleCopy(spec: NormalizedServiceSpec, mount: Mount): boolean {
   if (declaredMount(spec, mount).volumeSingleCopy !== true) return false;
   if (spec.onVolumeUnavailable === VolumePolicy.EMPTY) return false;
-  return !isGlobal(spec) && storageKindOf(mount) === "local";
+  return !isGlobal(spec) && isOnNode(declaredMount(spec, mount));
 }
 
 export function hasSingleCopy(spec: NormalizedServiceSpec): boolean {

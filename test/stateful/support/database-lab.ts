@@ -87,7 +87,8 @@ export class DatabaseLab {
       sized: { driver_opts: { size: "1G" } },
       copied: { driver_opts: REPLICATED },
     }[this.kind];
-    await writeFile(this.path("stack.yml"), stringify({ services: { db }, volumes: { data } }));
+    const declared = this.kind === "shared" ? { "x-tsswarm": { shared_storage: "data" } } : {};
+    await writeFile(this.path("stack.yml"), stringify({ services: { db: { ...db, ...declared } }, volumes: { data } }));
     return ["stack", "deploy", "--compose-file", this.path("stack.yml"), STACK];
   }
 

@@ -99,6 +99,7 @@ export class FakeManager {
     disarmVolumeLease: () => Promise.resolve({ replaced: false }),
     reportVolumeJobs: () => Promise.resolve({}),
     reportHost: () => Promise.resolve({}),
+    reportHostPaths: () => Promise.resolve({ paths: [] }),
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => {
       this.onFarewell();

@@ -13,7 +13,7 @@ import {
   normalizeServiceSpec,
 } from "../../../proto/model/objects.ts";
 import { withMeta } from "../../../proto/model/service/stack.ts";
-import { storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { isOnNode } from "../../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal } from "../../../proto/model/task/state.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 import { LEVEL } from "../../../proto/model/levels.ts";
@@ -124,8 +124,7 @@ export class VolumeCluster extends FakeCluster {
       if (this.exempt.has(task.serviceName) || task.spec.container.mounts.every(({ readOnly }) => readOnly)) continue;
       const isPerSlot = task.spec.container.mounts.some(({ source }) => source.includes("Slot"));
       // A task that an operator abandoned on a lost node writes to a different copy of a local volume.
-      const isLeftBehind =
-        this.#lost.has(task.id) && task.spec.container.mounts.every((mount) => storageKindOf(mount) === "local");
+      const isLeftBehind = this.#lost.has(task.id) && task.spec.container.mounts.every(isOnNode);
       const key = `${task.serviceName}.${isPerSlot ? task.slot : ""}`;
       const keys = isLeftBehind ? [`${key}.${task.nodeId}`] : [key, `${key}.${task.nodeId}`];
       assert.ok(!keys.some((each) => writers.has(each)), `two tasks of ${task.serviceName} run at once`);

@@ -7,6 +7,7 @@ import {
   AUTOSCALE,
   SECRET_ENV,
   PER_NODE_VOLUMES,
+  SHARED_STORAGE,
   SHARED_VOLUMES,
   SINGLE_COPY_VOLUMES,
 } from "../../../deploy/docker/compose/schema/x-tsswarm.ts";
@@ -189,6 +190,11 @@ export function xTsswarmSchema(): object {
     },
     [PER_NODE_VOLUMES]: {
       description: "Volumes or mount paths of which each node has its own copy. The same as per-node in --mount.",
+      ...oneOrList([{ type: "string" }]),
+    },
+    [SHARED_STORAGE]: {
+      description:
+        "Host paths and devices that show the same files on every node. The same as shared-storage in --mount.",
       ...oneOrList([{ type: "string" }]),
     },
     [SECRET_ENV]: {

@@ -53,6 +53,7 @@ const FIELDS: Readonly<Record<string, Setter>> = {
   "volume-shared": multiWriter,
   "multi-writer": multiWriter,
   "single-copy": (draft, { key, value }) => void (draft.volumeSingleCopy = flag(key, value)),
+  "shared-storage": (draft, { key, value }) => void (draft.sharedStorage = flag(key, value)),
   "per-node": (draft, { key, value }) => void (draft.volumePerNode = flag(key, value)),
   "tmpfs-size": (draft, { value }) => void (draft.tmpfsSizeBytes = parseBytes(value ?? "")),
   "tmpfs-mode": (draft, { value }) => void (draft.tmpfsMode = octal(value ?? "")),

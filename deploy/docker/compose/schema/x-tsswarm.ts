@@ -23,6 +23,7 @@ export const AUTOSCALE = "autoscale";
 export const SHARED_VOLUMES = "shared_volumes";
 export const SINGLE_COPY_VOLUMES = "single_copy_volumes";
 export const PER_NODE_VOLUMES = "per_node_volumes";
+export const SHARED_STORAGE = "shared_storage";
 
 /** Maps variables to secrets: the `env=` option of --secret. */
 export const SECRET_ENV = "secret_env";
@@ -80,6 +81,7 @@ const KEYS: Readonly<Record<string, Reader<Extension[string]>>> = {
   [SHARED_VOLUMES]: oneOrList(text),
   [SINGLE_COPY_VOLUMES]: oneOrList(text),
   [PER_NODE_VOLUMES]: oneOrList(text),
+  [SHARED_STORAGE]: oneOrList(text),
   [NETWORK_ADDRESSES]: named(oneOrList(scalar(checkAddress))),
   [SECRET_ENV]: named(text),
   routes,

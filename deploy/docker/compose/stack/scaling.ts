@@ -7,7 +7,14 @@ import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { canDeclareSharing } from "../../../../proto/model/volume/sharing.ts";
 import { errorAt, locationOf, own, withErrorContext } from "../location.ts";
-import { AUTOSCALE, EXTENSION, PER_NODE_VOLUMES, SHARED_VOLUMES, SINGLE_COPY_VOLUMES } from "../schema/x-tsswarm.ts";
+import {
+  AUTOSCALE,
+  EXTENSION,
+  PER_NODE_VOLUMES,
+  SHARED_STORAGE,
+  SHARED_VOLUMES,
+  SINGLE_COPY_VOLUMES,
+} from "../schema/x-tsswarm.ts";
 import type { ExtensionScalar, Service } from "../types.ts";
 import { type StackScope, fullName } from "./scope.ts";
 
@@ -27,6 +34,7 @@ const SHARING_KEYS = [
   [SHARED_VOLUMES, "volumeShared"],
   [SINGLE_COPY_VOLUMES, "volumeSingleCopy"],
   [PER_NODE_VOLUMES, "volumePerNode"],
+  [SHARED_STORAGE, "sharedStorage"],
 ] as const;
 
 /** Each item is a volume's key, a bind's source or a mount's target. */

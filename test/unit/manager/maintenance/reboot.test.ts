@@ -33,7 +33,10 @@ test("downtime is listed and needs consent", async () => {
     [/db: volume data has no replica/, (cluster) => cluster.start("db", [local("data")])],
     [/web: no other node/, (cluster) => cluster.start("web", [], ON_A)],
     [/--min-available of 3/, (cluster) => cluster.start("web", [], { replicas: 3, minAvailable: 3 })],
-    [/only if \/srv is shared/, (cluster) => cluster.start("db", [local("/srv", { type: Mount_Type.BIND })])],
+    [
+      /service db: host path \/srv has no replica/,
+      (cluster) => cluster.start("db", [local("/srv", { type: Mount_Type.BIND })]),
+    ],
     [/db: volume data1 .* set --min-available/, (cluster) => cluster.start("db", SHARDS, { replicas: 3 })],
     [/standalone containers stop: mail, vpn/, (cluster) => (cluster.workloads = { containers: ["vpn", "mail"] })],
     [

@@ -214,7 +214,15 @@ test("shared storage follows the task, unless it has one writer, is a host path 
   for (const [mount, down, expected] of [
     [NFS, "a", [/^lost service db .*may still write to the shared storage.*drain --force host-a.*multi-writer db"$/]],
     [{ ...NFS, volumeShared: true }, "a", [/^recovers/]],
-    [local("/srv/db", { type: Mount_Type.BIND, volumeShared: true }), "a", [/^degraded volume \/srv\/db/, /^recovers/]],
+    [
+      local("/srv/db", { type: Mount_Type.BIND, volumeShared: true }),
+      "a",
+      [
+        /^lost volume \/srv\/db: data loss: .*"tsswarm volume use \/srv\/db /,
+        /^degraded service db .*without the data/,
+      ],
+    ],
+    [local("/srv/db", { type: Mount_Type.BIND, volumeShared: true, sharedStorage: true }), "a", [/^recovers/]],
     [{ ...NFS, volumeOptions: { ...NFS.volumeOptions, o: "rw,addr=host-c" } }, "c", [/^lost volume share/]],
   ] as const) {
     const cluster = new VolumeCluster(VolumePolicy.EMPTY);

@@ -18,6 +18,7 @@ import { NFS, VolumeCluster, local, specOf } from "../../../support/clusters/vol
 const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 const bind = (source: string, readOnly = false): Mount =>
   Mount.create({ type: Mount_Type.BIND, source, target: "/x", readOnly });
+const sharedBind = (source: string): Mount => ({ ...bind(source), sharedStorage: true });
 const START_FIRST = { update: UpdateConfig.create({ order: UpdateConfig_Order.START_FIRST }) };
 
 test("writable volumes and binds are data, but sockets, the time zone, memory and per-task directories are not", () => {
@@ -34,7 +35,7 @@ test("writable volumes and binds are data, but sockets, the time zone, memory an
   assert.ok(hasExclusiveData(specOf("web", [bind("/srv/{{.Task.Slot}}")], { replicas: 2 })));
 });
 
-for (const [name, mount] of Object.entries({ "a file server": NFS, "a bind mount": bind("/srv/db") }))
+for (const [name, mount] of Object.entries({ "a file server": NFS, "a shared bind mount": sharedBind("/srv/db") }))
   test(`a drain stops a task on ${name} only once its successor is prepared, and starts that after its end`, () => {
     const cluster = new VolumeCluster();
     const task = cluster.start("db", [mount]);
@@ -100,7 +101,7 @@ test("a task with a static address is drained too, and keeps running while no no
 test("a drain stops one slot with data at a time", () => {
   const cluster = new VolumeCluster();
   for (const id of ["b", "c"]) cluster.setAvailability(id, PAUSE);
-  cluster.start("db", [bind("/srv/{{.Task.Slot}}")], { replicas: 3 });
+  cluster.start("db", [sharedBind("/srv/{{.Task.Slot}}")], { replicas: 3 });
   const check = cluster.afterRun;
   cluster.afterRun = (view) => {
     check(view);

@@ -56,7 +56,7 @@ test("start-first with exclusive data warns at create, plan, update, rollback an
   assert.match(await run("update -d --force db"), warning);
   assert.equal(await run("update -d --update-order stop-first db"), "");
   assert.match(await run("rollback -d db"), warning);
-  assert.equal(await run("update -d --replicas 2 db"), "");
+  assert.doesNotMatch(await run("update -d --replicas 2 db"), /start-first/);
   assert.match(await run("scale -d db=1"), warning);
 });
 
@@ -71,20 +71,9 @@ test("start-first warns only of data that has one writer", async () => {
     assert.equal(await created(`${first} --mount ${mount} web`), "", mount);
 });
 
-test("shared storage warns unless it is a file server, or the service is global or pinned", async () => {
+test("a host path has a home, so it needs no warning", async () => {
   const bind = "--mount type=bind,src=/srv,dst=/data";
-  const device = (type: string): string => `--mount src=data,dst=/data,volume-opt=type=${type},volume-opt=device=:/srv`;
-  assert.match(await created(`${bind} web`), /^tasks that use bind mount \/srv can move to any node/);
-  assert.match(await created(`${device("ext4")} web`), /^tasks that use volume data can move/);
-  assert.match(await created(`${bind} --constraint node.hostname!=n1 web`), /can move/);
-  for (const flags of [
-    device("nfs"),
-    device("cifs"),
-    `${bind},ro`,
-    `${bind} --mode global`,
-    `${bind} --constraint node.hostname==later`,
-    `${bind} --constraint node.id!=n1 --constraint node.id!=n2`,
-  ])
+  for (const flags of [bind, `${bind},ro`, `${bind} --mode global`, `${bind},shared-storage --replicas 2`])
     assert.equal(await created(`${flags} web`), "", flags);
 });
 
@@ -130,7 +119,7 @@ test("a stack deploy warns per service, and limits the list of paths", async () 
   const { warnings } = await cluster.send(withPaths(["/cache"]), { dryRun: true });
   assert.deepEqual(
     warnings.map((warning) => warning.split(" ", 5).join(" ")),
-    ["service shop_web: update order start-first", "service shop_web: tasks that use"],
+    ["service shop_web: update order start-first"],
   );
   const many = Array.from({ length: 129 }, (_, index) => `/v${index}`);
   const tooMany = refusal("InvalidArgument", /image_volumes.paths has 129 items/);

@@ -1,0 +1,61 @@
+// Tells the leader what this node has at the host paths that services write to. Each response names the paths for the
+// next report, so the node also examines those of tasks that it has never run.
+
+import { AssertionError } from "../../proto/base/assert.ts";
+import type { Clock } from "../../proto/base/clock.ts";
+import { errorText, hasReason } from "../../proto/base/errors.ts";
+import type { Logger } from "../../proto/base/log.ts";
+import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
+import type { HostPathReport } from "../../proto/gen/volumes.ts";
+import { HOST_PATHS_MAX } from "../../proto/model/volume/host-path.ts";
+import type { Client } from "../../proto/rpc/methods.ts";
+import { hostStorageOf, readHostMounts } from "./host-storage.ts";
+
+const REPORT_EVERY_MS = 5_000;
+const REPORT_MS_MAX = 10_000;
+
+type Leader = Pick<Client<typeof DispatcherService>, "reportHostPaths">;
+
+export class HostPathReporter {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+
+  constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** Reports for one session, until the signal aborts. */
+  async run(leader: Leader, sessionId: string, signal: AbortSignal): Promise<void> {
+    let paths: readonly string[] = [];
+    const report = async (): Promise<void> => {
+      const request = { sessionId, paths: await examine(paths) };
+      const response = await leader.reportHostPaths(request, { signal, timeoutMs: REPORT_MS_MAX });
+      paths = response.paths.slice(0, HOST_PATHS_MAX);
+    };
+    for (;;) {
+      try {
+        const reported = new Set(paths);
+        await report();
+        if (paths.some((path) => !reported.has(path))) await report();
+      } catch (error) {
+        signal.throwIfAborted();
+        if (error instanceof AssertionError) throw error;
+        // A 0.4.0 leader has no use for the reports.
+        if (!hasReason(error, "unimplemented"))
+          this.#logger.warn("failed to report this node's host paths; retrying", { error: errorText(error) });
+      }
+      await this.#clock.sleep(REPORT_EVERY_MS, signal);
+    }
+  }
+}
+
+async function examine(paths: readonly string[]): Promise<readonly HostPathReport[]> {
+  const mounts = paths.length === 0 ? [] : await readHostMounts();
+  const reports: HostPathReport[] = [];
+  for (const path of paths) {
+    const storage = await hostStorageOf(path, mounts);
+    if (storage !== undefined) reports.push({ path, storage });
+  }
+  return reports;
+}

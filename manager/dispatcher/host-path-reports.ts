@@ -1,0 +1,23 @@
+// The dispatcher's call for host paths. Every node makes it every few seconds, so it writes only if something changed.
+
+import { invalid } from "../../proto/base/errors.ts";
+import type { ReportHostPathsRequest, ReportHostPathsResponse } from "../../proto/gen/volumes.ts";
+import { HOST_PATH_HOMES } from "../../proto/model/features.ts";
+import { HOST_PATHS_MAX, checkedHostPath } from "../../proto/model/volume/host-path.ts";
+import type { Store } from "../store/store.ts";
+import { pathChanges, pathsToExamine, storePathChanges } from "../volumes/host-paths/reports.ts";
+
+/** `sessionNode` throws once the session has ended, so an old report never overwrites a newer one. */
+export async function reportHostPaths(
+  store: Pick<Store, "supports" | "update" | "view">,
+  { paths }: ReportHostPathsRequest,
+  sessionNode: () => string,
+): Promise<ReportHostPathsResponse> {
+  if (paths.length > HOST_PATHS_MAX) throw invalid(`a report can have at most ${HOST_PATHS_MAX} host paths`);
+  const found = new Map(paths.map(({ path, storage }) => [checkedHostPath(path), storage]));
+  const nodeId = sessionNode();
+  if (!store.supports(HOST_PATH_HOMES)) return { paths: [] };
+  if (pathChanges(store.view(), nodeId, found).length > 0)
+    await store.update((tx) => storePathChanges(tx, pathChanges(tx, sessionNode(), found)));
+  return { paths: pathsToExamine(store.view(), nodeId) };
+}
