@@ -56,7 +56,7 @@ import { MovePass } from "../volumes/moves/pass.ts";
 import { RecoveryPass } from "../volumes/recovery/pass.ts";
 import { DeletionPass } from "../stacks/expiry/deletion-pass.ts";
 import { ExpiryPass } from "../stacks/expiry/pass.ts";
-import { AnonymousVolumePass } from "../volumes/anonymous-pass.ts";
+import { AnonymousVolumePass } from "../orchestrator/anonymous-volumes.ts";
 
 export interface PassDeps extends RollbackDeps {
   /** Without it, traffic canaries see no requests. */
@@ -78,7 +78,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
     new CredentialsPass(newTaskId),
     new RestorePass(),
     // Before tasks are created, because a successor must get the mounts.
-    new AnonymousVolumePass(),
+    new AnonymousVolumePass(newTaskId),
     new FileRollPass(newTaskId),
     new AutoscalePass(deps.advisor ?? new Advisor()),
     new JobPass(newTaskId),

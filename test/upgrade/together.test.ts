@@ -17,7 +17,11 @@ const earlier = (line: string): Promise<string> => mixed.earlier("m1", ...line.s
 const WAY_FORWARD = /stop all daemons and upgrade them together/;
 
 async function running(): Promise<readonly string[]> {
-  const tasks = [...(await lab.untilRunning("web", 3)), ...(await lab.untilRunning("db", 1))];
+  const tasks = [
+    ...(await lab.untilRunning("web", 3)),
+    ...(await lab.untilRunning("db", 1)),
+    ...(await lab.untilRunning("plain", 1)),
+  ];
   return tasks.map(({ id, status }) => `${id} ${status.container?.pid}`).sort();
 }
 
@@ -32,7 +36,11 @@ function untilRejected(node: string): Promise<unknown> {
 await earlier("network create -d overlay app");
 await earlier(`service create -d --name web --mode global --network app --publish 8080:80 ${DEMO}`);
 await earlier(`service create -d --name db --constraint node.role==worker --mount source=rows,target=/rows ${DEMO}`);
+await earlier(`create --name base ${DEMO}`);
+await mixed.earlier("m1", "commit", "--change", "VOLUME /data", "base", "plain:1");
+await earlier("service create -d --name plain --constraint node.hostname==m1 --stop-grace-period 0s plain:1");
 const before = await running();
+await earlier("exec plain.1 touch /data/saved");
 await earlier("exec db.1 touch /rows/saved");
 
 test("this CLI changes nothing through the old daemon", async () => {
@@ -66,6 +74,11 @@ test("once all are upgraded, the same containers run with their data and ports",
   assert.deepEqual(await running(), before);
   assert.equal(await lab.run("exec", "db.1", "ls", "/rows"), "saved\n");
   for (const node of nodes) await eventually(() => lab.http("m1", `http://${lab.address(node)}:8080/`));
+});
+
+test("what a task wrote to its image's VOLUME before the upgrade outlives its next replacement", async () => {
+  await lab.run("service", "update", "-q", "--force", "--update-monitor", "1s", "plain");
+  assert.equal(await lab.run("exec", "plain.1", "ls", "/data"), "saved\n");
 });
 
 test("only this CLI can update a service", async () => {

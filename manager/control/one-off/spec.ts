@@ -18,7 +18,7 @@ import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { NAME_MAX } from "../validate/names.ts";
 import type { RunMounts } from "./mounts.ts";
 import { READ_ONLY_LABEL } from "../../../proto/model/volume/anonymous.ts";
-import { keepsAnonymousVolumes } from "../../volumes/anonymous-pass.ts";
+import { keepsAnonymousVolumes } from "../../volumes/anonymous.ts";
 
 type EveryField<T> = { readonly [K in keyof Required<T>]: T[K] };
 

@@ -8,7 +8,7 @@ import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
 import { isKeptVolume } from "../../../proto/model/volume/anonymous.ts";
 import { isSingleReplica } from "../../../proto/model/volume/storage.ts";
-import { keepsAnonymousVolumes } from "../../volumes/anonymous-pass.ts";
+import { keepsAnonymousVolumes } from "../../volumes/anonymous.ts";
 import { fieldError } from "../validate/fields.ts";
 
 const PATHS_SHOWN_MAX = 3;

@@ -13,6 +13,7 @@ import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { VolumeCluster } from "../../../support/clusters/volume-cluster.ts";
 import { Bench, service } from "../users/deployer/support/bench.ts";
+import { resumed } from "../../../../manager/control/services/steer-update.ts";
 
 /** Creates the service `db`, whose image has the VOLUME /data. */
 async function created(flags = "") {
@@ -106,6 +107,14 @@ test("a task that outlived a failed update keeps its volume too", () => {
   cluster.settle();
   reportAnonymousVolumes(cluster, "/data");
   assert.deepEqual([cluster.first("db").id, cluster.first("db").spec.container.mounts.map(isKeptVolume)], [id, [true]]);
+  const { nodeId, spec } = cluster.first("db");
+  const paused = cluster.service("db");
+  assert.ok(paused.updateStatus);
+  const updateStatus = resumed(paused.updateStatus);
+  cluster.commit((tx) => tx.services.update({ ...paused, updateStatus }));
+  cluster.settle();
+  const next = cluster.first("db");
+  assert.deepEqual([next.id === id, next.nodeId, next.spec.container.mounts], [false, nodeId, spec.container.mounts]);
 });
 
 test("a deployer can update and run such a service, but cannot choose the volume through its label", async () => {

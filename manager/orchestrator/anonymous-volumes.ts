@@ -8,8 +8,7 @@ import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { withMounts } from "../../proto/model/image/mounted-images.ts";
 import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
 import { isMigrated } from "../../proto/model/migrated.ts";
-import type { NormalizedService, NormalizedServiceSpec, NormalizedTask } from "../../proto/model/objects.ts";
-import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
+import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import {
   KEPT_LABEL,
@@ -19,11 +18,14 @@ import {
   withKeptMounts,
   withKeptVolumesOf,
 } from "../../proto/model/volume/anonymous.ts";
-import { isSingleReplica } from "../../proto/model/volume/storage.ts";
-import { type Pass, type StepResult, visit } from "../pass.ts";
+import { type NewId, type Pass, type Run, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { wantsToRun, isTerminal } from "../../proto/model/task/state.ts";
+import { hasStarted } from "../volumes/uses.ts";
+import { replaceTask } from "./new-task.ts";
+import { keepsAnonymousVolumes } from "../volumes/anonymous.ts";
+import { isPlaceholder } from "../../proto/model/volume/move.ts";
 
 /** How much of a path a volume's name shows. */
 const PATH_LENGTH_MAX = 64;
@@ -32,6 +34,11 @@ export class AnonymousVolumePass implements Pass {
   readonly name = "anonymous volumes";
   readonly #dirtyServices = new Set<string>();
   readonly #dirtyTasks = new Set<string>();
+  readonly #newId: NewId;
+
+  constructor(newId: NewId) {
+    this.#newId = newId;
+  }
 
   observe(event: StoreEvent): void {
     if (event.kind === "task") {
@@ -55,25 +62,22 @@ export class AnonymousVolumePass implements Pass {
       for (const task of tasks) this.#dirtyTasks.add(task.id);
       return tasks.length;
     });
-    return visit(tx, this.#dirtyTasks, (id) => keepVolumes(tx, id, limit)) && servicesSeen ? null : now;
+    return visit(tx, this.#dirtyTasks, (id) => keepVolumes(tx, id, { now, limit, newId: this.#newId })) && servicesSeen
+      ? null
+      : now;
   }
 }
 
-/** Several replicas are usually interchangeable, so they are tied to their nodes only on request. */
-export function keepsAnonymousVolumes(spec: NormalizedServiceSpec): boolean {
-  if (isJob(spec) || spec.anonymousVolumes === "discard") return false;
-  return spec.anonymousVolumes === "keep" || isGlobal(spec) || isSingleReplica(spec) || hasKeptVolumes(spec);
-}
-
-function keepVolumes(tx: WriteTx, id: string, limit: number): StepResult {
+function keepVolumes(tx: WriteTx, id: string, { limit, newId, now }: Run & { readonly newId: NewId }): StepResult {
   const task = tx.tasks.get(id);
   const service = task && tx.services.get(task.serviceId);
   if (task === undefined || service === undefined || service.pendingDelete || !keepsAnonymousVolumes(service.spec))
     return 1;
-  // A successor that was created without the mount has a volume of its own, which is the one to keep.
-  // One that has failed leaves this task in place.
+  // The slot's data is with the last task that has taken over, which a standby or a failed successor has not.
+  const predecessor = tx.tasks.get(task.replaces);
+  if (predecessor !== undefined && isLive(predecessor) && !(isLive(task) && hasStarted(task))) return 1;
   const later = tx.tasks.bySlot(task).filter(({ generation }) => generation > task.generation);
-  if (later.some((other) => isLive(other) || !isLive(task))) return 1;
+  if (later.some((other) => !isLive(task) || (isLive(other) && hasStarted(other)))) return 1;
   const { container } = task.spec;
   const paths = task.status.container?.anonymousVolumes?.paths ?? [];
   if (paths.length === 0 && !container.mounts.some(isKeptVolume)) return 1;
@@ -95,9 +99,20 @@ function keepVolumes(tx: WriteTx, id: string, limit: number): StepResult {
       workingSpec: workingSpec && withKeptVolumesOf(workingSpec, spec),
     },
   };
-  if (!tx.fits(limit, [named.task, named.service])) return "full";
-  if (!equalValues(mounts, container.mounts)) tx.tasks.update(named.task);
+  const isNamed = equalValues(mounts, container.mounts);
+  // A standby was prepared without the volume, so another takes its place.
+  const standby = isNamed ? undefined : later.find(isLive);
+  // A move has already chosen the volumes that it brings.
+  if (standby !== undefined && (isPlaceholder(standby) || standby.replaces !== id)) return 1;
+  const replaced = standby === undefined ? [] : [standby, { ...named.task, id: "" }];
+  if (!tx.fits(limit, [named.task, named.service, ...replaced])) return "full";
+  if (!isNamed) tx.tasks.update(named.task);
   if (!equalValues(spec.task.container.mounts, ofService)) tx.services.update(named.service);
+  if (standby !== undefined) {
+    const { cause, restartedAtMs, restarts } = standby;
+    const options = { now, limit: Infinity, id: newId(), delayMs: 0, restarts: { restarts, restartedAtMs }, cause };
+    replaceTask(tx, { old: standby, service: named.service }, options);
+  }
   return 2;
 }
 
