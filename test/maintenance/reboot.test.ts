@@ -28,7 +28,8 @@ test("the window is validated, survives other updates and can be removed", async
 
 test("standalone containers and data in anonymous volumes need consent", async () => {
   const mounts = ["--mount=type=volume,dst=/full", "--mount=type=volume,dst=/empty", "--stop-grace-period=0s"];
-  await lab.create("notes", "--constraint=node.hostname==w1", ...mounts, DEMO, "sh", "-c", ": > /full/a; sleep 999");
+  const flags = ["--constraint=node.hostname==w1", "--anonymous-volumes=discard"];
+  await lab.create("notes", ...flags, ...mounts, DEMO, "sh", "-c", ": > /full/a; sleep 999");
   await lab.untilRunning("notes", 1);
   await lab.run("--node=w1", "run", "--detach", "--name=vpn", DEMO);
   await assert.rejects(
