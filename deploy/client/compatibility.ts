@@ -11,7 +11,7 @@ type Daemon = Pick<Transports, "local" | "signal">;
 type Method = (request: object, options: CallOptions) => unknown;
 
 /** The checked calls whose response is a stream. */
-const STREAMS: readonly string[] = ["deployStack", "fetchClusterState"] satisfies CallName[];
+const STREAMS: readonly string[] = ["deployStack"] satisfies CallName[];
 
 /** Returns a client that checks each request before it sends it. */
 export function withChecks<C extends object>(client: C, local: Daemon["local"]): C {
@@ -43,7 +43,7 @@ export async function checkRequests(daemon: Daemon, call: CallName, requests: re
 }
 
 /** Throws FailedPrecondition if the daemon is too old. */
-export async function requireFeature({ local, signal }: Daemon, feature: Feature): Promise<void> {
+async function requireFeature({ local, signal }: Daemon, feature: Feature): Promise<void> {
   const { version } = await (await local()).version({}, { signal });
   if (levelOfVersion(version) >= feature.level) return;
   throw preconditionError(

@@ -12,12 +12,11 @@ import { UPDATE_CAUSE, currentPlan, isPaused, isUpdateInProgress } from "../../p
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { type NewId, type Pass, type Run, type StepResult, earlier, visit } from "../pass.ts";
 import { isAheadOfFollowed } from "../placement/followers.ts";
-import { predecessorOf, stopsBefore, stopsUnprepared } from "../placement/standby.ts";
+import { predecessorOf, stopsBefore } from "../placement/standby.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import { slotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { isHeldByVolume } from "../volumes/obstacle.ts";
 import { earlierWriters } from "../volumes/writers.ts";
 import { replaceTask, stopTask } from "./new-task.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
@@ -96,8 +95,8 @@ export class HandoverPass implements Pass {
   }
 }
 
-function isPrepared(tx: ReadTx, { service, standby, outgoing }: Handover): boolean {
-  if (!wasAssigned(standby)) return stopsUnprepared(tx, standby) && !isHeldByVolume(tx, service, outgoing);
+function isPrepared(tx: ReadTx, { standby }: Handover): boolean {
+  if (!wasAssigned(standby)) return false;
   const node = tx.nodes.get(standby.nodeId);
   const isUp = node?.status.state === NodeStatus_State.READY && !node.description.shuttingDown;
   return isUp && (standby.status.state === TaskState.READY || standby.status.state === TaskState.STARTING);

@@ -1,8 +1,6 @@
 // Standbys are successors that are placed and prepared while the task they replace is running, and start only after it
 // has stopped. A standby may get that task's node, host ports and reservations. It is derived here, not stored.
 
-import { STANDBYS } from "../../proto/model/features.ts";
-import { levelOfVersion } from "../../proto/model/levels.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isFixedPort, portsCollide } from "../../proto/model/network/port.ts";
 import { isMoveCause, movesStopFirst } from "../../proto/model/service/move-plan.ts";
@@ -53,9 +51,7 @@ export function hasBorrowedRoom(tx: ReadTx, task: NormalizedTask, predecessor: N
 export function displacedPredecessor(tx: ReadTx, task: NormalizedTask): NormalizedTask | undefined {
   const service = tx.services.get(task.serviceId);
   if (service === undefined || task.desiredState !== TaskState.READY) return undefined;
-  const predecessor = stopsBefore(tx, service, task);
-  const displaced = predecessor ?? addresslessStandbyOf(tx, task);
-  return displaced === undefined || cannotPrepareBeside(tx, task, displaced) ? undefined : displaced;
+  return stopsBefore(tx, service, task) ?? addresslessStandbyOf(tx, task);
 }
 
 /** Whether the successor is meant for another node. During an update, a drain's successors have the update's cause. */
@@ -71,22 +67,6 @@ export function addresslessStandbyOf(tx: ReadTx, task: NormalizedTask): Normaliz
     .bySlot(task)
     .filter(({ desiredState, replaces }) => desiredState === TaskState.REMOVE && replaces === task.replaces)
     .find((other) => other.nodeId !== "" && !isTerminal(other.status.state) && !isOnDownNode(tx, other));
-}
-
-/**
- * Whether the predecessor is stopped before this standby has a node, which an older agent needs to free the host port.
- */
-export function stopsUnprepared(tx: ReadTx, task: NormalizedTask): boolean {
-  const predecessor = predecessorOf(tx, task);
-  const node = tx.nodes.get(predecessor?.nodeId ?? "");
-  if (predecessor === undefined || node === undefined) return false;
-  return isAvailable(node) && cannotPrepareBeside(tx, task, predecessor);
-}
-
-/** An agent older than 0.3.0 binds host ports while it prepares a task, so it would reject the standby. */
-function cannotPrepareBeside(tx: ReadTx, task: NormalizedTask, predecessor: NormalizedTask): boolean {
-  const version = tx.nodes.get(predecessor.nodeId)?.description.engineVersion ?? "";
-  return sharesHostPort(task, predecessor) && levelOfVersion(version) < STANDBYS.level;
 }
 
 /** Whether both are on one node and were given the same host port or named generic resource. */

@@ -6,13 +6,12 @@ import { type Reason, because } from "../../proto/base/reason.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { withTaskError } from "../../proto/model/task/status.ts";
-import { UPDATE_CAUSE } from "../../proto/model/service/update-plan.ts";
 import type { Pass } from "../pass.ts";
 import { candidateNodes, chooserFor } from "../placement/choose.ts";
 import { explainNoSuitableNode } from "../placement/filters.ts";
 import { LoadBook } from "../placement/load-book.ts";
 import type { NodeLoad } from "../placement/node-load.ts";
-import { displacedPredecessor, stopsUnprepared } from "../placement/standby.ts";
+import { displacedPredecessor } from "../placement/standby.ts";
 import { placementRequestOf } from "../placement/request.ts";
 import type { StoreEvent } from "../store/events.ts";
 import { isOnDownNode } from "../store/lookups.ts";
@@ -199,7 +198,6 @@ function* idsOf({ waiting, parked }: Group): Generator<{ readonly id: string; re
  */
 function waitsForPredecessor(tx: ReadTx, task: NormalizedTask): boolean {
   if (task.desiredState !== TaskState.READY) return false;
-  if (task.cause === UPDATE_CAUSE && stopsUnprepared(tx, task)) return true;
   return tx.tasks
     .bySlot(task)
     .some((other) => isLiving(other) && !wantsToRun(other.desiredState) && !isOnDownNode(tx, other));

@@ -9,7 +9,6 @@ import type {
   NormalizedTask,
   NormalizedVolumeCopy,
 } from "../../proto/model/objects.ts";
-import { VOLUME_HOMES } from "../../proto/model/features.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { dataTitle, isHostPath } from "../../proto/model/volume/host-path.ts";
 import { HostStorage } from "../../proto/gen/volumes.ts";
@@ -36,12 +35,7 @@ interface Placed {
 
 export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: NormalizedNode): VolumeAssignment {
   const service = tx.services.get(task.serviceId);
-  if (
-    service === undefined ||
-    isPlaceholder(task) ||
-    task.spec.container.mounts.length === 0 ||
-    !tx.allows(VOLUME_HOMES)
-  )
+  if (service === undefined || isPlaceholder(task) || task.spec.container.mounts.length === 0)
     return { volumes: undefined, copies: [] };
   const uses = usesOf(service, task);
   const placed = { service, task, node };

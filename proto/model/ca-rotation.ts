@@ -3,32 +3,6 @@
 
 import { type NodeCertificate, type NodeTrust, RootRotation_Phase as Phase } from "../gen/ca-rotation.ts";
 import type { Node, RootCa } from "../gen/objects.ts";
-import type { Feature } from "./feature-finder.ts";
-
-export const CA_ROTATION: Feature = {
-  level: 3,
-  what: "rotating the root CA",
-  fields: ["Cluster.rootCa.rotation?", "Cluster.rootCa.forceRotate?"],
-  otherwise: "refuse",
-};
-
-/** Every node has them, so they must not be what prevents a downgrade. */
-export const NODE_KEYS: Feature = {
-  level: 3,
-  what: "a record of a node's keys",
-  fields: ["Node.certificate?", "Node.heldRootDigest?", "Node.description.rejoinHash?"],
-  otherwise: "leave out",
-};
-
-/** If an older manager drops it, the node only loses a way to rejoin. */
-export const REJOIN: Feature = {
-  level: 3,
-  what: "rejoining after a restore",
-  fields: ["Node.mayRejoin?"],
-  otherwise: "store",
-};
-
-export const CA_FEATURES: readonly Feature[] = [CA_ROTATION, NODE_KEYS, REJOIN];
 
 /** Completes a sentence that starts with a node's name. */
 export const HELD_KEY_ADVICE =

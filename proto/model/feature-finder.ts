@@ -34,22 +34,17 @@ export interface Feature {
 }
 
 /** The paths at which specs occur in stored objects, each starting with the object's kind. */
+const SERVICE_SPECS: readonly (readonly string[])[] = [
+  ["service", "spec"],
+  ["service", "previousSpec"],
+  ["service", "workingSpec"],
+  ["revision", "spec"],
+  ["deploymentStep", "service"],
+  ["deploymentStep", "specBefore"],
+];
 const SPEC_PATHS: Readonly<Record<string, readonly (readonly string[])[]>> = {
-  ServiceSpec: [
-    ["service", "spec"],
-    ["service", "previousSpec"],
-    ["service", "workingSpec"],
-    ["revision", "spec"],
-    ["deploymentStep", "service"],
-    ["deploymentStep", "specBefore"],
-  ],
-  TaskSpec: [
-    ["task", "spec"],
-    ["service", "spec", "task"],
-    ["service", "previousSpec", "task"],
-    ["service", "workingSpec", "task"],
-    ["revision", "spec", "task"],
-  ],
+  ServiceSpec: SERVICE_SPECS,
+  TaskSpec: [["task", "spec"], ...SERVICE_SPECS.map((path) => [...path, "task"])],
 };
 
 /** A path as a linked list. */

@@ -6,14 +6,6 @@ import {
   ManagerReplacement_State as State,
   type ManagerVacancy,
 } from "../gen/managers.ts";
-import type { Feature } from "./feature-finder.ts";
-
-export const MANAGER_POLICY: Feature = {
-  level: 4,
-  what: "--managers",
-  fields: ["Cluster.spec.managers?", "Cluster.managers?"],
-  otherwise: "refuse",
-};
 
 const REPLACE_AFTER_MS = 15 * 60_000;
 

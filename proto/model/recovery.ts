@@ -2,16 +2,7 @@
 
 import { preconditionError } from "../base/errors.ts";
 import { type RecoveredVolume, RecoveredVolume_State as State, type Recovery } from "../gen/recovery.ts";
-import type { Feature } from "./feature-finder.ts";
 import type { NormalizedCluster } from "./objects.ts";
-
-/** An older leader would start tasks on empty volumes, and treat a rehearsal as the real cluster. */
-export const RECOVERY: Feature = {
-  level: 4,
-  what: "a recovered cluster",
-  fields: ["Cluster.recovery?", "BackupDestination.repository.readOnly?"],
-  otherwise: "refuse",
-};
 
 export const REHEARSAL_WRITES_NOTHING = "this cluster is a rehearsal of a recovery, so it writes to no repository";
 

@@ -1,10 +1,9 @@
 // Finds the newest feature that requests need. The client checks it against its daemon, and a manager against the leader.
 
-import type { ClusterSpec } from "../gen/specs.ts";
 import type { Feature, FeatureFinder } from "./feature-finder.ts";
 import { features } from "./features.ts";
 import { type CallName, REQUEST_OBJECTS } from "./request-objects.ts";
-import { storedRouter, withKeptSettings } from "./service/kept-settings.ts";
+import { withKeptSettings } from "./service/kept-settings.ts";
 
 /** Features that may be left out do not count. */
 export function newestFeatureOf(
@@ -20,7 +19,7 @@ export function newestFeatureOf(
 }
 
 /** An older peer has none of these settings, so a request to remove one or turn it off loses nothing. */
-function withoutResets(spec: Partial<Pick<ClusterSpec, "router" | "onVolumeUnavailable">>): object {
-  const settings: object = { ...withKeptSettings(spec, undefined), router: storedRouter(spec.router) };
+function withoutResets(spec: object): object {
+  const settings: object = withKeptSettings(spec, undefined);
   return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== false));
 }

@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { apiSpecJson } from "../../deploy/docker/json/swarm/api-spec.ts";
 import { valueAt } from "../../deploy/docker/json/swarm/json-paths.ts";
-import { levelForTask } from "../../proto/model/features.ts";
 import { describeFileReferences } from "../../proto/model/secrets/files.ts";
 import { variableValue } from "../../proto/model/secrets/variables.ts";
 import { mapReferences } from "../../manager/control/secrets/references.ts";
@@ -29,7 +28,6 @@ test("the flag and the stack key store the same, which only upgraded nodes run",
   const cluster = await withBoth();
   assert.equal(targets(cluster), "/run/secrets/key,$A,$B");
   assert.deepEqual(await created("stack", BOTH), cluster.spec);
-  assert.equal(levelForTask(cluster.spec.task), 4);
 });
 
 test("--secret-rm removes one variable, or every use of a secret", async () => {

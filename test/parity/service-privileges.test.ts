@@ -9,7 +9,6 @@ import { after, test } from "node:test";
 import { Cluster } from "../../proto/gen/objects.ts";
 import { normalizeCluster } from "../../proto/model/objects.ts";
 import { NamespaceMode } from "../../proto/gen/specs.ts";
-import { levelForTask } from "../../proto/model/features.ts";
 import { specDifferences } from "../../proto/model/service/spec-diff.ts";
 import { type Requests, ServiceCluster, created } from "./support/service-front-ends.ts";
 
@@ -135,18 +134,10 @@ test("service update changes and removes each setting", async () => {
   assert.deepEqual(await created("cli", { cli, cliUpdate }), await created("cli", {}));
 });
 
-test("each setting keeps tasks off nodes of earlier releases", async () => {
-  assert.ok(levelForTask((await created("cli", {})).task) < 3);
-  for (const flag of [...FLAGS, "--security-opt=seccomp=unconfined"])
-    assert.equal(levelForTask((await created("cli", { cli: [flag] })).task), 3, flag);
-});
-
 test("a named AppArmor profile keeps tasks off earlier releases, which are unconfined", async () => {
   const named = await created("cli", { cli: ["--security-opt=apparmor=strict"] });
   const stack = { security_opt: ["apparmor:strict"] };
   assert.deepEqual(await created("stack", { stack, stackFlags: ["--allow=apparmor"] }), named);
-  assert.equal(levelForTask(named.task), 4);
-  assert.ok(levelForTask((await created("cli", { cli: ["--security-opt=apparmor=unconfined"] })).task) < 3);
 });
 
 test("only a client that knows an AppArmor setting removes it", async () => {

@@ -5,7 +5,6 @@ import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
 import type { Cluster } from "../../../proto/gen/objects.ts";
 import { ClusterSpec, type VolumePolicy } from "../../../proto/gen/specs.ts";
 import { changedPools, printPools } from "../../../proto/model/network/pools.ts";
-import { checkRequests } from "../../client/compatibility.ts";
 import { untilServed } from "../../client/operations/route/wait.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
@@ -112,14 +111,13 @@ export function changedCluster(spec: ClusterSpec, options: SwarmUpdateOptions): 
 
 export async function updateSwarm(context: Context, options: SwarmUpdateOptions): Promise<void> {
   const { signal } = context;
-  // Removals are checked later, against the stored settings.
-  const onDefaults = changedCluster(ClusterSpec.create(), {
+  // Invalid flags fail before anything changes. Removals are checked later, against the stored settings.
+  changedCluster(ClusterSpec.create(), {
     ...options,
     routerConstraintRm: [],
     routerRedirectRm: [],
     routerTrustedProxyRm: [],
   });
-  await checkRequests(context, "updateCluster", [{ spec: onDefaults }]);
   warnOfDefaultLogFlags(context, options);
   warnOfRaftFlags(context, options);
   const webhooks = await readWebhooks(context, options);

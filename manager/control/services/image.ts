@@ -2,11 +2,9 @@
 // digests either drop it from an unchanged name or send it back with a different name.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
-import { IMAGE_DIGEST } from "../../../proto/model/features.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { imageDigestOf, imageWithDigest } from "../../../proto/model/image/service-image.ts";
 import { type ServiceImage, imagesOf, mountedImageOf } from "../../../proto/model/image/mounted-images.ts";
-import type { WriteTx } from "../../store/tx.ts";
 
 export interface RollbackDeps {
   /** Returns the reason if it is certain that no node can get the image. */
@@ -31,11 +29,6 @@ export function withEffectiveDigest(
   }
   const isStale = !isSame && !isResolved && before?.task.container.imageDigest === imageDigest;
   return imageDigest === "" || isStale ? withDigest(requested, undefined) : requested;
-}
-
-/** Removes the digest while any manager is too old to store it. */
-export function withSupportedDigest(tx: WriteTx, spec: NormalizedServiceSpec): NormalizedServiceSpec {
-  return spec.task.container.imageDigest === undefined || tx.allows(IMAGE_DIGEST) ? spec : withDigest(spec, undefined);
 }
 
 /** Throws FailedPrecondition if the rollback would start tasks that cannot get their image. */

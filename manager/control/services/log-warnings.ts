@@ -1,18 +1,8 @@
 // Warns about log settings that the state of the cluster keeps from taking effect.
 
-import type { ServiceSpec } from "../../../proto/gen/specs.ts";
-import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { REDIS_DRIVER } from "../../../proto/model/task/log-driver.ts";
 import type { ReadTx } from "../../store/tx.ts";
-
-/** The store omits what older managers cannot hold. */
-export function omittedLogWarnings(
-  { spec }: { readonly spec?: ServiceSpec | undefined },
-  stored: NormalizedService,
-): string[] {
-  if (spec?.task?.container?.logConfig === undefined || stored.spec.task.container.logConfig !== undefined) return [];
-  return ["this log driver or log option is not stored: upgrade all managers, then set it again"];
-}
 
 export function logWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
   const { container } = spec.task;

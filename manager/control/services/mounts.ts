@@ -3,24 +3,20 @@
 // sharing of volumes.
 
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
-import { DOCKER_PATHS } from "../../../proto/model/features.ts";
 import { earlierImageMount, withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
 import { canDeclareSharing, isShareable, withSharingOf } from "../../../proto/model/volume/sharing.ts";
 import { hasPlainStorage } from "../../../proto/model/volume/sized.ts";
-import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { currentCopies } from "../../volumes/backups/source.ts";
 
 export function withEffectiveMounts(
   requested: NormalizedServiceSpec,
-  { before, store }: { readonly before: NormalizedServiceSpec | undefined; readonly store: Pick<Store, "supports"> },
+  before: NormalizedServiceSpec | undefined,
 ): NormalizedServiceSpec {
   const { container } = requested.task;
-  const mounts = store.supports(DOCKER_PATHS)
-    ? withMappedBinds(container, before?.task.container)
-    : container.mounts.map((mount) => ({ ...mount, bindMapped: false }));
+  const mounts = withMappedBinds(container, before?.task.container);
   return withMounts(
     requested,
     mounts.map((mount) => withSharingOf(withVolumeStack(mount, before), before?.task.container.mounts ?? [])),

@@ -51,7 +51,7 @@ interface PrepareOptions {
 export function preparedSpec(
   view: ReadTx,
   request: SpecRequest,
-  { before, isResolved = true, store }: PrepareOptions,
+  { before, isResolved = true }: PrepareOptions,
 ): NormalizedServiceSpec {
   if (request.spec === undefined) throw fieldError("spec", "a service needs a spec");
   if (before?.task.oneOff !== undefined)
@@ -63,11 +63,7 @@ export function preparedSpec(
   // An invalid policy must not pass for the empty one, which removes autoscaling.
   validateServiceSpec({ ...kept, autoscale: request.spec.autoscale });
   checkImageVolumes(request.imageVolumes);
-  const spec = checkedBackups(
-    view,
-    withEffectiveMounts(withEarlierSeeds(view, kept, before), { before, store }),
-    before,
-  );
+  const spec = checkedBackups(view, withEffectiveMounts(withEarlierSeeds(view, kept, before), before), before);
   return withEffectiveDigest(withKeptVolumesOf(spec, before), { before, isResolved });
 }
 

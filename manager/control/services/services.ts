@@ -31,10 +31,9 @@ import { authorOf } from "../author.ts";
 import { markSilentRemoval, removalWarnings } from "../backups/schedule.ts";
 import { resolve } from "../resolve.ts";
 import { compareText } from "../text.ts";
-import { type RollbackDeps, withSupportedDigest } from "./image.ts";
+import type { RollbackDeps } from "./image.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { aliasWarnings } from "./alias-warnings.ts";
-import { omittedLogWarnings } from "./log-warnings.ts";
 import { checkNotRenamed, renameWarnings } from "./second-writer.ts";
 import { serviceWithCounts } from "./counts.ts";
 import { checkedScaling } from "./autoscale.ts";
@@ -81,7 +80,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
     const requested = checkedScaling(preparedSpec(tx, request, { store: deps.store }), undefined);
     const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
     const id = newId(deps.random);
-    const spec = withSupportedDigest(tx, resolveReferences(tx, requested));
+    const spec = resolveReferences(tx, requested);
     if (liveServiceNamed(tx, spec.name) !== undefined)
       throw new SwarmError(
         "AlreadyExists",
@@ -107,7 +106,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
       ...spreadWarnings(service),
       ...renameWarnings(tx, service),
     ];
-    return { service, warnings: [...warnings, ...aliasWarnings(tx, service), ...omittedLogWarnings(request, service)] };
+    return { service, warnings: [...warnings, ...aliasWarnings(tx, service)] };
   };
 }
 

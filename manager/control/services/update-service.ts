@@ -38,8 +38,6 @@ import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, type ServiceWrite, commitService, findService } from "./services.ts";
 import { aliasWarnings } from "./alias-warnings.ts";
-import { omittedLogWarnings } from "./log-warnings.ts";
-import { withSupportedDigest } from "./image.ts";
 import { resolveReferences } from "./references.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { renameWarnings } from "./second-writer.ts";
@@ -93,20 +91,19 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     const ignored = checkAgainstAutoscaler(tx, before, { requested, version });
     const change = requested === undefined ? rollbackChange(tx, before, request) : forward(requested);
     checkImmutable(before, change.spec, request);
-    const resolved = change.isRollback
+    const spec = change.isRollback
       ? checkedRollback(deps, tx, { service: before, to: withDeclaredSharing(before, change.spec) })
       : resolveReferences(
           tx,
           request.knowsFiles === true ? change.spec : withExistingFiles(change.spec, before.spec),
           before.spec,
         );
-    if (!change.isRollback) checkAgainstCluster(tx, { id: before.id, spec: resolved }, before);
+    if (!change.isRollback) checkAgainstCluster(tx, { id: before.id, spec }, before);
     if (!change.isRollback)
-      checkLogDriver({ before: logConfigOf(before.spec.task.container), after: logConfigOf(resolved.task.container) });
+      checkLogDriver({ before: logConfigOf(before.spec.task.container), after: logConfigOf(spec.task.container) });
     // The stack may have left a volume that another has taken since, so this includes rollbacks.
-    checkServiceOwnership(tx, resolved);
-    if (!change.isRollback) checkNotSwitched(tx, { before: before.spec, spec: resolved });
-    const spec = withSupportedDigest(tx, resolved);
+    checkServiceOwnership(tx, spec);
+    if (!change.isRollback) checkNotSwitched(tx, { before: before.spec, spec });
     const splitsTraffic = request.trafficCanary !== undefined;
     const after = changedService(tx, before, { ...change, spec, canary, splitsTraffic });
     const changed = withRequestedCanary(tx, { before, after }, request);
@@ -129,7 +126,6 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
       ...spreadWarnings({ before, spec: service.spec }),
       ...warningsOf(tx, service.spec, imageVolumes),
       ...aliasWarnings(tx, { before: before.spec, spec: service.spec }),
-      ...omittedLogWarnings(request, service),
     ];
     return { service, warnings };
   };

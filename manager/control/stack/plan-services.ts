@@ -17,7 +17,6 @@ import { serviceWithCounts } from "../services/counts.ts";
 import { compareText } from "../text.ts";
 import { backupWarnings, removalWarnings } from "../backups/schedule.ts";
 import { aliasWarnings } from "../services/alias-warnings.ts";
-import { omittedLogWarnings } from "../services/log-warnings.ts";
 import { resolveReferences } from "../services/references.ts";
 import { warningsOf } from "../services/prepare.ts";
 import type { Draft } from "./draft.ts";
@@ -91,7 +90,6 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
       ...warningsOf(draft.view, service.spec, requested.imageVolumes),
       ...spreadWarnings(change),
       ...aliasWarnings(draft.real, { before, spec: service.spec }),
-      ...omittedLogWarnings(requested, service),
       ...backupWarnings(before, service.spec),
       ...checkUnlistedSidecars(draft.view, { before, spec: service.spec }, listed),
       ...usernsWarnings(before, service.spec),

@@ -45,7 +45,7 @@ import { checkVolumeDrivers } from "./volume-drivers.ts";
 import { findDeployment } from "./watch.ts";
 import { type Requester, expireNow, expiryOf, putExpiry } from "./expiry.ts";
 import { plannedExpiry } from "./plan-expiry.ts";
-import { STACK_EXPIRY, hasExpired } from "../../../proto/model/service/expiry.ts";
+import { hasExpired } from "../../../proto/model/service/expiry.ts";
 import { limitedUser } from "../../../proto/model/users/permissions.ts";
 import { isOneOff } from "../../../proto/model/service/one-off.ts";
 
@@ -111,7 +111,6 @@ export async function* deployStack(
     // The draft accepts features that the real store rejects until all managers are upgraded.
     if (draft.rejected.size === 0)
       for (const { step } of draft.steps) deps.store.dryRun((tx) => tx.deploymentSteps.create(step));
-    if (expiry !== undefined) deps.store.dryRun((tx) => tx.require(STACK_EXPIRY));
   } else if (deploymentOf(real, info) === undefined) {
     checkIdle(real, stack.name);
     await plan();

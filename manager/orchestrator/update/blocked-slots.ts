@@ -8,20 +8,19 @@ import type { ReadTx } from "../../store/tx.ts";
 import type { Slot } from "../slots.ts";
 
 /** Returns none if all are blocked: with no other slot to prove the new version, the update waits as usual. */
-export function blockedSlots(tx: ReadTx, slots: readonly Slot[], hasStandbys: boolean): ReadonlySet<Slot> {
-  const blocked = slots.filter((slot) => cannotRunAnyway(tx, slot, hasStandbys));
+export function blockedSlots(tx: ReadTx, slots: readonly Slot[]): ReadonlySet<Slot> {
+  const blocked = slots.filter((slot) => cannotRunAnyway(tx, slot));
   return new Set(blocked.length === slots.length ? [] : blocked);
 }
 
 /**
  * Whether the slot's task cannot be placed for a reason unrelated to the new version: the slot had no healthy task
- * before the update, or that task's node is unavailable or has a full disk. Without standbys, a stopped healthy task is
- * indistinguishable from none.
+ * before the update, or that task's node is unavailable or has a full disk.
  */
-function cannotRunAnyway(tx: ReadTx, { current, outgoing, tasks }: Slot, hasStandbys: boolean): boolean {
-  if (hasStandbys && isRejectedForSpace(tx, current, tasks)) return true;
+function cannotRunAnyway(tx: ReadTx, { current, outgoing, tasks }: Slot): boolean {
+  if (isRejectedForSpace(tx, current, tasks)) return true;
   if (current.status.state !== TaskState.PENDING || current.status.error === "") return false;
-  return outgoing === undefined ? hasStandbys && current.replaces === "" : isOnUnavailableNode(tx, outgoing);
+  return outgoing === undefined ? current.replaces === "" : isOnUnavailableNode(tx, outgoing);
 }
 
 /** The scheduler uses a node whose disk is nearly full only when there is no other. */

@@ -2,7 +2,6 @@
 // the serving tasks alone, so that a version that crashes early cannot take the service down.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { STANDBYS } from "../../../proto/model/features.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { currentPlan, isPaused } from "../../../proto/model/service/update-plan.ts";
 import { endOf, isOnProbation } from "../../../proto/model/service/update-waits.ts";
@@ -71,7 +70,7 @@ export function sparedUntil(
   if (!isServing(outgoing) || isOnDownNode(tx, outgoing)) return undefined;
   const unblockedSlots = (): readonly Slot[] => {
     const slots = slotsOf(tx, service.id).filter((slot) => isFilled(slot, service));
-    const blocked = blockedSlots(tx, slots, tx.allows(STANDBYS));
+    const blocked = blockedSlots(tx, slots);
     return slots.filter((slot) => !blocked.has(slot));
   };
   const { mayStop, wake } = probationOf(tx, service, { now, unblockedSlots });

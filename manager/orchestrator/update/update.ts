@@ -3,7 +3,6 @@
 // updated, because their next run uses the new spec.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
-import { STANDBYS } from "../../../proto/model/features.ts";
 import type { NormalizedService, NormalizedServiceSpec, NormalizedTask } from "../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
@@ -146,7 +145,7 @@ export class UpdatePass implements Pass {
     if (slots === undefined) return "full";
     if (isPaused(service.updateStatus)) return slots.length;
     const begun = isUpdateInProgress(service.updateStatus) ? service : withUpdateStarted(service, run.now);
-    const view = updateViewOf(tx, { service: begun, slots, hasStandbys: tx.allows(STANDBYS) }, run.now);
+    const view = updateViewOf(tx, { service: begun, slots }, run.now);
     const isIdle = begun !== service && view.outdated.length === 0 && view.returning.length === 0;
     return isIdle || this.#advance(tx, { service: begun, view }, run) ? slots.length : "full";
   }

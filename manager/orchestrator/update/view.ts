@@ -59,10 +59,10 @@ export interface UpdateView {
 
 export function updateViewOf(
   tx: ReadTx,
-  found: { readonly service: NormalizedService; readonly slots: readonly Slot[]; readonly hasStandbys: boolean },
+  found: { readonly service: NormalizedService; readonly slots: readonly Slot[] },
   now: UnixMs,
 ): UpdateView {
-  const { service, slots, hasStandbys } = found;
+  const { service, slots } = found;
   const plan = currentPlan(service);
   const { canary, failedSlots, forgivenSlots } = service.updateStatus ?? UpdateStatus.create();
   const known = new Set([...failedSlots, ...forgivenSlots]);
@@ -79,7 +79,7 @@ export function updateViewOf(
   let busy = leaving.length;
   let isSettled = leaving.length === 0;
   let trouble: Note | undefined;
-  const blocked = blockedSlots(tx, canary > 0 ? [] : slots, hasStandbys);
+  const blocked = blockedSlots(tx, canary > 0 ? [] : slots);
   const probation = probationOf(tx, service, { now, unblockedSlots: () => slots.filter((slot) => !blocked.has(slot)) });
   const isSpared = (slot: Slot): boolean =>
     hasServingTask(slot) && isOutdated(tx, slot.outgoing ?? slot.current, service);

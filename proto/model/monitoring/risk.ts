@@ -1,14 +1,6 @@
 // The rules for the risks of `doctor --cluster` that managers and clients share.
 
 import { type Risk, Risk_Severity } from "../../gen/readiness.ts";
-import type { Feature } from "../feature-finder.ts";
-
-export const CLUSTER_CHECK: Feature = {
-  level: 4,
-  what: "--cluster-check, --heartbeat-url or accepting a risk",
-  fields: ["ClusterCheck"],
-  otherwise: "refuse",
-};
 
 /** Checking a large cluster with unresponsive nodes takes this long at most. */
 export const CHECK_CLUSTER_TIMEOUT_MS = 180_000;

@@ -2,7 +2,6 @@
 
 import type { Meta } from "../../gen/objects.ts";
 import { type StackExpiry, StackExpiry_State as ExpiryState } from "../../gen/stacks.ts";
-import type { Feature } from "../feature-finder.ts";
 import { printDuration } from "../../base/units.ts";
 
 export { ExpiryState };
@@ -11,14 +10,6 @@ export type NormalizedExpiry = StackExpiry & { readonly meta: Meta };
 
 const DAY_MS = 86_400_000;
 export const LIFETIME_MS: Readonly<Record<"min" | "max", number>> = { min: 1_000, max: 365 * DAY_MS };
-
-/** Older nodes keep the volumes and images. */
-export const STACK_EXPIRY: Feature = {
-  level: 4,
-  what: "an expiring stack",
-  fields: ["Expiration", "Volume.expiryId?", "VolumeJob.work.removeImages"],
-  otherwise: "refuse",
-};
 
 export function hasExpired(expiry: StackExpiry | undefined): boolean {
   return expiry !== undefined && expiry.state !== ExpiryState.COUNTING;

@@ -6,19 +6,10 @@ import {
   StackVersion_Omission as Omission,
   StackVersion_Outcome as Outcome,
 } from "../../gen/stack-versions.ts";
-import type { Feature } from "../feature-finder.ts";
 
 export { Omission, Outcome };
 
 export type NormalizedStackVersion = StackVersion & { readonly meta: Meta };
-
-/** An older manager drops them. Files are stored only while there is none, because its history would not redact them. */
-export const STACK_VERSIONS: Feature = {
-  level: 4,
-  what: "storing a stack's files",
-  fields: ["StackVersion"],
-  otherwise: "store",
-};
 
 export const VERSIONS_MAX = 10;
 export const STORED_BYTES_MAX: Readonly<Record<"source" | "stack" | "deployer" | "cluster", number>> = {

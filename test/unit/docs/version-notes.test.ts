@@ -27,9 +27,9 @@ test("only the upgrade guide names releases and older nodes", () => {
   );
 });
 
-test("the upgrade guide has a section for each earlier release, newest first", () => {
+test("the upgrade guide has a section for the preceding release, and one for all before it", () => {
   const guide = pages.find(({ path }) => path === UPGRADE_GUIDE);
-  assert.deepEqual(guide?.prose.match(/(?<=^## From ).*/gm), RELEASES.slice(0, -1).reverse());
+  assert.deepEqual(guide?.prose.match(/(?<=^## From ).*/gm), [RELEASES.at(-2), `${RELEASES.at(-3)} or earlier`]);
 });
 
 test("addresses and other programs' versions are not version notes", () => {

@@ -6,8 +6,6 @@ import {
   type StackExpiry,
   StackSpec,
 } from "../../../../proto/gen/stacks.ts";
-import { STACK_EXPIRY } from "../../../../proto/model/service/expiry.ts";
-import { requireFeature } from "../../compatibility.ts";
 import { isTransient, readSnapshot } from "../../follow.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { sendStack } from "./send.ts";
@@ -65,7 +63,6 @@ export function reportExpiry(
 }
 
 export async function listExpiries(client: OperationClient): Promise<readonly StackExpiry[]> {
-  await requireFeature(client, STACK_EXPIRY);
   const objects = await readSnapshot(client, ["expiration"]);
   return objects.flatMap(({ object }) => (object?.$case === "expiration" ? [object.value] : []));
 }

@@ -6,7 +6,6 @@ import { withNodeNames } from "../../../../agent/container/node-names.ts";
 import { requestOf } from "../../../../agent/task/request.ts";
 import { Task } from "../../../../proto/gen/objects.ts";
 import { ContainerSpec, Mount } from "../../../../proto/gen/specs.ts";
-import { levelForTask } from "../../../../proto/model/features.ts";
 import { normalizeTask } from "../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 
@@ -36,8 +35,4 @@ test("host-gateway resolves to a node address, and keeps a task off nodes that d
   const hosts: readonly string[] = ["host-gateway outside", "10.0.0.1 host-gateway"];
   const spec = await resolved(ContainerSpec.create({ hosts }), { hasDocker: false });
   assert.deepEqual(spec.hosts, ["192.0.2.1 outside", "10.0.0.1 host-gateway"]);
-  assert.deepEqual(
-    hosts.map((line) => levelForTask({ container: { hosts: [line] } })),
-    [2, 1],
-  );
 });

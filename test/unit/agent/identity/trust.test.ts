@@ -18,7 +18,7 @@ import { Group } from "../../../../proto/base/task-group.ts";
 import { RootRotationRequest } from "../../../../proto/gen/ca-rotation.ts";
 import { NodeCaService } from "../../../../proto/gen/ca.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
-import { NODE_KEYS, nodeTrust } from "../../../../proto/model/ca-rotation.ts";
+import { nodeTrust } from "../../../../proto/model/ca-rotation.ts";
 import type { NormalizedCluster } from "../../../../proto/model/objects.ts";
 import { tlsChannel } from "../../../../proto/rpc/channel.ts";
 import { createClient } from "../../../../proto/rpc/client.ts";
@@ -159,7 +159,6 @@ test("a node with another root is told so, and rejoins a restored cluster under 
   assert.equal(await rejoinHash(options), hash);
   assert.equal(await rejoinHash({ ...options, dir: "/dev/null/node" }), undefined);
   await ca.store.update((tx) => {
-    tx.clusters.update({ ...clusterOf(ca), needsLevel: NODE_KEYS.level });
     const node = tx.nodes.get(nodeId) ?? assert.fail();
     tx.nodes.update({ ...node, description: { ...node.description, rejoinHash: hash }, mayRejoin: true });
   });

@@ -4,12 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { imageNeeds } from "../../../../manager/store/image-needs.ts";
 import { validateServiceSpec } from "../../../../manager/control/validate/service.ts";
-import { CreateServiceRequest, PlanServiceRequest, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
+import { CreateServiceRequest, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { Mount, Mount_Type, ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
-import { Action } from "../../../../proto/model/service/stack.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 
@@ -88,32 +87,6 @@ test("a bind from an earlier release stays literal through redeploys and updates
     await update(cluster, specOf(more, choice));
     assert.deepEqual(mapped(cluster), [isMapped, isMapped], choice);
   }
-});
-
-test("while a manager is too old, plans promise no mapping, and a label set then changes nothing later", async () => {
-  const cluster = new StackCluster();
-  let rejection: string | undefined = "a manager is too old";
-  cluster.fake.store.attach(cluster.fake.proposer, { rejection: ({ level }) => (level < 3 ? undefined : rejection) });
-  const spec = specOf(binds("/var/lib/docker/containers"), "mapped");
-  const planned = [
-    await cluster.control.planService({ ...PlanServiceRequest.create(), spec }, LOCAL),
-    await cluster.send(stackOf(spec), { dryRun: true }),
-  ];
-  for (const { warnings } of planned)
-    assert.match(warnings.join(), /stays Docker's own directory.*remove the container label/);
-  await cluster.deploy(stackOf(spec));
-  for (rejection of [rejection, undefined]) {
-    const { steps } = await cluster.send(stackOf(spec), { dryRun: true });
-    assert.deepEqual(
-      steps.map(({ action }) => action),
-      [Action.KEEP],
-    );
-    await update(cluster, cluster.service(NAME).spec);
-    assert.deepEqual([mapped(cluster), cluster.service(NAME).specVersion], [[false], 1]);
-  }
-  await update(cluster, specOf(spec.task.container.mounts));
-  await update(cluster, spec);
-  assert.deepEqual(mapped(cluster), [true]);
 });
 
 test("a mounted image keeps its digest until a client resolves another, and the cluster needs it", async () => {

@@ -5,11 +5,10 @@ import { test } from "node:test";
 import { Fields } from "../../../../deploy/docker/json/fields.ts";
 import { readServiceSpec } from "../../../../deploy/docker/json/swarm/read-service.ts";
 import { IpamConfig } from "../../../../proto/gen/specs.ts";
-import { features } from "../../../../proto/model/features.ts";
 import { ACCEPTED_SERVICES, serviceBody } from "../../../support/fixtures/accepted-services.ts";
 import { LOCAL, make, refusal, set, spec } from "../../../support/clusters/network-control.ts";
 
-for (const [title, { change, isNew = false, warning }] of Object.entries(ACCEPTED_SERVICES))
+for (const [title, { change, warning }] of Object.entries(ACCEPTED_SERVICES))
   test(`a service is stored with ${title}`, async () => {
     const { control, store } = await set();
     await make(control, "app");
@@ -26,8 +25,6 @@ for (const [title, { change, isNew = false, warning }] of Object.entries(ACCEPTE
     }));
     const container = { ...task.container, imageDigest: requested.task.container.imageDigest };
     assert.deepEqual({ ...service.spec, task: { ...task, container, networks } }, requested);
-    const needsUpgrade = features.in("service", service).some(({ otherwise }) => otherwise === "refuse");
-    assert.equal(needsUpgrade, isNew, "whether every manager must be upgraded first");
   });
 
 test("the network bridge can be looked up as Docker's CLI does, but not removed", async () => {

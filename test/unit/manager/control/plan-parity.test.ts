@@ -9,7 +9,7 @@ import { runCommand } from "../../../support/cli/run-command.ts";
 const ROUTE = "--route=host=web.example.com,port=80";
 const SCALED = "--autoscale=min=1,max=5,cpu=0.5";
 const DATA = "--label=com.docker.stack.namespace=shop --mount=source=data,target=/data";
-const STACK = "services: {db: {image: 'db:1', userns_mode: private}}";
+const STACK = "services: {db: {image: 'db:1', x-tsswarm: {anonymous_volumes: keep}}}";
 
 interface Case {
   /** The flags that service web was created and then updated with. */
@@ -38,8 +38,8 @@ const CASES: readonly Case[] = [
     expected: /ends the traffic canary/,
   },
   { command: "service update --env-rm=A web", expected: /nothing was removed/ },
-  { hasOlderManager: true, command: `service create --name=new ${SCALED} web:1`, expected: /too old/ },
-  { hasOlderManager: true, command: `service update ${SCALED} web`, expected: /too old/ },
+  { hasOlderManager: true, command: `service create --name=new --anonymous-volumes=keep web:1`, expected: /too old/ },
+  { hasOlderManager: true, command: `service update --anonymous-volumes=keep web`, expected: /too old/ },
   { hasOlderManager: true, command: "stack deploy -c - shop", expected: /too old/ },
 ];
 

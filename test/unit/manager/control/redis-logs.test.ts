@@ -8,7 +8,6 @@ import { SwarmError } from "../../../../proto/base/errors.ts";
 import { LogsRequest } from "../../../../proto/gen/control.ts";
 import type { LogLine } from "../../../../proto/gen/streams.ts";
 import { lineRecord, lineSeries, listingRecord, listingSeries } from "../../../../proto/model/redis/logs.ts";
-import { levelForTask } from "../../../../proto/model/features.ts";
 import { addNode, addService, addTask, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
 import { fastClock as clock } from "../../../support/time/fast-clock.ts";
 import { MemorySink } from "../../../support/agent/memory-sink.ts";
@@ -156,8 +155,4 @@ test("finds a removed service's logs by name, slot and task, in order for any nu
   assert.equal(await bench.ask({ serviceRef: "a.b.1" }), "2 7");
   assert.equal(await bench.ask({ serviceRef: "a.b.2.t2" }), "4 9");
   await assert.rejects(bench.ask({ serviceRef: "a" }), { code: "NotFound" });
-});
-
-test("tasks with the Redis log driver are scheduled only on nodes that support it", () => {
-  assert.deepEqual([levelForTask(spec.task), levelForTask(webSpec({ logDriver: "local" }).task)], [2, 1]);
 });

@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planService } from "../../../../manager/control/plan/plan.ts";
 import { simulateService } from "../../../../manager/leader/dry-run.ts";
-import { checkLeaderSupports } from "../../../../manager/rpc/older-leader.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
@@ -71,14 +70,6 @@ test("a traffic canary is rejected while the tasks have two versions for another
   await cluster.update([next], { canary: 1 });
   cluster.serve(10);
   await assert.rejects(cluster.canary("good:3"), { message: /its last update has not finished/ });
-});
-
-test("a traffic canary is not passed to an older leader, which would update all tasks", () => {
-  const leader = { level: 2, version: "0.2.0", addr: "10.0.0.1:2377" };
-  for (const name of ["updateService", "planService"])
-    assert.throws(() => checkLeaderSupports({ name, request: { spec: {}, trafficCanary } }, leader), {
-      message: /^--canary-traffic needs every manager at tsswarm 0\.3\.0/,
-    });
 });
 
 test("a plan shows the tasks during the canary", async () => {

@@ -16,7 +16,7 @@ import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { ForgetVolumeRequest, UseVolumeRequest, type VolumeHomeResponse } from "../../../../proto/gen/volumes.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { addService, addTask } from "../../../support/manager/cluster-state.ts";
+import { addService, addTask, addNode } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { copiesOf, mounting, putCopy, volumeStore } from "../../../support/manager/volume-state.ts";
 
@@ -96,7 +96,8 @@ test("forget needs a node among several homes, and drops the record of a missing
     /^db will start without its data, because volume data is on host-n1, which was removed/,
   );
   await assert.rejects(forget(store), /has homes on host-n1, host-n2: choose one with --node/);
-  await assert.rejects(forget(store, { nodeRef: "gone" }), /has no home on node gone/);
+  await addNode(store, "n3");
+  await assert.rejects(forget(store, { nodeRef: "n3" }), /has no home on node n3/);
   await forget(store, { nodeRef: "host-n1" });
   assert.deepEqual(copiesOf(store), { "n2.data": "backup hasData missing" });
   await forget(store);

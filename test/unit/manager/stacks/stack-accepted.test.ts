@@ -68,22 +68,6 @@ test("a deploy waits for replicas whose nodes are down or drained", async () => 
   assert.notEqual(state, DeploymentState.COMPLETE);
 });
 
-test("more than 256 ports are rejected until every node is upgraded", async () => {
-  const cluster = new StackCluster();
-  const upgrade = (engineVersion: string): void =>
-    cluster.fake.changeNode("n2", (node) => ({ ...node, description: { ...node.description, engineVersion } }));
-  const publishing = (length: number): Web => ({
-    more: { EndpointSpec: { Ports: Array.from({ length }, (_, at) => ({ TargetPort: 80, PublishedPort: 1 + at })) } },
-  });
-  upgrade("0.2.0");
-  await deploy(cluster, publishing(256));
-  await assert.rejects(cluster.send(stack(publishing(257))), /more than 256 ports.*upgrade host-n2/);
-  upgrade("0.3.0");
-  await deploy(cluster, publishing(257));
-  upgrade("0.2.0");
-  await deploy(cluster, { ...publishing(257), image: "good:2" });
-});
-
 test("a service on the default bridge gets addresses only on its other networks", async () => {
   const cluster = new StackCluster();
   await deploy(cluster, { task: { Networks: [{ Target: "bridge" }] } });
@@ -110,19 +94,16 @@ test("adding driver options that have no effect restarts no task, and asks for n
   for (const warning of warnings) assert.match(warning, /ha(s|ve) no effect/);
 });
 
-test("a network's IPAM options are stored with a warning, but left out while a manager is too old", async () => {
+test("a network's IPAM options are stored with a warning", async () => {
   const ipamOptions = { values: { pool: "a" } };
   const requested = { ...stack({}), networks: [NetworkSpec.create({ name: "shop_default", ipamOptions })] };
-  for (const rejection of [undefined, "a manager is too old"]) {
-    const cluster = new StackCluster();
-    cluster.fake.store.attach(cluster.fake.proposer, { rejection: ({ level }) => (level < 3 ? undefined : rejection) });
-    await cluster.deploy(requested);
-    const [network] = cluster.fake.view.networks.byName("shop_default");
-    assert.ok(network);
-    assert.deepEqual(network.spec.ipamOptions, rejection === undefined ? ipamOptions : undefined);
-    const { warnings } = await cluster.send(requested);
-    assert.deepEqual(warnings, ["network shop_default: IPAM options have no effect: there are no IPAM drivers"]);
-  }
+  const cluster = new StackCluster();
+  await cluster.deploy(requested);
+  const [network] = cluster.fake.view.networks.byName("shop_default");
+  assert.ok(network);
+  assert.deepEqual(network.spec.ipamOptions, ipamOptions);
+  const { warnings } = await cluster.send(requested);
+  assert.deepEqual(warnings, ["network shop_default: IPAM options have no effect: there are no IPAM drivers"]);
 });
 
 test("an unknown preference is skipped, and no node meets an unknown constraint", async () => {

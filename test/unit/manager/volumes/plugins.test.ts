@@ -6,7 +6,6 @@ import { findNode } from "../../../../manager/control/nodes/nodes.ts";
 import { neededVolumes } from "../../../../manager/dispatcher/volume-reports.ts";
 import { VolumeSupport } from "../../../../proto/gen/objects.ts";
 import { VolumeDisk, VolumeDisk_State } from "../../../../proto/gen/volumes.ts";
-import { levelForTask } from "../../../../proto/model/features.ts";
 import { hasExclusiveData } from "../../../../proto/model/volume/storage.ts";
 import { addService } from "../../../support/manager/cluster-state.ts";
 import { VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
@@ -46,10 +45,6 @@ test("a task waits for a node with its driver, keeps running without it, and has
 
 test("a plugin's volume is exclusive data, and needs a release that has plugins", () => {
   assert.ok(hasExclusiveData(specOf("db", [MOUNT])));
-  const levels = ["", "local", "local2"].map((volumeDriver) =>
-    levelForTask(specOf("db", [local("data", { volumeDriver })]).task),
-  );
-  assert.deepEqual(levels, [1, 1, 3]);
 });
 
 test("a service's retired copy is needed until the copy that replaced it is active", async () => {

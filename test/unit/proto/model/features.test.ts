@@ -19,13 +19,12 @@ interface Way {
   readonly steps: string;
 }
 
-/** Returns the stored fields known to the release of this level. Each file lists the fields that its release added. */
-function knownAt(level: number): ReadonlySet<string> {
-  const files = RELEASES.filter((release) => release.level <= level).map(
-    (release) => new URL(`../../../releases/fields-${release.level}.txt`, import.meta.url),
-  );
-  return new Set(files.flatMap((file) => readFileSync(file, "utf8").trim().split("\n")));
-}
+/** The stored fields that the preceding release knows. */
+const RELEASED = new Set(
+  readFileSync(new URL("../../../releases/fields.txt", import.meta.url), "utf8")
+    .trim()
+    .split("\n"),
+);
 
 /** Returns the first field that a release does not know on each path into the stored objects. */
 function newFields(known: ReadonlySet<string>): readonly Way[] {
@@ -40,6 +39,10 @@ function newFields(known: ReadonlySet<string>): readonly Way[] {
 function below(known: ReadonlySet<string>, message: string, from: readonly string[]): readonly Way[] {
   return (messages.get(message) ?? []).flatMap((field) => {
     const steps = [...from, ...field.steps];
+    // Messages are found by their short names, and these lists have a `Service` and a `Task` of their own.
+    if (["Reboot.services", "NodeBaseline.tasks"].includes(field.title)) return [];
+    // It is copied from a stored service, which has already raised the level.
+    if (field.title === "RestoreTestCommand.container") return [];
     if (known.has(field.title))
       return below(
         known,
@@ -50,31 +53,26 @@ function below(known: ReadonlySet<string>, message: string, from: readonly strin
   });
 }
 
-function placesAt(isWanted: (level: number) => boolean): ReadonlySet<string> {
-  const fields = FEATURES.filter(({ level }) => isWanted(level)).flatMap((feature) => feature.fields);
-  return new Set(fields.flatMap(pathsOf).map((steps) => steps.join(".")));
-}
+test("each stored field that the preceding release does not know is a feature, and no other field is", () => {
+  const fields = newFields(RELEASED);
+  const listed = new Set(
+    FEATURES.flatMap((feature) => feature.fields.flatMap(pathsOf)).map((steps) => steps.join(".")),
+  );
+  for (const { title, steps } of fields)
+    assert.ok(listed.has(steps), `${title} is new: list ${steps} in proto/model/features.ts`);
+  const found = new Set(fields.map((field) => field.steps));
+  // A feature of specs is also listed below a new field that holds a spec.
+  const isNew = (steps: string): boolean =>
+    found.has(steps) || [...found].some((field) => field.endsWith("Spec") && steps.startsWith(`${field}.`));
+  for (const steps of listed) assert.ok(isNew(steps), `proto/model/features.ts lists ${steps}, which is no new field`);
+});
 
-for (const { level, version } of RELEASES)
-  test(`each stored field that ${version} does not know is a later feature, and the next level lists no other`, () => {
-    const fields = newFields(knownAt(level));
-    const later = placesAt((each) => each > level);
-    for (const { title, steps } of fields)
-      assert.ok(later.has(steps), `${title} is new since ${version}: list ${steps} in proto/model/features.ts`);
-    const known = new Set(fields.map((field) => field.steps));
-    // A feature of specs is also listed below a new field that holds a spec.
-    const isNew = (steps: string): boolean =>
-      known.has(steps) || [...known].some((field) => field.endsWith("Spec") && steps.startsWith(`${field}.`));
-    for (const steps of placesAt((each) => each === level + 1))
-      assert.ok(isNew(steps), `proto/model/features.ts lists ${steps}, which is no new field since ${version}`);
-  });
-
-test("each level but the current one has a release, and each feature a level", () => {
+test("each level but the current one has a release, and each feature the current level", () => {
   assert.deepEqual(
     RELEASES.map(({ level, version }) => [level, version]),
     Array.from({ length: LEVEL - 1 }, (_, index) => [index + 1, firstReleaseOfLevel(index + 1)]),
   );
-  for (const { level, what } of FEATURES) assert.ok(level > 1 && level <= LEVEL, `the level of ${what}`);
+  for (const { level, what } of FEATURES) assert.equal(level, LEVEL, `the level of ${what}`);
 });
 
 test("a feature is detected wherever it is set, and can be stripped", () => {

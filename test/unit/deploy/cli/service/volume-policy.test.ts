@@ -10,8 +10,6 @@ import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-spec.ts
 import { readClusterSpec } from "../../../../../deploy/docker/json/swarm/read-cluster.ts";
 import { readServiceSpec } from "../../../../../deploy/docker/json/swarm/read-service.ts";
 import { changedSpec } from "../../../../../deploy/daemon/http/swarm/changed-spec.ts";
-import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts";
-import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { Service } from "../../../../../proto/gen/objects.ts";
 import { ClusterSpec, VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import {
@@ -21,7 +19,6 @@ import {
 } from "../../../../../proto/model/objects.ts";
 import { specDifferences } from "../../../../../proto/model/service/spec-diff.ts";
 import { LOCAL, refusal, set } from "../../../../support/clusters/network-control.ts";
-import { runCommand } from "../../../../support/cli/run-command.ts";
 import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
 import { printedWeb, shop, web } from "../../docker/compose/support/project.ts";
 
@@ -112,36 +109,6 @@ test("x-tsswarm is printed, and a mistake in it is an error", () => {
   );
   assert.throws(() => shop(web("x-tsswarm: {on-volume: wait}")), /Additional property on-volume is not allowed/);
   assert.throws(() => shop(web("deploy: {x-tsswarm: {on_volume_unavailable: wait}}")), /must be a key of the service/);
-});
-
-test("an older leader or daemon gives an error instead of dropping the policy", async () => {
-  const leader = { level: 2, version: "0.2.0", addr: "10.0.0.1:2377" };
-  const tooOld = refusal("FailedPrecondition", /^--on-volume-unavailable needs every manager at tsswarm 0\.3\.0/);
-  for (const name of ["createService", "updateService", "planService", "updateCluster"])
-    assert.throws(
-      () => checkLeaderSupports({ name, request: { spec: { onVolumeUnavailable: WAIT } } }, leader),
-      tooOld,
-    );
-  assert.throws(
-    () => checkLeaderSupports({ name: "deployStack", request: { part: shop(WAITING_FILE).spec } }, leader),
-    tooOld,
-  );
-  checkLeaderSupports({ name: "deployStack", request: { part: shop(web()).spec } }, leader);
-  const local = { version: () => Promise.resolve(VersionResponse.create({ version: "0.2.0" })) };
-  const control = { getService: () => Promise.resolve({ id: "s1", spec: shop(web()).spec.services[0].spec }) };
-  for (const line of [
-    "service create --no-resolve-image FLAG db:1",
-    "service update FLAG db",
-    "swarm init FLAG",
-    "swarm update FLAG",
-  ]) {
-    const { code, err } = await runCommand(line.replace("FLAG", "--on-volume-unavailable=wait").split(" "), {
-      local,
-      control,
-    });
-    assert.equal(code, 1, line);
-    assert.match(err, /needs tsswarm 0\.3\.0 or later, and the local daemon runs 0\.2\.0/, line);
-  }
 });
 
 test("inspect shows the effective policy and orders", () => {

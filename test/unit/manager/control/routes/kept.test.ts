@@ -6,15 +6,11 @@ import { changedSpec } from "../../../../../deploy/daemon/http/swarm/changed-spe
 import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-spec.ts";
 import { readServiceSpec } from "../../../../../deploy/docker/json/swarm/read-service.ts";
-import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts";
 import { UpdateClusterRequest, UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
-import { VersionResponse } from "../../../../../proto/gen/local.ts";
 import { AutoscalePolicy, RouterConfig } from "../../../../../proto/gen/route-specs.ts";
 import type { ServiceSpec } from "../../../../../proto/gen/specs.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { RouteCluster } from "../../../../support/clusters/route-cluster.ts";
-import { runCommand } from "../../../../support/cli/run-command.ts";
-import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
 
 test("absent settings are kept, empty ones are removed, and a rollback restores either", async () => {
   const cluster = new RouteCluster();
@@ -79,23 +75,4 @@ test("router settings are kept if absent, and removed once every flag is undone"
   await cluster.accepts("swarm update --router-trusted-proxy-rm 10.0.0.0/8 --router-proxy-protocol=false");
   await cluster.accepts("swarm update --router-http-port 80 --router-constraint-rm node.ip==10.0.0.0/8");
   assert.equal(stored(), undefined);
-});
-
-test("an older leader or daemon is an error only if the request has routes", async () => {
-  const leader = { addr: "10.0.0.1:2377", version: "0.2.0", level: 2 };
-  const deploying = (file: string) => (): void =>
-    checkLeaderSupports({ name: "deployStack", request: { part: shop(file).spec } }, leader);
-  deploying(web())();
-  assert.throws(deploying(web("x-tsswarm: {routes: 'x.test:80'}")), /a route needs every manager at tsswarm 0\.3\.0/);
-  const local = { version: () => Promise.resolve(VersionResponse.create({ version: "0.2.0" })) };
-  for (const line of [
-    "service create --no-resolve-image --route a:1 web",
-    "swarm init --router-access-log",
-    "swarm update --router-access-log",
-  ])
-    assert.match(
-      (await runCommand(line.split(" "), { local, control: {} })).err,
-      /needs tsswarm 0\.3\.0 or later/,
-      line,
-    );
 });

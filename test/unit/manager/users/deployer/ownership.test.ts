@@ -6,7 +6,6 @@ import { guardedStore } from "../../../../../manager/users/deployer/guard.ts";
 import { SteerUpdateRequest_Action } from "../../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";
 import { FileSpec, Mount_Type, NetworkSpec, UpdateConfig_FailureAction } from "../../../../../proto/gen/specs.ts";
-import { levelForTask } from "../../../../../proto/model/features.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { BANK, Bench, HOST_BIND, SHOP, assertDenied, replicas, service } from "./support/bench.ts";
@@ -183,7 +182,6 @@ test("a deployer's volume is bound to the stack until a grant releases it, whoev
   const plain = service({ mounts: [{ type: Mount_Type.VOLUME, source: "shop_data", target: "/data" }] });
   const stack = (): unknown => bench.service("shop_web").spec.task.container.mounts[0]?.volumeStack;
   await bench.create(spec);
-  assert.equal(levelForTask(bench.service("shop_web").spec.task), 3);
   await bench.update(spec);
   await bench.update(plain, {}, bench.control);
   assert.deepEqual([stack(), bench.service("shop_web").specVersion], ["shop", 1]);

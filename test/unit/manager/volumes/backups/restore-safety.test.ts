@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts";
 import { copyOn } from "../../../../../manager/volumes/copies.ts";
 import { activateCopy } from "../../../../../manager/volumes/epochs/activate.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
@@ -176,12 +175,10 @@ for (const [kind, options] of Object.entries<SpecOptions>({
     assert.deepEqual([fresh.map(({ nodeId }) => nodeId), cluster.running("db").length], [["a"], before.length]);
   });
 
-test("--stop does not stop a task that could not start again, and is not sent to an older leader", async (t) => {
+test("--stop does not stop a task that could not start again", async (t) => {
   const cluster = await backedUp(t);
   cluster.setAvailability("a", NodeSpec_Availability.PAUSE);
   await cluster.fails("restore data --overwrite --stop", /could not start on host-a again/);
-  const call = { name: "restoreVolume", request: { stop: true } };
-  assert.throws(() => checkLeaderSupports(call, { level: 3, version: "0.3.0", addr: "m1" }), /--stop/);
 });
 
 for (const outcome of [Phase.COMPLETE, Phase.FAILED])

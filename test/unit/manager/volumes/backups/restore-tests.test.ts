@@ -7,7 +7,6 @@ import { endBackupWork } from "../../../../../manager/backup/restore.ts";
 import { watchBackup } from "../../../../../manager/control/backups/watch.ts";
 import { CredentialSet } from "../../../../../manager/dispatcher/credential-set.ts";
 import { volumeFamilies } from "../../../../../manager/metrics/volumes.ts";
-import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts";
 import { visibleObject } from "../../../../../manager/users/view/visible.ts";
 import { BackupSchedule, RestoreTestSpec } from "../../../../../proto/gen/backup-specs.ts";
 import { RegistryCredential } from "../../../../../proto/gen/objects.ts";
@@ -210,8 +209,6 @@ test("a scheduled failure is retried once, and only the same test resolves it", 
 test("a service's schedule tests the backup of the same minute, and yields to an admin's", async (t) => {
   const cluster = await backedUp(t);
   await scheduleInService(cluster);
-  const call = { name: "updateService", request: { spec: cluster.service("shop_db").spec } };
-  assert.throws(() => checkLeaderSupports(call, { level: 3, version: "0.3.0", addr: "m1" }), /a restore test needs/);
   await cluster.pass(DAY_MS);
   assert.equal(await field(cluster, "LastPassedID"), "00000002");
   assert.match(

@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkLeaderSupports } from "../../../../../manager/rpc/older-leader.ts";
 import { BACKUP_SCHEDULES } from "../../../../../manager/migrations/backup-states.ts";
 import { migrateState } from "../../../../../manager/migrations/run.ts";
 import { expiredBackups } from "../../../../../manager/volumes/backups/retention.ts";
@@ -96,7 +95,7 @@ test("the hour that daylight saving repeats counts twice, and its day once", () 
   assert.deepEqual(kept(all, { daily: 9 }, "Europe/Berlin"), [times[0], times[4]]);
 });
 
-test("a schedule runs in its time zone, which older releases cannot drop", async (t) => {
+test("a schedule runs in its time zone", async (t) => {
   const request = schedule("0 12 * * *", { last: 1 }, "Asia/Tokyo");
   const cluster = await database(t, [request]);
   await passHours(cluster, 13);
@@ -104,9 +103,6 @@ test("a schedule runs in its time zone, which older releases cannot drop", async
   await cluster.fails("backup data --schedule @daily --schedule-time-zone Mars", /invalid time zone "Mars"/);
   await cluster.fails("backup data --schedule-time-zone UTC", /needs a --schedule/);
   assert.match(await cluster.ok("backup data --schedule @daily --schedule-time-zone Asia/Tokyo"), /T15:00:00Z/);
-  const leader = { level: 3, version: "0.3.0", addr: "m1" };
-  assert.throws(() => checkLeaderSupports({ name: "setBackupSchedule", request }, leader), /a time zone for backups/);
-  checkLeaderSupports({ name: "setBackupSchedule", request: HOURLY }, leader);
 });
 
 test("schedules count their own backups, share one when due together, and keep them when they end", async (t) => {
