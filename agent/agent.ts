@@ -107,8 +107,6 @@ export interface AgentOptions {
   readonly logins?: Pick<ClusterCredentials, "take">;
   /** Receives the cluster's Redis setting, or undefined if there is none. */
   readonly onRedis?: ((setting: RedisSetting | undefined) => void) | undefined;
-  /** Called repeatedly once all managers are of a release that reads JSON logs. */
-  readonly allowJsonLogs?: (() => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -393,8 +391,7 @@ export class Agent {
             logins: this.#options.logins,
             onRedis: this.#options.onRedis,
             clock,
-            onHeartbeat: ({ allowsJsonLogs, isFallbackRouter, periodMs }) => {
-              if (allowsJsonLogs === true) this.#options.allowJsonLogs?.();
+            onHeartbeat: ({ isFallbackRouter, periodMs }) => {
               this.#isFallbackRouter = isFallbackRouter === true;
               this.#retries.heartbeatMs = periodMs;
             },

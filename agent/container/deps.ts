@@ -28,7 +28,7 @@ export interface ContainerDeps {
   readonly volumes: ContainerVolumes;
   /** Needed only for volumes with automatic failover. */
   readonly leases?: Pick<VolumeLeases, "admit" | "release">;
-  readonly logs: Pick<ContainerLogs, "prepare" | "pathOf" | "dirOf" | "ended" | "remove" | "allowJson">;
+  readonly logs: Pick<ContainerLogs, "prepare" | "pathOf" | "dirOf" | "ended" | "remove">;
   /** What binds of Docker's directories get. Defaults to the directories next to `dir`. */
   readonly dockerPaths?: DockerPaths | undefined;
   /** By default, only containers that ask for a user namespace get one, with the built-in range. */

@@ -62,7 +62,7 @@ export async function openAgentComponents(
     strict,
     logger: logger.child("redis"),
   });
-  const logs = ContainerLogs.open({ stateDir, isMember, clock, random, signal, logger: logger.child("logs") });
+  const logs = ContainerLogs.open({ stateDir, clock, random, signal, logger: logger.child("logs") });
   const networks = createNetworks(options);
   const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }), strict);
   events.copyTo((event) => offerEvent(redis, event, options.hostname));

@@ -72,8 +72,6 @@ export class ContainerExecutor implements Executor {
 
   async controller(task: NormalizedTask, signal: AbortSignal): Promise<Controller> {
     const containerId = containerIdOf(task.id);
-    // The first heartbeat after an upgrade may come later than the first task.
-    if (task.defaultLog !== undefined) this.#options.logs.allowJson();
     const found = await findContainer(this.#options, containerId, signal);
     const { kind } = found.existing;
     const imageVolumes = found.record && (await this.#options.volumesOfImage?.(found.record.imageId));

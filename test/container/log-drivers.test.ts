@@ -93,15 +93,16 @@ test("json-file uses Docker's layout, stores only the selected variables and is 
   assert.equal(existsSync(dirname(logPath)), false);
 });
 
-test("an upgraded cluster node writes JSON once allowed, and each container keeps its format", async () => {
+test("a container with the text log of an earlier release keeps that format", async () => {
   const isJson = (container: EngineContainer): boolean => readFileSync(container.view().logPath, "utf8")[0] === "{";
-  const member = { isMember: () => true };
-  const first = await openEngine(bed, "upgraded", member);
-  const older = await ran("echo old", "", {}, first);
-  first.logs.allowJson();
+  const first = await openEngine(bed, "upgraded");
+  const older = await first.create("echo old");
+  writeFileSync(older.view().logPath, "");
+  await older.start();
+  await older.wait("not-running", NEVER);
   const newer = await ran("echo new", "", {}, first);
   first.close();
-  const second = await openEngine(bed, "upgraded", member);
+  const second = await openEngine(bed, "upgraded");
   const again = [older, newer].map(({ id }) => second.engine.find(id));
   for (const container of again) await container.start();
   assert.deepEqual(await Promise.all(again.map(logOf)), [

@@ -9,7 +9,6 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type LogOptions, checkLogAttrs, readExitFile } from "../../../native/index.ts";
-import { errorText } from "../../../proto/base/errors.ts";
 import { type MetricFamily, counter } from "../../../proto/model/monitoring/metrics.ts";
 import { type LoggedContainer, jsonAttributes } from "../../../proto/model/task/log-attributes.ts";
 import { type LogFields, REDIS_DRIVER, logConfigOf, logLimits } from "../../../proto/model/task/log-driver.ts";
@@ -20,8 +19,6 @@ import { type ForwarderOptions, LogForwarder } from "./forwarder.ts";
 
 export interface ContainerLogsOptions extends Omit<ForwarderOptions, "dir"> {
   readonly stateDir: string;
-  /** Whether the node is in a cluster. */
-  readonly isMember: () => boolean;
 }
 
 interface Located {
@@ -32,8 +29,6 @@ interface Located {
 
 /** Discards the output, without rotation. */
 export const DISCARD_LOG: LogOptions = { path: "/dev/null", maxBytes: 0, maxFiles: 1 };
-/** An empty file that exists once this node writes JSON. */
-const JSON_MARKER = "json-logs";
 
 export class ContainerLogs {
   readonly #options: ContainerLogsOptions;
@@ -41,7 +36,6 @@ export class ContainerLogs {
   /** The IDs in each of the two directories. */
   readonly #json: Set<string>;
   readonly #forwarded: Set<string>;
-  #writesJson: boolean;
 
   private constructor(options: ContainerLogsOptions) {
     const { stateDir } = options;
@@ -49,24 +43,10 @@ export class ContainerLogs {
     this.#forwarder = new LogForwarder({ ...options, dir: join(stateDir, "forwarded-logs") });
     this.#json = idsIn(this.#jsonDir(""));
     this.#forwarded = idsIn(this.#forwarder.dirOf(""));
-    this.#writesJson = existsSync(join(stateDir, JSON_MARKER));
   }
 
   static open(options: ContainerLogsOptions): ContainerLogs {
-    const logs = new ContainerLogs(options);
-    if (!options.isMember()) logs.allowJson();
-    return logs;
-  }
-
-  /** Call this once no downgrade is expected, because older releases cannot read JSON logs. */
-  allowJson(): void {
-    if (this.#writesJson) return;
-    this.#writesJson = true;
-    try {
-      writeFileSync(join(this.#options.stateDir, JSON_MARKER), "");
-    } catch (error) {
-      this.#options.logger.warn("failed to record that logs are written as JSON", { error: errorText(error) });
-    }
+    return new ContainerLogs(options);
   }
 
   /** Resumes forwarding, and removes the logs of containers that are in none of these parent directories. */
@@ -112,8 +92,6 @@ export class ContainerLogs {
       this.#forwarded.add(id);
       return { path: join(await this.#forwarder.begin(id, collector), LOG_FILE), ...limits };
     }
-    if (!this.#options.isMember()) this.allowJson();
-    if (!this.#writesJson && !this.#json.has(id)) return { path: join(dir, LOG_FILE), ...limits };
     this.#json.add(id);
     const path = this.pathOf(container);
     // Round trips through the thread pool would delay each start by more than these calls take.

@@ -125,7 +125,6 @@ export class NodeAgent {
       reportHost: this.#host?.report,
       logins: components.logins,
       onRedis: (setting) => components.redis.use(setting),
-      allowJsonLogs: () => components.logs.allowJson(),
       clock,
       random,
       logger: logger.child("agent"),

@@ -12,7 +12,7 @@ import {
   createPreparer,
 } from "../../../agent/index.ts";
 import type { ContainerImage } from "../../../agent/container/deps.ts";
-import type { ContainerLogs, ContainerLogsOptions } from "../../../agent/container/logs/logs.ts";
+import type { ContainerLogs } from "../../../agent/container/logs/logs.ts";
 import { SizeLimits, defaultShimPath, openContainerRuntime } from "../../../native/index.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
@@ -53,8 +53,7 @@ export interface TestEngine {
   readonly close: () => void;
 }
 
-interface Surroundings
-  extends Pick<EngineOptions, "dockerPaths" | "storage" | "userns">, Partial<Pick<ContainerLogsOptions, "isMember">> {
+interface Surroundings extends Pick<EngineOptions, "dockerPaths" | "storage" | "userns"> {
   readonly leasesOf?: (volumes: LocalVolumes) => EngineOptions["leases"];
   readonly shimPath?: string;
   /** Returns further images by name or ID. */
@@ -65,20 +64,12 @@ interface Surroundings
 export async function openEngine(
   bed: TestBed,
   state: string,
-  {
-    dockerPaths,
-    find,
-    leasesOf,
-    shimPath = defaultShimPath(),
-    storage = defaultStorage,
-    userns,
-    ...logOptions
-  }: Surroundings = {},
+  { dockerPaths, find, leasesOf, shimPath = defaultShimPath(), storage = defaultStorage, userns }: Surroundings = {},
 ): Promise<TestEngine> {
   const stopping = new AbortController();
   const image = { id: "sha256:1", config: { config: { Env: ["FROM=image"] } }, layers: [bed.layer] };
   const volumes = new LocalVolumes({ storage, dir: join(bed.base, state, "volumes"), clock, random, logger });
-  const logs = openLogs(join(bed.base, state), stopping.signal, logOptions);
+  const logs = openLogs(join(bed.base, state), stopping.signal);
   const engine = new ContainerEngine({
     storage,
     clock,

@@ -3,18 +3,14 @@
 import { join } from "node:path";
 import type { ContainerDeps } from "../../../agent/container/deps.ts";
 import { LOG_FILE } from "../../../agent/container/files.ts";
-import { ContainerLogs, type ContainerLogsOptions } from "../../../agent/container/logs/logs.ts";
+import { ContainerLogs } from "../../../agent/container/logs/logs.ts";
 import { systemClock as clock } from "../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../proto/base/random.ts";
 
 /** A node that is in no cluster, unless `change` says otherwise. */
-export function openLogs(
-  stateDir: string,
-  signal: AbortSignal = new AbortController().signal,
-  change: Partial<ContainerLogsOptions> = {},
-): ContainerLogs {
-  return ContainerLogs.open({ stateDir, isMember: () => false, clock, random, logger, signal, ...change });
+export function openLogs(stateDir: string, signal: AbortSignal = new AbortController().signal): ContainerLogs {
+  return ContainerLogs.open({ stateDir, clock, random, logger, signal });
 }
 
 /** For a fake runtime, which writes no log. */
@@ -24,5 +20,4 @@ export const logsInContainerDir: ContainerDeps["logs"] = {
   dirOf: () => undefined,
   ended: () => undefined,
   remove: () => Promise.resolve(),
-  allowJson: () => undefined,
 };
