@@ -1,5 +1,5 @@
 // Runs two single replicas beside the stack: one on a local volume, which must not be scaled onto another copy, and one on
-// shared storage, which must not be replaced while its node is away. hosts.ts checks every start of their tasks.
+// shared storage, which must not be replaced while its node is away. Every start of their tasks is checked.
 
 import { liveServiceNamed } from "../../../manager/store/lookups.ts";
 import { isLostWriter } from "../../../manager/volumes/writers.ts";
@@ -12,18 +12,22 @@ import type { Command, Feature, World } from "./feature.ts";
 
 const SCALED = "solo";
 const SHARED = "nas";
+/** Long enough for the node to be marked down, although each election starts its timeout again. */
+const CUT_MS = 70_000;
 
 export function soleWriters({ fail, fork, hosts, seed, trace }: World): Feature {
   const random = fork();
   const situations = { "refusals to scale onto another copy": 0 };
   const awaited = new Set<string>();
+  let isCutDue = seed % 3 === 1;
   /** Creates, updates or removes the service, or scales it to one of `counts`. */
   const change =
     (name: string, mount: Mount, counts: () => readonly number[]): Command =>
     async ({ control, store }) => {
       const found = liveServiceNamed(store.view(), name);
       const replicas = pick(random, counts());
-      const base = specOf(name, [mount], { replicas });
+      // A drain can move the volume, so write-checks.ts follows its data instead of hosts.ts.
+      const base = specOf(name, [mount], { replicas, labels: { exempt: "empty" } });
       const spec = { ...base, task: { ...base.task, forceUpdate: random.int(0, 2) } };
       if (found !== undefined && random.float() < 0.15) return control.removeService({ ref: name }, LOCAL);
       trace(`${name} is given ${replicas} replicas`);
@@ -45,6 +49,14 @@ export function soleWriters({ fail, fork, hosts, seed, trace }: World): Feature 
   return {
     // The other seeds restore an older state, which may not know these services or their data.
     ...(seed % 3 !== 0 && { commands }),
+    // The other features' faults seldom hit this node.
+    disturb: (agents) => {
+      const agent = agents.find(({ isAway, nodeId }) => !isAway && hosts.usersOf(NFS.source)[0]?.nodeId === nodeId);
+      if (!isCutDue || agent === undefined) return;
+      isCutDue = false;
+      trace(`${agent.nodeId} loses its network while it writes to shared storage`);
+      agent.leave(CUT_MS);
+    },
     look: (view) => {
       for (const service of view.services.byName(SHARED))
         for (const task of view.tasks.byService(service.id))
