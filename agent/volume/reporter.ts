@@ -152,6 +152,7 @@ export class VolumeReporter {
   }
 }
 
+/** Devices are reported each time, because the leader cannot store where they are until an upgrade has finished. */
 function differs(report: VolumeReport, stored: VolumeReport | undefined): boolean {
-  return report.removed || !isDeepStrictEqual(report, stored);
+  return report.removed || report.hostStorage !== undefined || !isDeepStrictEqual(report, stored);
 }

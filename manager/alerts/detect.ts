@@ -35,6 +35,7 @@ import {
   volumeFailedOver,
   volumeUnprotected,
 } from "../../proto/model/monitoring/failover-conditions.ts";
+import { isOnHost } from "../../proto/model/volume/host-path.ts";
 import { certificateTrouble, nextTrouble } from "../certificates/health.ts";
 import { deploymentOf } from "../control/stack/deployments.ts";
 import { maintenanceFailed, maintenanceRunning } from "../maintenance/alerts.ts";
@@ -167,7 +168,9 @@ function nodeDownWithHomes(view: ReadTx, id: string): Finding {
 function diskFullWithVolumes(view: ReadTx, id: string): Finding {
   const finding = diskFull(view.nodes.get(id));
   if (typeof finding === "string") return finding;
-  const plain = view.volumes.byNode(id).filter(({ disk, shared, stale }) => !shared && !stale && !disk?.capacityBytes);
+  const plain = view.volumes
+    .byNode(id)
+    .filter((copy) => !copy.shared && !isOnHost(copy) && !copy.stale && !copy.disk?.capacityBytes);
   const names = shortList(plain.map(({ name }) => name).sort(), VOLUMES_NAMED_MAX);
   return plain.length === 0 ? finding : { ...finding, reason: `these volumes may run out of space: ${names}` };
 }

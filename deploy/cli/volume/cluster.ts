@@ -6,6 +6,7 @@ import type { ClusterVolume, ListClusterVolumesResponse } from "../../../proto/g
 import { VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { protectionState } from "../../../proto/model/volume/protection.ts";
+import { isHostPath } from "../../../proto/model/volume/host-path.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print, warnAll } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
@@ -58,22 +59,26 @@ export function addHomeCommands(command: Command, context: Context): void {
 
   command
     .command("use")
-    .description("Run services on a specific node's copy of a volume")
+    .description("Run services on a specific node's copy of a volume or host path")
     .argument("<volume>")
     .argument("<node>")
     .option("--service <string>", "Only change the home of this service")
-    .action(async (name: string, node: string, options: { service?: string }) => {
+    .option("-f, --force", "Assume that the node has the host path")
+    .action(async (name: string, node: string, options: { service?: string; force?: boolean }) => {
       const control = await context.control();
       const { service: serviceRef = "" } = options;
-      const request = { name, nodeRef: await nodeRef(context, node), serviceRef, force: false };
+      const request = { name, nodeRef: await nodeRef(context, node), serviceRef, force: options.force === true };
       const { hostname, services, warnings } = await control.useVolume(request, { signal });
-      print(context, `Volume ${name} on node ${hostname} is now the home of ${services.join(", ")}.`);
+      print(
+        context,
+        `${isHostPath(name) ? "Host path" : "Volume"} ${name} on node ${hostname} is now the home of ${services.join(", ")}.`,
+      );
       warnAll(context, warnings);
     });
 
   command
     .command("forget")
-    .description("Forget a volume's home node, so that its task starts on a new, empty volume")
+    .description("Forget the home node of a volume or host path, so that its task starts without the data")
     .argument("<volume>")
     .option("--node <string>", "Home node to forget, if the volume has several")
     .option("-f, --force", "Do not prompt for confirmation")

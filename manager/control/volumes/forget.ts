@@ -11,6 +11,8 @@ import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import { matchRef } from "../../../proto/model/ref.ts";
+import { checkedHostPath, dataTitle, isHostPath } from "../../../proto/model/volume/host-path.ts";
+import { HOST_PATH_HOMES } from "../../../proto/model/features.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHome, putCopies, withoutHome } from "../../volumes/copies.ts";
 import { whyBlocked } from "../../volumes/epochs/blocked.ts";
@@ -24,8 +26,12 @@ import { findNode, isNodeNamed } from "../nodes/nodes.ts";
 import { resolve } from "../resolve.ts";
 import { stopAdvice } from "./stop-advice.ts";
 
-export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolumeRequest): VolumeHomeResponse {
-  checkVolumeName(name);
+export function forgetVolume(tx: WriteTx, request: ForgetVolumeRequest): VolumeHomeResponse {
+  const { dryRun, nodeRef } = request;
+  const isPath = isHostPath(request.name);
+  const name = isPath ? checkedHostPath(request.name) : request.name;
+  if (isPath) tx.require(HOST_PATH_HOMES);
+  else checkVolumeName(name);
   const found = findHome(tx, name, nodeRef);
   checkNoOperation(tx, name, ["activation"]);
   const home = awaitsActivation(found) ? { ...found, activation: undefined } : found;
@@ -34,7 +40,7 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
   const node = tx.nodes.get(nodeId);
   const tasks = node === undefined ? [] : tasksOn(tx, home);
   if (!isDown(node)) checkUnused(tx, tasks, home);
-  const isNeverReported = node?.status.state === NodeStatus_State.READY && !home.reported;
+  const isNeverReported = !isPath && node?.status.state === NodeStatus_State.READY && !home.reported;
   const isGone = node === undefined || home.missing || isNeverReported;
   const alternatives = alternativesOf(tx, found);
   if (!dryRun) {
@@ -45,7 +51,7 @@ export function forgetVolume(tx: WriteTx, { dryRun, name, nodeRef }: ForgetVolum
     if (isGone && tasks.length > 0) tx.volumes.update(placeholder);
     else if (isGone) tx.volumes.remove(home.id);
   }
-  const kept = `volume ${name} stays on node ${hostname} as a stale copy, and no task that needs it starts there until you run "tsswarm volume rm --local ${name}" on that node`;
+  const kept = `${dataTitle(name)} stays on node ${hostname} as a stale copy, and no task that needs it starts there until you ${isPath ? "delete it" : `run "tsswarm volume rm --local ${name}"`} on that node`;
   const spare = `volume ${name} has a replica on ${nodesOf(tx, replicas)}, and no task that needs the volume starts there until you promote or remove it`;
   return {
     nodeId,
@@ -70,11 +76,11 @@ function findHome(tx: ReadTx, name: string, nodeRef: string): NormalizedVolumeCo
   const [home, ...others] = homes.filter((each) => nodeId === undefined || each.nodeId === nodeId);
   if (home === undefined) {
     const where = nodeRef === "" ? "" : ` on node ${nodeRef}`;
-    throw notFound(`volume ${name} has no home${where}: "tsswarm volume ls --cluster" lists the homes`);
+    throw notFound(`${dataTitle(name)} has no home${where}: "tsswarm volume ls --cluster" lists the homes`);
   }
   if (others.length === 0) return home;
   const hostnames = homes.map(({ hostname }) => hostname).sort();
-  throw invalid(`volume ${name} has homes on ${hostnames.join(", ")}: choose one with --node`);
+  throw invalid(`${dataTitle(name)} has homes on ${hostnames.join(", ")}: choose one with --node`);
 }
 
 function nodeIdOf(tx: ReadTx, homes: readonly NormalizedVolumeCopy[], ref: string): string {
@@ -104,6 +110,6 @@ function checkUnused(tx: ReadTx, tasks: readonly NormalizedTask[], { hostname, n
   const running = tasks.find(({ status }) => !isTerminal(status.state));
   if (running === undefined) return;
   throw preconditionError(
-    `task ${taskName(running)} is running on volume ${name} on node ${hostname}: ${stopAdvice(tx, running)}`,
+    `task ${taskName(running)} is running on ${dataTitle(name)} on node ${hostname}: ${stopAdvice(tx, running)}`,
   );
 }

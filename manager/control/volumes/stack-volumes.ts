@@ -7,6 +7,7 @@ import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { isPrimary } from "../../../proto/model/volume/replica-health.ts";
 import { sizeOption } from "../../../proto/model/volume/sized.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
+import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { existingCopies } from "../../volumes/existing.ts";
 import { VolumeNames, plannedServices } from "../../volumes/names.ts";
@@ -25,7 +26,7 @@ export function stackCopies(
 ): readonly NormalizedVolumeCopy[] {
   if (anyOwner === true && ownedIn === undefined) return existingCopies(view, name);
   return existingCopies(view, name)
-    .filter((copy) => !copy.shared && copy.stack !== "")
+    .filter((copy) => !copy.shared && !isOnHost(copy) && copy.stack !== "")
     .filter(
       (copy) => stack === "" || (copy.stack === undefined ? copy.name.startsWith(`${stack}_`) : copy.stack === stack),
     )

@@ -1,11 +1,9 @@
 // Notes the host paths that a file's author expects on one host, and that each node resolves for itself.
 
-import { isWithin } from "../../../../proto/base/path.ts";
-import { isSystemPath } from "../../../../proto/model/volume/storage.ts";
 import type { Project } from "../load.ts";
 import { locationOf } from "../location.ts";
 import { Notes } from "../notes.ts";
-import { RELATIVE, type Service } from "../types.ts";
+import { RELATIVE } from "../types.ts";
 import { pathInProject, subpathOf } from "../up/layout.ts";
 
 /** `exists` checks an absolute path on the client. */
@@ -29,10 +27,7 @@ export function hostPathNotes(project: Project, exists: (path: string) => boolea
           `${source} is a path on the task's node: to send it with the stack, write ${path}`,
         );
     }
-  if (isUp) {
-    noteDevices(project, notes);
-    noteSharedPaths(project, notes);
-  }
+  if (isUp) noteDevices(project, notes);
   return notes.lines();
 }
 
@@ -45,27 +40,4 @@ function noteDevices({ model, reading: { directory } }: Project, notes: Notes): 
         `volume ${key} needs ${path} on the task's node: to keep the directory in the cluster, mount ${pathInProject({ directory, path })} instead of the volume`,
       );
   }
-}
-
-function noteSharedPaths({ model }: Project, notes: Notes): void {
-  const binds = Object.entries(model.services ?? {}).flatMap(([name, service]) =>
-    (service.deploy?.mode?.startsWith("global") === true ? [] : (service.volumes ?? []))
-      .filter(({ source = "", type }) => type === "bind" && !isSystemPath(source))
-      .map((mount) => ({ name, mount, source: mount.source ?? "", node: nodeOf(name, service) })),
-  );
-  for (const [source, [first]] of Map.groupBy(binds, (each) => each.source)) {
-    const users = binds.filter((each) => isWithin(each.source, source));
-    if (users.every(({ mount }) => mount.read_only) || users.every(({ node }) => node === first?.node)) continue;
-    notes.add(
-      locationOf(first?.mount ?? {}),
-      `services ${[...new Set(users.map(({ name }) => name))].join(", ")} share ${source}, but may run on different nodes: ` +
-        "unless it is network storage, pin them to the same node, or use a relative path",
-    );
-  }
-}
-
-/** Equal for services that the file places alike. */
-function nodeOf(name: string, { deploy, network_mode: mode = "" }: Service): string {
-  if (mode.startsWith("service:")) return mode;
-  return deploy?.placement?.constraints?.toSorted().join().replaceAll(" ", "") || `service:${name}`;
 }

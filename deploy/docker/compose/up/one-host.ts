@@ -27,7 +27,7 @@ export function noteOneHost({ model, notes }: StackScope): void {
       note("network_mode", usesHostPorts, "where network_mode: host does not connect them through 127.0.0.1");
     for (const { read_only: readOnly, source = "" } of hostBinds(service)) {
       const path = cleanPath(source);
-      const isSharing = (other: Service): boolean => hostBinds(other).some((each) => overlaps(each, path));
+      const isSharing = (other: Service): boolean => hostBinds(other).some((each) => isNested(each, path));
       if (path.endsWith("/docker.sock"))
         note("volumes", () => true, "and docker.sock lists only the containers of its own node");
       else if (readOnly !== true && !isSystemPath(path)) note("volumes", isSharing, `each with its own ${path}`);
@@ -48,7 +48,8 @@ function hostBinds({ volumes = [] }: Service): readonly ServiceMount[] {
   return volumes.filter(({ type }) => type === "bind");
 }
 
-function overlaps({ source = "" }: ServiceMount, path: string): boolean {
+/** Services that mount the very same path share its home. */
+function isNested({ source = "" }: ServiceMount, path: string): boolean {
   const other = cleanPath(source);
-  return `${other}/`.startsWith(`${path}/`) || path.startsWith(`${other}/`);
+  return other.startsWith(`${path}/`) || path.startsWith(`${other}/`);
 }

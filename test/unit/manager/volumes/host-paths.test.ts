@@ -3,9 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkNotSplit } from "../../../../manager/control/services/split-data.ts";
+import { forgetVolume } from "../../../../manager/control/volumes/forget.ts";
 import { recordPath } from "../../../../manager/control/volumes/use-path.ts";
 import { pathChanges, pathsToExamine, storePathChanges } from "../../../../manager/volumes/host-paths/reports.ts";
-import { storeReports } from "../../../../manager/volumes/reports.ts";
+import { storeReports, withAbsent } from "../../../../manager/volumes/reports.ts";
 import { drainWarnings } from "../../../../manager/volumes/warnings.ts";
 import { Mount, Mount_Type, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { HostStorage, UseVolumeRequest, VolumeReport } from "../../../../proto/gen/volumes.ts";
@@ -32,6 +33,11 @@ class PathCluster extends VolumeCluster {
 
   use(nodeRef: string): void {
     this.commit((tx) => void recordPath(tx, UseVolumeRequest.create({ name: PATH, nodeRef })));
+    this.settle();
+  }
+
+  forget(): void {
+    this.commit((tx) => void forgetVolume(tx, { name: `${PATH}/`, nodeRef: "", dryRun: false }));
     this.settle();
   }
 
@@ -107,6 +113,26 @@ test("volume use records a copy once the task has stopped, and the old directory
   assert.ok(cluster.copies(PATH).includes(`${nodeId}: stale`));
   cluster.find(nodeId, ABSENT);
   assert.deepEqual(cluster.copies(PATH), [`${other(nodeId)}: db`]);
+});
+
+test("a task waits for a directory that has vanished, until it is back or given up", () => {
+  const cluster = new PathCluster();
+  const { nodeId } = cluster.start("db", [bind()]);
+  cluster.find(nodeId, LOCAL);
+  cluster.commit(
+    (tx) =>
+      void storeReports(tx, nodeId, withAbsent(tx, nodeId, { volumes: [], complete: { after: "", through: "" } })),
+  );
+  assert.equal(cluster.view.volumes.byName(PATH)[0]?.missing, false);
+  for (const isBack of [true, false]) {
+    cluster.resize(0);
+    cluster.find(nodeId, ABSENT);
+    cluster.resize(1);
+    assert.match(cluster.reasonOf("db"), /^host path \/srv\/db is missing on /);
+    if (isBack) cluster.find(nodeId, LOCAL);
+    else cluster.forget();
+    assert.deepEqual(cluster.first("db").volumes?.requiredPaths ?? [], isBack ? [PATH] : []);
+  }
 });
 
 test("a path on a file server has no home, and its tasks use only nodes that mount it", () => {
