@@ -121,7 +121,7 @@ function whyConflicting(
   const there = tx.volumes.get(copyId({ name, nodeId: node.id }));
   if (there === undefined || !(there.hasData || there.shared || isOnHost(there) || isHome(there))) return undefined;
   const own = copyOn(tx, source, name);
-  const remedy = `remove it there with "tsswarm volume rm ${name}" if it is not needed`;
+  const remedy = `remove it there with "tsswarm volume rm --local ${name}" if it is not needed`;
   const isOutdated = !isHome(there) && (!canBeRetired(there) || isLeftByMove(tx, there));
   if (!isOutdated || (there.retirement ?? there.disk)?.lineage !== lineageOf(own))
     return `node ${nodeName(node)} already has another volume ${name}: ${remedy}`;

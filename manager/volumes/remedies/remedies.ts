@@ -188,5 +188,9 @@ function givingUp(tx: ReadTx, copy: NormalizedVolumeCopy, service: NormalizedSer
 
 export function removal(tx: ReadTx, copy: NormalizedVolumeCopy): Remedy {
   if (isHostPath(copy.name)) return { kind: "forget", action: `delete it on ${hostOf(tx, copy)}` };
-  return { kind: "forget", action: `remove it on ${hostOf(tx, copy)}`, command: `tsswarm volume rm ${copy.name}` };
+  return {
+    kind: "forget",
+    action: `remove it on ${hostOf(tx, copy)}`,
+    command: `tsswarm volume rm --local ${copy.name}`,
+  };
 }

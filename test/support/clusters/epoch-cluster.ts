@@ -22,7 +22,7 @@ import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { isFinished } from "../../../proto/model/volume/jobs.ts";
 import type { NormalizedVolumeJob } from "../../../proto/model/volume/objects.ts";
-import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
+import { sizedOptions, sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import { VolumeCluster, local } from "./volume-cluster.ts";
 
@@ -161,13 +161,17 @@ export class EpochCluster extends VolumeCluster {
       this.commit((tx) => storeReports(tx, nodeId, [report]));
     } else if (work?.$case === "resize")
       this.setDisk(id, { capacityBytes: Math.max(disk?.capacityBytes ?? 0, work.value.capacityBytes) });
+    else if (work?.$case === "convert" && work.value.final) this.setDisk(id, { ...sizedOptions(work.value.options) });
     else if (work?.$case === "activate") {
       const { epoch, lineage, stagedId } = work.value;
       if ([WITHDRAWN, CANCELLED_PROMOTION].includes(stagedId))
         return disk?.epoch === epoch ? "" : "the received copy is missing";
       if (stagedId !== "" && this.containers.has(id)) return "a container uses the volume";
       if (disk === undefined && stagedId === "") return "the volume is missing";
-      if ((disk?.epoch ?? 0) < epoch) this.setDisk(id, { state: ACTIVE, lineage, epoch, replicatedAtMs: 0 });
+      // A staged copy has the size of the one that it continues.
+      const sizes = this.view.volumes.byName(volume).map((copy) => copy.disk?.capacityBytes ?? 0);
+      const size = disk === undefined && { capacityBytes: Math.max(0, ...sizes) };
+      if ((disk?.epoch ?? 0) < epoch) this.setDisk(id, { ...size, state: ACTIVE, lineage, epoch, replicatedAtMs: 0 });
     } else if (work?.$case === "retire") {
       const { diverged, epoch, lineage } = work.value;
       if (disk === undefined || disk.epoch >= epoch) return "";

@@ -4,12 +4,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkVolumeOptions } from "../../../../manager/control/validate/volume-options.ts";
+import { finishVolumeJobs } from "../../../../manager/leader/dry-run-jobs.ts";
 import { PLAIN_VOLUMES } from "../../../../manager/migrations/plain-volumes.ts";
 import { migrateState } from "../../../../manager/migrations/run.ts";
 import { serviceProgressOf } from "../../../../manager/stacks/service-progress.ts";
 import { isConvertJob } from "../../../../manager/volumes/conversion/jobs.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
-import { UpdateStatus_State } from "../../../../proto/gen/objects.ts";
+import { UpdateStatus_State, VolumeSupport } from "../../../../proto/gen/objects.ts";
 import { type Mount, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { VolumeDisk } from "../../../../proto/gen/volumes.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
@@ -20,8 +21,16 @@ const GIB = 2 ** 30;
 const { COMPLETED, PAUSED, ROLLBACK_COMPLETED, UPDATING } = UpdateStatus_State;
 const sized = (source = "data", size = "1G"): Mount => local(source, { volumeOptions: { size } });
 
-function running(mount = local("data"), options: SpecOptions = {}): MoveCluster {
+function withEngines(): MoveCluster {
   const cluster = new MoveCluster();
+  const volumeSupport = VolumeSupport.create({ btrfs: true, rsync: true });
+  for (const { id } of cluster.view.nodes.all())
+    cluster.changeNode(id, (node) => ({ ...node, description: { ...node.description, volumeSupport } }));
+  return cluster;
+}
+
+function running(mount = local("data"), options: SpecOptions = {}): MoveCluster {
+  const cluster = withEngines();
   cluster.start("db", [mount], options);
   return cluster;
 }
@@ -90,6 +99,18 @@ for (const fate of ["disk error", "hang"])
     assert.deepEqual(cluster.first("db").spec.container.mounts, [local("data")]);
   });
 
+test("a plan plays the conversion through", () => {
+  const cluster = running();
+  remount(cluster, sized());
+  cluster.jobFate = () => "hang";
+  for (let round = 0; round < 3; round++) {
+    rest(cluster);
+    cluster.commit((tx) => finishVolumeJobs(tx));
+  }
+  cluster.settle();
+  assert.deepEqual([stateOf(cluster), sizeOf(cluster)], [COMPLETED, GIB]);
+});
+
 test("a rollback during the pause ends the conversion", () => {
   const cluster = running();
   hang(cluster, "final");
@@ -112,7 +133,7 @@ test("the old copy stays while no task runs", () => {
 
 test("a new service starts only once its existing volume is converted, and fails if that is impossible", () => {
   for (const error of [undefined, "its files do not fit"]) {
-    const cluster = new MoveCluster();
+    const cluster = withEngines();
     cluster.addDisk("data", "b");
     hang(cluster, "early");
     cluster.createService("db", specOf("db", [sized()]));
@@ -202,7 +223,7 @@ test("options that the volume would not get are rejected", () => {
   cluster.changeNode("a", (node) => ({ ...node, description: { ...node.description, engineVersion: "0.4.0" } }));
   assert.throws(() => check(cluster, sized()), /cannot be converted to a size: upgrade the node to 0\.5\.0 first/);
 
-  const other = new MoveCluster();
+  const other = withEngines();
   other.createService("db", specOf("db", [], { replicas: 2 }));
   other.addCopy("plain", "a");
   other.addCopy("large", "a", { disk: VolumeDisk.create({ capacityBytes: 2 * GIB }) });

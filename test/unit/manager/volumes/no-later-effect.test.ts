@@ -204,9 +204,11 @@ test("a global service can return to its previous size, although a node's volume
   const deploy = (size: string): Promise<Deployment> =>
     deployShop(cluster, specOf("shop_db", [replicated("data", { size })], GLOBAL));
   cluster.exempt.add("shop_db");
-  for (const size of ["2G", "1G"]) await deploy(size);
-  cluster.setDisk("a.data", { capacityBytes: GIB });
+  await deploy("2G");
+  await assert.rejects(deploy("1G"), /cannot shrink/);
+  for (const id of cluster.disks.keys()) cluster.setDisk(id, { capacityBytes: GIB });
   await cluster.pass();
+  await deploy("1G");
   assert.equal((await deploy("2G")).state, DeploymentState.COMPLETE);
   await assert.rejects(deploy("3G"), /cannot grow/);
 });

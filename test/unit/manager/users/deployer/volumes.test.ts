@@ -105,7 +105,7 @@ test("a removal spares others' volumes, and one that fails has no later effect",
   cluster.stacks.set("shop_audit", "");
   await cluster.pass();
   await assertDenied(remove("shop_audit"), /not a local volume of their stacks/);
-  await assert.rejects(remove("shop_old"), /upgrade node host-a/);
+  await assert.rejects(remove("shop_old"), /node host-a has not reported which stack/);
   cluster.broken.set("a", "it is busy");
   await assert.rejects(remove("shop_data"), /host-a: it is busy/);
   cluster.silent.add("a");
