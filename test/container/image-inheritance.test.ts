@@ -76,14 +76,6 @@ test("if the leader died before it stored them, services supply the names that t
   assert.deepEqual(await cluster.holdersOf("registry.example/api:1"), [], "it may have been pushed");
 });
 
-test("an older manager inherits nothing", async () => {
-  const cluster = await ImageCluster.open("m1", "m2");
-  await cluster.add("m3", { engineVersion: "0.3.0" });
-  await cluster.deploy(await cluster.build("m2", { image: "app:1", copies: ["m3"] }));
-  await cluster.setDown("m2", true);
-  assert.deepEqual(await cluster.holdersOf("app:1"), ["m1"]);
-});
-
 test("a node's own tag is neither replaced nor withdrawn, and a restart keeps the difference", async () => {
   const { dir, store: before } = await openStore();
   await load(before, dockerArchive([webOne, webTwo]));

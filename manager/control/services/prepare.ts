@@ -13,7 +13,6 @@ import {
 import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
 import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { dockerPathWarnings } from "../../../proto/model/volume/docker-paths.ts";
-import { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { homeWarnings } from "../../volumes/warnings.ts";
 import { checkedBackups } from "../backups/schedule.ts";
@@ -41,7 +40,6 @@ import { anonymousVolumeWarnings, checkAnonymousVolumes } from "./anonymous-volu
 type SpecRequest = Pick<CreateServiceRequest, "spec" | "imageVolumes">;
 
 interface PrepareOptions {
-  readonly store: Pick<Store, "supports">;
   readonly before?: NormalizedServiceSpec | undefined;
   /** False if the client may have sent the stored digest back with another image name. */
   readonly isResolved?: boolean;

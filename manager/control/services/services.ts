@@ -77,7 +77,7 @@ export async function commitService(store: Store, write: ServiceWrite): Promise<
 /** The write throws InvalidArgument for an invalid spec and AlreadyExists for a duplicate name. */
 export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, context: CallContext): ServiceWrite {
   return (tx) => {
-    const requested = checkedScaling(preparedSpec(tx, request, { store: deps.store }), undefined);
+    const requested = checkedScaling(preparedSpec(tx, request, {}), undefined);
     const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
     const id = newId(deps.random);
     const spec = resolveReferences(tx, requested);

@@ -83,7 +83,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     const before = findService(tx, request.id);
     const { canary = 0, imageResolved: isResolved = false, imageVolumes, rollbackTo, version } = request;
     const sent = { imageVolumes, spec: withDroppedSettings(request, before.spec) };
-    const options = { before: before.spec, store: deps.store, isResolved };
+    const options = { before: before.spec, isResolved };
     const requested = rollbackTo === undefined ? preparedSpec(tx, sent, options) : undefined;
     checkCanary(request);
     if (requested === undefined) checkImageVolumes(imageVolumes);

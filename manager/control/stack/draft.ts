@@ -5,7 +5,6 @@ import { invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import type { NormalizedFileVersion } from "../../../proto/model/objects.ts";
 import { type NormalizedStep, type NormalizedDeployment, stepTitle } from "../../../proto/model/service/stack.ts";
 import type { Kind, Objects } from "../../store/kinds.ts";
-import type { Store } from "../../store/store.ts";
 import { Tables } from "../../store/tables.ts";
 import { Transactions } from "../../store/transaction.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -38,8 +37,6 @@ const COPIED = [
 interface DraftOptions {
   /** The actual cluster state. */
   readonly real: ReadTx;
-  /** Knows what the real cluster can store. The copy accepts everything. */
-  readonly store: Pick<Store, "supports">;
   readonly deployment: NormalizedDeployment;
   readonly clock: Clock;
   readonly signal: AbortSignal;
@@ -49,7 +46,6 @@ interface DraftOptions {
 export class Draft {
   readonly stack: string;
   readonly real: ReadTx;
-  readonly store: DraftOptions["store"];
   /** The cluster state after the steps simulated so far. */
   readonly view: ReadTx;
   readonly steps: DraftStep[] = [];
@@ -69,7 +65,6 @@ export class Draft {
     this.stack = options.deployment.stack;
     this.obstacles = options.listsObstacles ? [] : undefined;
     this.real = options.real;
-    this.store = options.store;
     this.view = { ...this.#tables.reads, version: 0 };
     for (const kind of COPIED) for (const object of this.real[`${kind}s`].all()) this.#put(kind, object);
   }

@@ -35,10 +35,10 @@ export interface ServiceChange extends OrderedService {
 
 /** The returned spec still refers to networks, secrets and configs by name, because new ones have no IDs yet. */
 export function changeOf(draft: Draft, requested: OrderedService): ServiceChange {
-  const { view, stack, store } = draft;
+  const { view, stack } = draft;
   const before = liveServiceNamed(view, requested.spec.name);
   const written = { ...requested, spec: withExplicitSharing(labelled(requested.spec, stack)) };
-  const meant = checkedScaling(preparedSpec(view, written, { before: before?.spec, store }), before?.spec);
+  const meant = checkedScaling(preparedSpec(view, written, { before: before?.spec }), before?.spec);
   const [missing] = missingExternals(view, meant);
   if (missing !== undefined) throw notFound(missing.message);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });

@@ -77,7 +77,6 @@ export async function* deployStack(
   const draft = new Draft({
     real,
     listsObstacles,
-    store: deps.store,
     deployment,
     clock: deps.clock,
     signal: context.signal,

@@ -53,11 +53,8 @@ export class ImageCluster {
     return cluster;
   }
 
-  async add(
-    id: string,
-    { architecture = "amd64", engineVersion = VERSION }: { architecture?: string; engineVersion?: string } = {},
-  ): Promise<void> {
-    const description = NodeDescription.create({ hostname: id, engineVersion, platform: { architecture } });
+  async add(id: string, { architecture = "amd64" }: { architecture?: string } = {}): Promise<void> {
+    const description = NodeDescription.create({ hostname: id, engineVersion: VERSION, platform: { architecture } });
     await addNode(this.store, id, { description, role: id.startsWith("m") ? NodeRole.MANAGER : NodeRole.WORKER });
     this.#nodes.set(id, (await openStore(undefined, { architecture })).store);
   }
