@@ -63,7 +63,8 @@ function replacedHomes(
 function usableCopy(tx: ReadTx, node: NormalizedNode, name: string): NormalizedVolumeCopy {
   const copy = copyOn(tx, node, name);
   const where = `node ${nodeName(node)}`;
-  if (copy.shared) throw preconditionError(`volume ${name} on ${where} is shared storage, which has no home`);
+  if (copy.shared)
+    throw preconditionError(`volume ${name} on ${where} is on a file server or a plugin: shared storage has no home`);
   if (isReplica(copy))
     throw preconditionError(
       `volume ${name} on ${where} is a replica: promote it with "tsswarm volume failover ${name} --node ${nodeArgument(tx, copy)}"`,

@@ -58,7 +58,7 @@ export function addListFlags(command: Command, subcommand: FlagCommand): Command
   else
     command.option(
       "--mount-update <mount>",
-      "Set single-copy, per-node or multi-writer on the mount at a path (dst=PATH,OPTION)",
+      "Set single-copy, per-node, multi-writer or shared-storage on the mount at a path (dst=PATH,OPTION)",
       collectChecked((value) => void parseMountUpdate(value)),
     );
   return addCapabilityFlags(command);
@@ -91,7 +91,7 @@ export function applyListFlags(spec: NormalizedServiceSpec, given: FlagValues, s
 }
 
 function withMountUpdate(spec: NormalizedServiceSpec, text: string): NormalizedServiceSpec {
-  const { target, volumePerNode, volumeShared, volumeSingleCopy } = parseMountUpdate(text);
+  const { sharedStorage, target, volumePerNode, volumeShared, volumeSingleCopy } = parseMountUpdate(text);
   const { mounts } = spec.task.container;
   const mount = mounts.find((each) => cleanPath(each.target) === cleanPath(target));
   if (mount === undefined) throw invalid(`--mount-update ${text}: service ${spec.name} has no mount at ${target}`);
@@ -100,6 +100,7 @@ function withMountUpdate(spec: NormalizedServiceSpec, text: string): NormalizedS
     each === mount || (each.source !== "" && each.source === mount.source && each.type === mount.type);
   const updated = (each: Mount): Mount => ({
     ...each,
+    sharedStorage: sharedStorage ?? each.sharedStorage,
     volumeShared: volumeShared ?? each.volumeShared,
     volumeSingleCopy: volumeSingleCopy ?? (volumePerNode === true ? undefined : each.volumeSingleCopy),
     volumePerNode: volumePerNode ?? (volumeSingleCopy === true ? undefined : each.volumePerNode),

@@ -84,7 +84,7 @@ export function parseMount(text: string): Mount {
   return draft;
 }
 
-const SHARING_KEYS: readonly string[] = ["single-copy", "per-node", "multi-writer"];
+const SHARING_KEYS: readonly string[] = ["single-copy", "per-node", "multi-writer", "shared-storage"];
 
 /** Parses `dst=PATH,OPTION...` for --mount-update. The result has only the target and the sharing options. */
 export function parseMountUpdate(text: string): Mount {

@@ -189,3 +189,32 @@ test("scaling down keeps the replica with the data while that is restarting", ()
   cluster.settle();
   assert.deepEqual([cluster.first("web").nodeId, cluster.copies("data")], ["c", ["c: web"]]);
 });
+
+test("a host path scales once it is declared shared, which replaces no task and outlasts Docker's API", async () => {
+  const cluster = await ScalingCluster.with("--mount type=bind,src=/srv/db,dst=/data --network name=front,alias=web");
+  const running = cluster.running();
+  const refusal = await cluster.cli(`service scale ${NAME}=3`).catch(String);
+  assert.match(refusal ?? "", /host path \/srv\/db has its data on host-n/);
+  await cluster.cli(/"tsswarm ([^"]*shared-storage[^"]*)"/.exec(refusal ?? "")?.[1] ?? "");
+  assert.deepEqual(cluster.running(), running);
+  const ContainerSpec = { Mounts: [{ Type: "bind", Source: "/srv/db", Target: "/data" }] };
+  await cluster.updateThroughApi({ api: { TaskTemplate: { ContainerSpec }, Mode: { Replicated: { Replicas: 3 } } } });
+  cluster.fake.settle();
+  assert.equal(new Set(cluster.nodeIds).size, 3);
+});
+
+test("a stack's host path keeps its home through a removal, and the file can declare it shared", async () => {
+  const cluster = await ScalingCluster.with();
+  const file = (replicas: number, extension = ""): ReturnType<typeof shop>["spec"] =>
+    shop(
+      `services: {web: {image: "web:1", volumes: ["/srv/db:/data"], deploy: {replicas: ${replicas}}, x-tsswarm: {${extension}}}}`,
+    ).spec;
+  await cluster.deploy(file(1));
+  const home = cluster.nodeIds;
+  await cluster.remove();
+  await assert.rejects(cluster.send(file(3)), /x-tsswarm.shared_storage/);
+  await cluster.deploy(file(1));
+  assert.deepEqual(cluster.nodeIds, home);
+  await cluster.deploy(file(3, "shared_storage: /srv/db"));
+  assert.equal(new Set(cluster.nodeIds).size, 3);
+});
