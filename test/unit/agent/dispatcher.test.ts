@@ -143,6 +143,7 @@ function clientOf(dispatcher: () => Dispatcher | undefined): Client<typeof Dispa
     reportVolumes: async (request, { signal }) => handlers().reportVolumes(request, context(signal)),
     reportVolumeJobs: async (request, { signal }) => handlers().reportVolumeJobs(request, context(signal)),
     reportHost: async (request, { signal }) => handlers().reportHost(request, context(signal)),
+    reportHostPaths: async (request, { signal }) => handlers().reportHostPaths(request, context(signal)),
     neededVolumes: async (request, { signal }) => handlers().neededVolumes(request, context(signal)),
     leave: async (request, { signal }) => handlers().leave(request, context(signal)),
   };

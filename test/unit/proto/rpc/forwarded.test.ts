@@ -37,6 +37,7 @@ const ACCESS = {
   stream: ["local"],
   taskFiles: ["local"],
   reportVolumes: ["local"],
+  reportHostPaths: ["local"],
   neededVolumes: ["local"],
   reportVolumeJobs: ["local"],
   armVolumeLease: ["local"],
@@ -87,6 +88,7 @@ async function withClients(body: (ends: Ends) => Promise<void>): Promise<void> {
     armVolumeLease: () => Promise.resolve({}),
     disarmVolumeLease: () => Promise.resolve({}),
     reportHost: () => Promise.resolve({}),
+    reportHostPaths: () => Promise.resolve({ paths: [] }),
     neededVolumes: () => Promise.resolve({ names: [] }),
     leave: () => Promise.resolve({ warnings: [] }),
   };

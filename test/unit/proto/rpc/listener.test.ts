@@ -32,6 +32,7 @@ const ACCESS = {
   taskFiles: worker,
   leave: worker,
   reportVolumes: worker,
+  reportHostPaths: worker,
   neededVolumes: worker,
   reportVolumeJobs: worker,
   armVolumeLease: worker,
