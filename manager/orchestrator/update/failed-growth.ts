@@ -19,8 +19,8 @@ import { type RollbackFacts, paused, rolledBack } from "./status.ts";
 interface Failure {
   readonly reason: string;
   readonly mount: Mount;
-  /** The options that describe the volume as it is. */
-  readonly volumeOptions: Mount["volumeOptions"];
+  /** What makes the mount accept the volume as it is. */
+  readonly change: Partial<Mount>;
 }
 
 /** Returns the service to store, or undefined if no growth or conversion has failed. */
@@ -39,25 +39,25 @@ export function afterFailedGrowth(
         ? `because volume ${home.name} could not grow ${target}: ${error}`
         : `because the growth of volume ${home.name} ${target} was aborted, and is still pending until the node reports whether it had finished (see "tsswarm volume operations"): ${error}`;
     const volumeOptions = { ...mount.volumeOptions, size: sizeOption(fromBytes) };
-    return undone(tx, service, { reason, mount, volumeOptions }, facts);
+    return undone(tx, service, { reason, mount, change: { volumeOptions } }, facts);
   }
   for (const use of conversionsOf(tx, service)) {
     const error = conversionErrorOf(tx, use, facts.now);
     if (error === undefined) continue;
     const reason = `because volume ${use.copy.name} on ${hostOf(tx, use.copy)} could not be converted: ${error}`;
-    return undone(tx, service, { reason, mount: use.mount, volumeOptions: {} }, facts);
+    return undone(tx, service, { reason, mount: use.mount, change: { volumeStaysPlain: true } }, facts);
   }
   return undefined;
 }
 
 /**
  * The update is rolled back whatever its failure action, because no task has its version yet. If that is no longer so,
- * only the options are reverted and the update pauses.
+ * only the mount is changed and the update pauses.
  */
 function undone(
   tx: ReadTx,
   service: NormalizedService,
-  { mount, reason, volumeOptions }: Failure,
+  { change, mount, reason }: Failure,
   facts: RollbackFacts,
 ): NormalizedService {
   const hasRun = tx.tasks
@@ -68,9 +68,7 @@ function undone(
   const isLastChange = service.workingSpec === undefined && !isRollback(service.updateStatus);
   const isSettled = growthsOf(tx, back).length + conversionsOf(tx, back).length === 0;
   if (kind === "rollBack" && !hasRun && isLastChange && isSettled) return back;
-  const mounts = service.spec.task.container.mounts.map((each) =>
-    each === mount ? { ...mount, volumeOptions } : each,
-  );
+  const mounts = service.spec.task.container.mounts.map((each) => (each === mount ? { ...mount, ...change } : each));
   const reverted = { ...service, spec: withMounts(service.spec, mounts), specVersion: service.specVersion + 1 };
   return paused(reverted, quoted(reason));
 }

@@ -14,7 +14,7 @@ import { isPausedByMove } from "../../placement/move-pause.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { isConvertJob } from "../../volumes/conversion/jobs.ts";
+import { isConvertJob, isPlain } from "../../volumes/conversion/jobs.ts";
 import { conversionDeadlineOf, conversionsOf } from "../../volumes/conversion/requests.ts";
 import { servicesOn } from "../../volumes/replicas/desired.ts";
 import { copyId } from "../../volumes/copies.ts";
@@ -76,6 +76,8 @@ export class UpdatePass implements Pass {
   observe(event: StoreEvent): void {
     if (event.kind === "volume" || event.kind === "node" || event.kind === "volumeJob")
       for (const id of this.#converting) this.#dirty.add(id);
+    // An operator may have chosen a plain copy for a service that requests a size.
+    if (event.kind === "volume" && isPlain(event.object)) this.#dirtyCopies.add(event.object.id);
     // A withdrawn successor leaves the slot to its predecessor, which may be outdated.
     if (event.kind === "task" && event.object.replaces !== "") this.#dirtyTasks.add(event.object.replaces);
     if (event.kind === "service") this.#dirty.add(event.object.id);

@@ -99,7 +99,7 @@ export function awaitedConversion(tx: ReadTx, service: NormalizedService, task: 
   const names = mountedBy(task);
   const own = task.specVersion === service.specVersion ? conversionsOf(tx, service) : [];
   const copy =
-    own.find((use) => names.includes(use.copy.name))?.copy ??
+    own.find((use) => names.includes(use.copy.name) && whyNotConvertible(tx, use) === undefined)?.copy ??
     names.flatMap((name) => tx.volumes.byName(name)).find((each) => isSwapping(tx, each));
   return copy && `it is waiting for ${copy.hostname} to convert volume ${copy.name}`;
 }

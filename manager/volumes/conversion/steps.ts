@@ -1,5 +1,5 @@
 // Creates, advances and removes the jobs of conversions, as a part of the replica pass. Conversions are rare, so any
-// change checks them all. The update pass ends the ones that fail, by taking the size out of their service.
+// change checks them all. The update pass ends the ones that fail, by withdrawing their service's request.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { ConvertWork } from "../../../proto/gen/volume-jobs.ts";

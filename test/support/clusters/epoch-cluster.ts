@@ -169,7 +169,9 @@ export class EpochCluster extends VolumeCluster {
       if (stagedId !== "" && this.containers.has(id)) return "a container uses the volume";
       if (disk === undefined && stagedId === "") return "the volume is missing";
       // A staged copy has the size of the one that it continues.
-      const sizes = this.view.volumes.byName(volume).map((copy) => copy.disk?.capacityBytes ?? 0);
+      const sizes = this.view.volumes
+        .byName(volume)
+        .map(({ disk: other }) => (other?.lineage === lineage ? other.capacityBytes : 0));
       const size = disk === undefined && { capacityBytes: Math.max(0, ...sizes) };
       if ((disk?.epoch ?? 0) < epoch) this.setDisk(id, { ...size, state: ACTIVE, lineage, epoch, replicatedAtMs: 0 });
     } else if (work?.$case === "retire") {
