@@ -161,7 +161,8 @@ test("a deployer backs up, lists and restores only the volumes of their stack", 
   for (const id of ["a", "b", "c"]) cluster.silent.add(id);
   await cluster.ok("backup shop_data -d", "shop");
   await cluster.ok("restore shop_data --as shop_old -d", "shop");
-  const stacks = cluster.view.volumeJobs.all().map(({ work }) => work && "stack" in work.value && work.value.stack);
+  const jobs = cluster.view.volumeJobs.all().filter(({ work }) => work?.$case !== "reserve");
+  const stacks = jobs.map(({ work }) => work && "stack" in work.value && work.value.stack);
   assert.deepEqual(stacks, ["shop", "shop"]);
 });
 

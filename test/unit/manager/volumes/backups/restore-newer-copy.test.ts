@@ -15,8 +15,10 @@ test("a restore is not installed before the node with the newer copy has confirm
     await cluster.ok("restore data --overwrite --detach");
     const { id } = cluster.view.volumeRestores.all()[0] ?? assert.fail();
     cluster.commit((tx) => {
-      for (const job of tx.volumeJobs.byOwner(id))
-        tx.volumeJobs.update({ ...job, status: { ...job.status, state: VolumeJobStatus_State.SUCCEEDED } });
+      for (const job of tx.volumeJobs.byOwner(id).filter(({ nodeId }) => nodeId === "a")) {
+        const done = job.work?.$case === "reserve" ? { doneBytes: 1 } : { state: VolumeJobStatus_State.SUCCEEDED };
+        tx.volumeJobs.update({ ...job, status: { ...job.status, ...done } });
+      }
       const disk = tx.volumes.get("a.data")?.disk ?? assert.fail();
       tx.volumes.update({ ...(tx.volumes.get("b.data") ?? assert.fail()), disk: { ...disk, epoch: disk.epoch + 1 } });
     });
