@@ -14,6 +14,7 @@ import { isPaused, isUpdateInProgress } from "../../../proto/model/service/updat
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { findNetwork } from "../networks/networks.ts";
+import { checkReturningVolumes } from "../services/anonymous-volumes.ts";
 import { withExplicitSharing } from "../services/mounts.ts";
 import { withNetworkNames } from "../services/networks.ts";
 import { fieldError } from "../validate/fields.ts";
@@ -49,6 +50,7 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
     before === undefined
       ? withKeptVolumesOf(meant, removed())
       : withoutCosmeticChanges(withSameImage(meant, before), before);
+  if (before === undefined) checkReturningVolumes(draft.real, spec);
   const stored = resolveReferences(view, spec);
   const change = { ...requested, spec, before, differences: [] };
   if (before === undefined) return { ...change, action: Action.CREATE };

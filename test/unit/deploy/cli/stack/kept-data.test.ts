@@ -115,3 +115,44 @@ test("a stack keeps an image's volume through deploys and its removal, and asks 
   const { code, err, out } = await project.stackDeploy();
   assert.match(`${code} ${out}${err}`, /^1 .*\/data changes from volume shop_web_anon.* its data stays behind/s);
 });
+
+/** Returns the mounts that the service had before its stack was removed. */
+async function removedWithKeptVolume(project: BoundProject): Promise<readonly string[]> {
+  await project.stackDeploy();
+  reportAnonymousVolumes(project.cluster.fake, "/data");
+  const mounts = project.mounts("web");
+  await project.cluster.remove();
+  return mounts;
+}
+
+test("a removed stack gets its kept volume back a year later, and after a deploy that failed", async (t) => {
+  const project = new BoundProject(t, { web: {} });
+  const { fake } = project.cluster;
+  const passYear = (): void => {
+    fake.nowMs += 365 * 86_400_000;
+    fake.settle();
+  };
+  const mounts = await removedWithKeptVolume(project);
+  passYear();
+  project.edit({ web: { image: "sick:1" } });
+  assert.equal((await project.stackDeploy()).code, 1);
+  passYear();
+  project.edit({ web: {} });
+  assert.equal((await project.stackDeploy()).code, 0);
+  assert.deepEqual(project.mounts("web"), mounts);
+  await project.cluster.remove();
+  fake.commit((tx) => tx.volumes.all().forEach(({ id }) => tx.volumes.remove(id)));
+  passYear();
+  assert.deepEqual(fake.view.deployments.all(), []);
+});
+
+test("a removed stack with a kept volume returns with several replicas only once its file says what they get", async (t) => {
+  const project = new BoundProject(t, { web: {} });
+  const mounts = await removedWithKeptVolume(project);
+  project.edit({ web: { deploy: { replicas: 3 } } });
+  const { code, err } = await project.stackDeploy();
+  assert.match(`${code} ${err}`, /^1 .*kept data in \/data.*x-tsswarm.anonymous_volumes/s);
+  project.edit({ web: { deploy: { replicas: 3 }, "x-tsswarm": { anonymous_volumes: "keep" } } });
+  assert.equal((await project.stackDeploy()).code, 0);
+  assert.deepEqual(project.mounts("web"), mounts);
+});
