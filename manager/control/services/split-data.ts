@@ -46,10 +46,10 @@ export function checkNotSplit(
       !isHomeInUse(view, home));
   for (const spread of undeclaredSpreads(change)) {
     const { mount, name } = spread;
-    const homes = view.volumes
-      .byName(name)
-      .filter((copy) => isHome(copy) && !copy.shared && !rejectsMount(copy, mount))
-      .filter((home) => before !== undefined || inherits(mount, home));
+    const copies = view.volumes.byName(name).filter((copy) => !copy.shared && !rejectsMount(copy, mount));
+    const homes = (copies.some(isHome) ? copies.filter(isHome) : futureHome(copies, before)).filter(
+      (home) => before !== undefined || inherits(mount, home),
+    );
     if (before === undefined && mount.volumeSingleCopy === true && !allowsSingleCopy(spec))
       throw preconditionError(
         `${titleOf(spread)} cannot have a single copy in a global service or with --on-volume-unavailable empty`,
@@ -87,6 +87,12 @@ function undeclaredSpreads({ before, spec }: SpecChange): readonly Spread[] {
   if (spec.task.container.mounts.length === 0) return [];
   const service = { ...(before ?? normalizeService(Service.create())), spec };
   return spreadsOf(service).filter(({ mount }) => mount.volumePerNode !== true);
+}
+
+/** A job, such as a one-off command, fills a volume without giving it a home. The first task would start on that copy. */
+function futureHome(copies: Copies, before: NormalizedService | undefined): Copies {
+  const filled = copies.filter(({ hasData, stale }) => hasData && !stale);
+  return before !== undefined && isSingleReplica(before.spec) && filled.length === 1 ? filled : [];
 }
 
 function hasSpread(service: NormalizedService, { source }: Mount): boolean {

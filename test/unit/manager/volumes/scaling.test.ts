@@ -63,6 +63,14 @@ test("every command that would spread a volume with a home is refused", async ()
     await cluster.refuses(`service create ${flags} --mount ${DATA} web:1`);
 });
 
+test("a volume that a job filled before the service's first task is not spread either", async () => {
+  const cluster = await ScalingCluster.with(`--replicas 0 --mount ${DATA}`);
+  cluster.fill("n2");
+  await cluster.refuses(`service scale ${NAME}=3`);
+  await cluster.cli(`service update --replicas 2 --mount-update dst=/data,single-copy ${NAME}`);
+  assert.deepEqual(cluster.nodeIds, ["n2", "n2"]);
+});
+
 for (const [option, nodes] of Object.entries({ "single-copy": 1, "per-node": 3 }))
   test(`the command that the refusal gives for ${option} replaces no task, and outlasts Docker's API`, async () => {
     const cluster = await ScalingCluster.with(`--mount ${DATA} --network name=front,alias=web`);
