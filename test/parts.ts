@@ -220,6 +220,7 @@ export const PARTS: readonly Part[] = [
   { ...tool("mutants-mixed", "full", "node test/mutants/simulated.ts --mixed"), lane: "alone" },
   { ...tool("mutants-whatif", "full", "node test/mutants/simulated.ts --whatif"), lane: "alone" },
   { ...tool("mutants-failover", "full", "node test/mutants/simulated.ts --failover"), lane: "alone" },
+  { ...tool("mutants-everyday", "full", "node test/mutants/simulated.ts --everyday"), lane: "alone" },
   suite("apps", { core: {} }),
   suite("vm", { timeoutMinutes: 120, lane: "alone", core: {} }),
 ];

@@ -1,7 +1,7 @@
 // `npm run mutants:driver`: applies each driver mutant to a copy of the manager, runs the simulator on it, and reports
 // which seed caught it. Fails if a mutant survives. `-- WORD` selects mutants by description. `-- --core` uses the
 // core's mutants instead, which the Raft tests must also catch on their own, and `-- --mixed`, `-- --whatif` or
-// `-- --failover` those of that workload.
+// `-- --failover` those of that workload. `-- --everyday` uses the property test of everyday commands as the workload.
 
 import { spawnSync } from "node:child_process";
 import { cpSync, globSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
@@ -13,22 +13,27 @@ import { applyMutant } from "./apply.ts";
 import { chooseMutants, isTimeout } from "./choice.ts";
 import { CONTROL_MUTANTS } from "./control-mutants.ts";
 import { DRIVER_MUTANTS } from "./driver-mutants.ts";
+import { EVERYDAY_MUTANTS } from "./everyday-mutants.ts";
 import { FAILOVER_MUTANTS } from "./failover-mutants.ts";
 import { MIXED_MUTANTS } from "./mixed-mutants.ts";
 import { MUTANTS, type Mutant } from "./mutants.ts";
 import { WHATIF_MUTANTS } from "./whatif-mutants.ts";
 
 const ROOT = resolve(import.meta.dirname, "../..");
-/** The files that the simulator needs. */
+const EVERYDAY_TEST = "test/unit/deploy/cli/everyday-properties.test.ts";
+/** The files that the simulator and that test need. */
 const COPIED = [
   "package.json",
   "agent",
+  "deploy",
+  "native",
   "manager",
   "proto",
   "test/sim",
   "test/support",
   "test/unit/manager",
   "test/raft/support",
+  EVERYDAY_TEST,
 ];
 /** These tests may catch a mutant that survives the simulator. */
 const UNIT_TESTS = "test/unit/manager/{replication,store}/{raft-storage,replicat,append,store}*.test.ts";
@@ -84,6 +89,13 @@ function simulateWorkloadIn(folder: string, { seed = 1 }: Mutant): Verdict {
   return { isCaught: true, how: line.slice(0, 240) };
 }
 
+/** Only a write that a task lacks counts. */
+function everydayTest(folder: string): Verdict {
+  const { verdict, output } = runIn(folder, ["--test", "--test-isolation=none", EVERYDAY_TEST]);
+  const [loss] = /at its \w+ on .* lacks .*/.exec(output) ?? [];
+  return { isCaught: loss !== undefined, how: loss?.slice(0, 240) ?? `the test ${verdict} without a lost write` };
+}
+
 function unitTests(folder: string): Verdict {
   const files = globSync(UNIT_TESTS, { cwd: folder });
   const { verdict, output } = runIn(folder, ["--test", "--test-isolation=none", "--test-reporter=tap", ...files]);
@@ -101,6 +113,7 @@ function simulate(
     for (const path of COPIED) cpSync(join(options.sound, path), join(folder, path), { recursive: true });
     linkPackages(folder);
     if (mutant !== null) applyMutant(mutant, join(folder, options.below));
+    if (values.everyday) return everydayTest(folder);
     return workload !== undefined && mutant !== null
       ? simulateWorkloadIn(folder, mutant)
       : simulateIn(folder, options.seeds);
@@ -127,6 +140,7 @@ const { values, positionals } = parseArgs({
     mixed: { type: "boolean", default: false },
     whatif: { type: "boolean", default: false },
     failover: { type: "boolean", default: false },
+    everyday: { type: "boolean", default: false },
     seeds: { type: "string", default: "300" },
   },
 });
@@ -138,7 +152,7 @@ const lists = {
   whatif: WHATIF_MUTANTS,
   failover: FAILOVER_MUTANTS,
 };
-const list = values.core ? MUTANTS : lists[workload ?? "driver"];
+const list = values.core ? MUTANTS : values.everyday ? EVERYDAY_MUTANTS : lists[workload ?? "driver"];
 const below = values.core ? "manager/raft" : "manager";
 const chosen = chooseMutants(list, positionals);
 const sound = mkdtempSync(join(tmpdir(), "manager-sound-"));

@@ -9,6 +9,7 @@ export const SLOW_UNIT_TESTS: FileList = {
   "orchestrator/update-properties.test.ts": "thousands of random updates",
   "orchestrator/modes-properties.test.ts": "thousands of random jobs",
   "volumes/properties.test.ts": "hundreds of random histories of services with volumes",
+  "cli/everyday-properties.test.ts": "about a thousand random commands",
   "stacks/stack-deploy.test.ts": "repeats a deploy with a failure at every step",
   "placement/placement.test.ts": "many random clusters",
   "orchestrator/drain.test.ts": "many random drains",

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { editedFiles } from "../../../mutants/apply.ts";
 import { CONTROL_MUTANTS } from "../../../mutants/control-mutants.ts";
 import { DRIVER_MUTANTS } from "../../../mutants/driver-mutants.ts";
+import { EVERYDAY_MUTANTS } from "../../../mutants/everyday-mutants.ts";
 import { FAILOVER_MUTANTS } from "../../../mutants/failover-mutants.ts";
 import { MIXED_MUTANTS } from "../../../mutants/mixed-mutants.ts";
 import { WHATIF_MUTANTS } from "../../../mutants/whatif-mutants.ts";
@@ -19,6 +20,7 @@ test("every listed mutant of the manager applies to the code and changes it", ()
     ...CONTROL_MUTANTS,
     ...WHATIF_MUTANTS,
     ...FAILOVER_MUTANTS,
+    ...EVERYDAY_MUTANTS,
   ])
     assert.ok(editedFiles(mutant, folder).size > 0);
   assert.equal(new Set(DRIVER_MUTANTS.map(({ it }) => it)).size, DRIVER_MUTANTS.length);

@@ -1,0 +1,46 @@
+// Disabled rules about a task's data, which the property test of everyday commands must catch.
+
+import type { Edit, Mutant } from "./mutants.ts";
+
+/** `file` is relative to manager/. */
+function mutant(it: string, edit: Edit): Mutant {
+  return { it, edits: [edit] };
+}
+
+export const EVERYDAY_MUTANTS: readonly Mutant[] = [
+  mutant("scales onto another copy of a volume", {
+    file: "control/services/split-data.ts",
+    find: "homes.length === 0 || staysOn(view, spec, homes)",
+    replace: "true",
+  }),
+  mutant("scales a service that keeps an anonymous volume", {
+    file: "control/services/anonymous-volumes.ts",
+    find: "paths.length === 0 || isGlobal(spec)",
+    replace: "true",
+  }),
+  mutant("takes every host path for shared storage", {
+    file: "../proto/model/volume/storage.ts",
+    find: 'isPerTask(source) ? "none" : unlessDeclared("host")',
+    replace: 'isPerTask(source) ? "none" : "shared"',
+  }),
+  mutant("takes every local device for shared storage", {
+    file: "../proto/model/volume/storage.ts",
+    find: 'isPerTask(device) ? "none" : unlessDeclared("host")',
+    replace: 'isPerTask(device) ? "none" : "shared"',
+  }),
+  mutant("keeps no anonymous volume", {
+    file: "volumes/anonymous.ts",
+    find: 'isJob(spec) || spec.anonymousVolumes === "discard"',
+    replace: "true",
+  }),
+  mutant("forgets a kept volume with its stack", {
+    file: "control/stack/service-change.ts",
+    find: "withKeptVolumesOf(meant, removed())",
+    replace: "meant",
+  }),
+  mutant("gives a one-off command a writable stand-in", {
+    file: "control/one-off/mounts.ts",
+    find: "guarded.get(mount) === false) return Mount.create({ type: Mount_Type.TMPFS, target, readOnly: true })",
+    replace: "guarded.has(mount)) return Mount.create({ type: Mount_Type.TMPFS, target })",
+  }),
+];

@@ -1,0 +1,195 @@
+// Plays a sequence on a cluster. Whatever a task wrote must be visible to its successor, a command that succeeds must
+// have happened, and one that fails must have changed nothing.
+
+import assert from "node:assert/strict";
+import { isDeepStrictEqual } from "node:util";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { Commands, type Settings } from "./commands.ts";
+import { Ledger } from "./ledger.ts";
+import type { Sequence, Step } from "./sequences.ts";
+import type { Access, Testbed } from "./testbed.ts";
+
+interface Action {
+  readonly words: readonly string[];
+  /** What the user has asked for if it succeeds. */
+  readonly settings?: Settings;
+  readonly node?: string;
+}
+
+/** Returns what occurred, such as "scale failed" or "host path inherited". A failure prints all commands. */
+export async function play(sequence: Sequence, bed: Testbed): Promise<readonly string[]> {
+  const player = new Player(sequence, bed);
+  try {
+    for (const step of sequence.steps) await player.take(step);
+    await player.finish();
+  } catch (cause) {
+    throw new Error(`${String(cause)}\n${player.transcript.join("\n")}`, { cause });
+  }
+  return player.occurred;
+}
+
+class Player {
+  readonly occurred: string[] = [];
+  readonly transcript: string[] = [];
+  readonly #sequence: Sequence;
+  readonly #bed: Testbed;
+  readonly #commands: Commands;
+  readonly #ledger: Ledger;
+  /** The start of each task that has not stopped. */
+  readonly #running = new Map<string, Access>();
+  /** The tasks that started as one of several replicas, and those of them that have met a drain. */
+  readonly #ofSeveral = new Set<string>();
+  readonly #stranded = new Set<string>();
+  readonly #drained = new Set<string>();
+  /** Services that are tied to a node, and would keep a drain from finishing. */
+  readonly #crowds: string[] = [];
+  #settings: Settings = { replicas: 1, release: 1, isDeclared: false, hasSize: false };
+  #spec: NormalizedServiceSpec | undefined;
+  #lastNode: string | undefined;
+
+  constructor(sequence: Sequence, bed: Testbed) {
+    this.#sequence = sequence;
+    this.#bed = bed;
+    this.#commands = new Commands(sequence, bed);
+    this.#ledger = new Ledger(sequence);
+    this.#commands.writeProjectFiles();
+  }
+
+  /** Without the service, every step that needs it deploys it. */
+  async take(given: Step): Promise<void> {
+    const isAboutNodes = /^(drain|activate|crowd)/.test(given.command);
+    const step: Step = this.#spec === undefined && !isAboutNodes ? { ...given, command: "deploy" } : given;
+    const action = this.#actionFor(step);
+    if (action === undefined) return;
+    if (action.node !== undefined && this.#crowds.length > 0)
+      await this.#bed.tsswarm(["service", "rm", ...this.#crowds.splice(0)]);
+    const before = this.#spec;
+    const { code, output } = await this.#bed.tsswarm(action.words);
+    this.transcript.push(`$ tsswarm ${action.words.join(" ")}  # ${JSON.stringify(action.settings ?? {})}`);
+    if (code !== 0) this.transcript.push(`  exit ${code}: ${output.trim().split("\n").slice(-3).join(" ")}`);
+    const accesses = await this.#bed.settle();
+    this.#spec = await this.#bed.specOf(this.#commands.service);
+    const isChanged = !isDeepStrictEqual(before, this.#spec);
+    if (code === 0 || isChanged) this.#settings = action.settings ?? this.#settings;
+    if (this.#drained.size > 0) for (const id of this.#ofSeveral) this.#stranded.add(id);
+    this.#note(step, { before, node: action.node });
+    // A deploy may have been rolled back.
+    const most = Math.max(
+      replicasIn(this.#spec),
+      code === 0 && !step.isDetached ? 0 : (action.settings?.replicas ?? 0),
+    );
+    for (const access of accesses)
+      this.#check(access, access.phase === "stop" ? Math.max(most, replicasIn(before)) : most);
+    this.occurred.push(`${step.command} ${code === 0 ? "succeeded" : "failed"}`);
+    if (code === 0) this.#checkHappened(step, action, accesses);
+    // A drain stays in effect when its wait fails, and so does a change whose tasks wait for their data.
+    const isSingleCopy = this.#settings.isDeclared && this.#sequence.sharing === "single-copy";
+    const needsChoice = (replicasIn(this.#spec) === 1 || isSingleCopy) && this.#ledger.hasSeveralCopies();
+    if (this.#drained.size > 0 || needsChoice) return;
+    assert.ok(code === 0 || (!isChanged && accesses.length === 0), "the command failed, but changed the service");
+    assert.equal(this.#running.size, replicasIn(this.#spec), "not all replicas run");
+  }
+
+  /** Stopping the tasks makes each of them read its files once more. */
+  async finish(): Promise<void> {
+    while (this.#drained.size > 0) await this.take({ command: "activate" });
+    if (this.#spec !== undefined) await this.take({ command: "down" });
+  }
+
+  #actionFor({ bypassesFile = false, command, isDetached = false, replicas = 1 }: Step): Action | undefined {
+    const commands = this.#commands;
+    const { service } = commands;
+    const { mounts, tool } = this.#sequence;
+    const node = [...this.#running.values()][0]?.node ?? this.#lastNode ?? this.#bed.nodes[0] ?? "";
+    const detached = (words: readonly string[]): readonly string[] =>
+      isDetached ? words.toSpliced(words[0] === "up" ? 1 : 2, 0, "--detach") : words;
+    const change = (changes: Partial<Settings>, byCli?: (settings: Settings) => readonly string[]): Action => {
+      const settings = { ...this.#settings, ...changes };
+      const usesFile = byCli === undefined || (tool !== "service" && !bypassesFile);
+      return { settings, words: detached(usesFile ? commands.deploy(settings) : byCli(settings)) };
+    };
+    switch (command) {
+      case "deploy":
+        if (tool !== "service") return change(this.#spec === undefined ? { replicas } : {});
+        return this.#spec === undefined ? change({ replicas }, (settings) => commands.create(settings)) : undefined;
+      case "scale":
+        return change({ replicas }, () => ["service", "scale", `${service}=${replicas}`]);
+      case "update": {
+        const release = this.transcript.length;
+        return change({ release }, () => ["service", "update", `--env-add=RELEASE=${release}`, service]);
+      }
+      case "declare":
+        return change({ isDeclared: true }, () => commands.declare());
+      case "add a size":
+        if (!mounts.includes("named volume")) return undefined;
+        return change({ hasSize: true }, tool === "service" ? (settings) => commands.addSize(settings) : undefined);
+      case "roll back":
+        return { words: detached(["service", "rollback", service]) };
+      case "drain":
+        return { node, words: ["node", "drain", ...(isDetached ? [] : ["--wait"]), node] };
+      case "drain with volumes":
+        return { node, words: ["node", "drain", "--wait", "--move-volumes", node] };
+      case "activate":
+        return this.#drained.size === 0
+          ? undefined
+          : { words: ["node", "update", "--availability=active", [...this.#drained][0] ?? ""] };
+      case "crowd": {
+        // The scheduler would now put a task without a home on another node.
+        const name = `crowd${this.transcript.length}`;
+        this.#crowds.push(name);
+        const flags = [`--name=${name}`, "--replicas=2", `--constraint=node.hostname==${node}`];
+        return { words: ["service", "create", "--detach", ...flags, "tsswarm/demo:1"] };
+      }
+      case "run":
+        return { words: commands.run([]) };
+      case "run with volumes":
+        return { words: commands.run(["--with-volumes"]) };
+      case "down":
+        return { words: commands.remove() };
+    }
+  }
+
+  #note(
+    { command }: Step,
+    { before, node }: { before: NormalizedServiceSpec | undefined; node?: string | undefined },
+  ): void {
+    if (command === "activate") this.#drained.delete([...this.#drained][0] ?? "");
+    if (node !== undefined) this.#drained.add(node);
+    if (node !== undefined && command === "drain with volumes") this.#ledger.moveFrom(node);
+    if (before === undefined && this.#spec !== undefined) this.#ledger.createService();
+  }
+
+  #check(access: Access, replicas: number): void {
+    const { file, found, node, phase, slot, taskId, wrote } = access;
+    this.transcript.push(
+      `  ${phase} of ${taskId} (slot ${slot}, ${node}): ${file} has ${found.length} rows, + ${wrote}`,
+    );
+    const { isDeclared } = this.#settings;
+    // While the home is drained, the last of several replicas stays on its own copy.
+    const isAlone = replicas <= 1 && !(phase === "stop" && this.#stranded.has(taskId));
+    const situation = { isAlone, isDeclared };
+    if (phase === "start" && !isAlone) this.#ofSeveral.add(taskId);
+    const inherited = this.#ledger.check(access, situation);
+    if (inherited !== undefined) this.occurred.push(`${inherited} inherited`);
+    assert.ok(wrote !== undefined || phase === "run", `task ${taskId} cannot write to ${file}`);
+    if (phase === "start") this.#running.set(taskId, access);
+    else this.#running.delete(taskId);
+    this.#lastNode = node;
+  }
+
+  #checkHappened({ command, isDetached = false }: Step, { node, settings }: Action, accesses: readonly Access[]): void {
+    if (command === "down") assert.equal(this.#spec, undefined);
+    if (command.startsWith("run")) assert.ok(accesses.length > 0, "the command did not run");
+    if (command === "scale") assert.equal(replicasIn(this.#spec), settings?.replicas);
+    if (isDetached) return;
+    if (settings !== undefined) assert.equal(this.#running.size, replicasIn(this.#spec), "not all replicas run");
+    assert.ok(
+      [...this.#running.values()].every((task) => task.node !== node),
+      "a task is still on the drained node",
+    );
+  }
+}
+
+function replicasIn(spec: NormalizedServiceSpec | undefined): number {
+  return spec?.mode.$case === "replicated" ? spec.mode.value.replicas : 0;
+}
