@@ -2,6 +2,7 @@
 
 import type { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
+import { isHostPath } from "../../../../proto/model/volume/host-path.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { BackupRow, VolumeList, VolumeStreams, VolumeViews } from "../../api/volumes.ts";
@@ -72,8 +73,10 @@ export const VOLUME_STREAMS: StreamHandlers<VolumeStreams> = {
 };
 
 async function listVolumes({ control, nowMs, signal, snapshot }: ViewContext, name?: string): Promise<VolumeList> {
-  if (name !== undefined) checkVolumeName(name);
-  const filters = name === undefined ? [] : [{ key: "name", values: [`^${name}$`] }];
+  // A host path is not a valid pattern, so only the rows are filtered by it.
+  const volume = name === undefined || isHostPath(name) ? undefined : name;
+  if (volume !== undefined) checkVolumeName(volume);
+  const filters = volume === undefined ? [] : [{ key: "name", values: [`^${volume}$`] }];
   const { volumes, warnings } = await collectPages(control.listClusterVolumes({ filters, sizes: false }, { signal }));
   const rows = volumeRows(snapshot, volumes, nowMs);
   return limited({ volumes: rows.filter((row) => name === undefined || row.name === name), warnings });

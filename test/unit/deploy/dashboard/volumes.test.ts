@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Replica } from "../../../../deploy/dashboard/server/cluster/snapshot.ts";
+import type { ViewContext } from "../../../../deploy/dashboard/server/handlers.ts";
+import { VOLUME_VIEWS } from "../../../../deploy/dashboard/server/views/volumes.ts";
 import { attentionOf } from "../../../../deploy/dashboard/server/views/overview/attention.ts";
 import { volumeActivity } from "../../../../deploy/dashboard/server/views/volumes/activity.ts";
 import { volumeRows } from "../../../../deploy/dashboard/server/views/volumes/rows.ts";
@@ -144,4 +146,21 @@ test("a volume shows its protection, and the overview lists a lost one", () => {
     "It cannot fail over by itself, because it has no lease: <hidden>",
     "Volume unprotected",
   ]);
+});
+
+test("a host path has a page, whatever characters it contains", async () => {
+  const name = "/srv/c++ (old";
+  const volumes = [name, "/srv"].map((each) => ClusterVolume.create({ name: each, nodeId: "a", status: "home" }));
+  const control = {
+    async *listClusterVolumes({ filters }: { readonly filters: readonly unknown[] }) {
+      assert.deepEqual(filters, []);
+      yield await Promise.resolve({ volumes, warnings: [] });
+    },
+  };
+  const context = { control, nowMs: NOW_MS, snapshot: snapshotOf() } as unknown as ViewContext;
+  const shown = await VOLUME_VIEWS.volume.load(context, { name });
+  assert.deepEqual(
+    shown.volumes.map((row) => row.name),
+    [name],
+  );
 });

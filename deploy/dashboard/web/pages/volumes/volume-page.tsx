@@ -29,13 +29,14 @@ function Volume({ name }: { readonly name: string }): VNode {
   const sizes = useRequest("volumeSizes");
   const known = view.value?.volumes[0];
   const volume = known?.copies.length === 0 ? undefined : known;
-  const isShared = volume?.copies.every(({ status }) => status === "shared") === true;
+  // The cluster neither moves nor backs up a host path or shared storage.
+  const isExternal = name.startsWith("/") || volume?.copies.every(({ status }) => status === "shared") === true;
   return (
     <Page
       title={name}
       parents={PARENTS}
       status={known && <Badge {...known.status} />}
-      actions={volume && !isShared && <Actions {...volume} />}
+      actions={volume && !isExternal && <Actions {...volume} />}
     >
       <Loaded view={view}>
         {({ warnings }) => (
@@ -53,7 +54,7 @@ function Volume({ name }: { readonly name: string }): VNode {
             {volume && <Copies volume={volume} sizes={sizes} />}
             <Activity title="Replicas" columns={REPLICAS} rows={activity?.replicas} />
             <Activity title="Backup destinations" columns={DESTINATIONS} rows={activity?.destinations} />
-            {!isShared && <Backups name={name} volume={volume} />}
+            {!isExternal && <Backups name={name} volume={volume} />}
           </>
         )}
       </Loaded>
