@@ -100,10 +100,9 @@ function keepVolumes(tx: WriteTx, id: string, { limit, newId, now }: Run & { rea
     },
   };
   const isNamed = equalValues(mounts, container.mounts);
-  // A standby was prepared without the volume, so another takes its place.
-  const standby = isNamed ? undefined : later.find(isLive);
-  // A move has already chosen the volumes that it brings.
-  if (standby !== undefined && (isPlaceholder(standby) || standby.replaces !== id)) return 1;
+  // A standby was prepared without the volume, so another takes its place. A move fails when its task gains a volume.
+  const standby = isNamed ? undefined : later.find((other) => isLive(other) && !isPlaceholder(other));
+  if (standby !== undefined && standby.replaces !== id) return 1;
   const replaced = standby === undefined ? [] : [standby, { ...named.task, id: "" }];
   if (!tx.fits(limit, [named.task, named.service, ...replaced])) return "full";
   if (!isNamed) tx.tasks.update(named.task);

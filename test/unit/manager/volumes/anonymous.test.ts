@@ -11,7 +11,8 @@ import { runCommand } from "../../../support/cli/run-command.ts";
 import { reportAnonymousVolumes } from "../../../support/clusters/anonymous-volumes.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
-import { VolumeCluster } from "../../../support/clusters/volume-cluster.ts";
+import { COPYING, MoveCluster } from "../../../support/clusters/move-cluster.ts";
+import { VolumeCluster, local } from "../../../support/clusters/volume-cluster.ts";
 import { Bench, service } from "../users/deployer/support/bench.ts";
 import { resumed } from "../../../../manager/control/services/steer-update.ts";
 
@@ -138,4 +139,20 @@ test("a deployer can update and run such a service, but cannot choose the volume
   assert.deepEqual(bench.service("shop_web").spec.task.container.mounts, [kept]);
   const mounts = (await run()).mounts.map(({ readOnly, source }) => [source, readOnly]);
   assert.deepEqual(mounts, [[kept.source.replace("{{.Task.Slot}}", "1"), true]]);
+});
+
+test("a move that began before the volume had a name fails instead of leaving it behind", () => {
+  const cluster = new MoveCluster();
+  const { id } = cluster.start("db", [local("wal")]);
+  cluster.jobFate = () => "hang";
+  const move = cluster.move("wal", "b");
+  cluster.reach(move, COPYING);
+  for (let round = 0; round < 10; round += 1) cluster.run();
+  assert.equal(cluster.wanted("db").length, 2, "the move has a placeholder");
+  reportAnonymousVolumes(cluster, "/data");
+  assert.match(cluster.moveOf(move).error, /also uses volume db_anon\.data.*start the move again/);
+  assert.deepEqual(
+    cluster.wanted("db").map((task) => [task.id, task.spec.container.mounts.map(isKeptVolume)]),
+    [[id, [false, true]]],
+  );
 });
