@@ -5,9 +5,10 @@ import { lstat, readFile, readlink } from "node:fs/promises";
 import { posix } from "node:path";
 import { hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { isWithin } from "../../proto/base/path.ts";
+import { shellWord } from "../../proto/base/shell.ts";
 import type { TaskVolumes } from "../../proto/gen/objects.ts";
 import { HostStorage } from "../../proto/gen/volumes.ts";
-import { dataArgument, isFileServerType } from "../../proto/model/volume/host-path.ts";
+import { isFileServerType } from "../../proto/model/volume/host-path.ts";
 
 /** As in Linux. */
 const LINKS_MAX = 40;
@@ -74,7 +75,7 @@ export async function checkHostPaths(
   for (const path of requiredPaths)
     if ((await hostStorageOf(path, mounts)) === HostStorage.ABSENT)
       throw preconditionError(
-        `host path ${path} holds the task's data, but is missing on this node: put it back, or start without the data with "tsswarm volume forget ${dataArgument(path)}"`,
+        `host path ${path} holds the task's data, but is missing on this node: put it back, or start without the data with "tsswarm volume forget ${shellWord(path)}"`,
       );
   for (const path of servedPaths)
     if (((await hostStorageOf(path, mounts)) ?? HostStorage.FILE_SERVER) !== HostStorage.FILE_SERVER)

@@ -1,12 +1,13 @@
 // The ways to get a task back to its data. Each function returns only commands that the cluster would accept now.
 
+import { shellWord } from "../../../proto/base/shell.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { backupTimeText } from "../../../proto/model/volume/backup-age.ts";
 import { awaitsActivation, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { isReplica } from "../../../proto/model/volume/replica-health.ts";
-import { dataArgument, isHostPath, isOnHost } from "../../../proto/model/volume/host-path.ts";
+import { isHostPath, isOnHost } from "../../../proto/model/volume/host-path.ts";
 import { isAvailable } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { lastBackupOf } from "../backups/last-backup.ts";
@@ -78,7 +79,7 @@ function manualCopies(tx: ReadTx, home: NormalizedVolumeCopy, nodes: readonly No
 function useCommand(tx: ReadTx, copy: NormalizedVolumeCopy, home: NormalizedVolumeCopy = copy): string {
   const isAmbiguous = isHostPath(copy.name) && hasSeveralHomes(tx, copy);
   const service = isAmbiguous ? ` --service ${home.homeOf[0] ?? "SERVICE"}` : "";
-  return `tsswarm volume use ${dataArgument(copy.name)} ${nodeArgument(tx, copy)}${service}`;
+  return `tsswarm volume use ${shellWord(copy.name)} ${nodeArgument(tx, copy)}${service}`;
 }
 
 export function failovers(tx: ReadTx, lost: NormalizedVolumeCopy): readonly Remedy[] {

@@ -1,6 +1,7 @@
 // What an operator can do about a volume that tasks cannot reach. All advice on such a volume comes from here.
 // Invariant: the advice does not depend on the time, because it is stored in tasks and alerts.
 
+import { shellWord } from "../../../proto/base/shell.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { isDown } from "../../../proto/model/node.ts";
@@ -8,7 +9,7 @@ import type { NormalizedNode, NormalizedService, NormalizedVolumeCopy } from "..
 import { awaitsActivation, diskStateOf, epochOf } from "../../../proto/model/volume/epoch.ts";
 import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
 import { failoverText } from "../../../proto/model/volume/protection.ts";
-import { dataArgument, dataTitle, isHostPath, isOnHost } from "../../../proto/model/volume/host-path.ts";
+import { dataTitle, isHostPath, isOnHost } from "../../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome, isHomeInUse } from "../copies.ts";
 import { awaitsOperation, relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
@@ -183,7 +184,7 @@ function givingUp(tx: ReadTx, copy: NormalizedVolumeCopy, service: NormalizedSer
     return leavingBehind(tx, service);
   const node = hasSeveralHomes(tx, copy) ? ` --node ${nodeArgument(tx, copy)}` : "";
   const action = isHostPath(copy.name) ? "start without the data" : "start on an empty volume";
-  return [{ kind: "forget", action, command: `tsswarm volume forget ${dataArgument(copy.name)}${node}` }];
+  return [{ kind: "forget", action, command: `tsswarm volume forget ${shellWord(copy.name)}${node}` }];
 }
 
 export function removal(tx: ReadTx, copy: NormalizedVolumeCopy): Remedy {

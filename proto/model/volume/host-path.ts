@@ -45,11 +45,6 @@ export function dataTitle(name: string): string {
   return `${isHostPath(name) ? "host path" : "volume"} ${name}`;
 }
 
-/** The name as a word of a shell command. */
-export function dataArgument(name: string): string {
-  return /^[\w@%+=:,./-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
-}
-
 /** Returns the name of the path's records. Throws InvalidArgument. */
 export function checkedHostPath(path: string): string {
   if (!isHostPath(path) || path.length > HOST_PATH_LENGTH_MAX || path.includes("\0"))
