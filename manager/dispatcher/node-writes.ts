@@ -8,11 +8,12 @@ import { Node, NodeDescription, NodeStatus_State, Task } from "../../proto/gen/o
 import { encoded } from "../../proto/model/encoded.ts";
 import { LOCKED_MESSAGE } from "../../proto/model/autolock/locked.ts";
 import { LEFT_MESSAGE, hasLeftCluster } from "../../proto/model/monitoring/conditions.ts";
-import type { NormalizedNode } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import { withStatus } from "../../proto/model/task/times.ts";
 import { type Progress, withTaskMessage } from "../../proto/model/task/status.ts";
 import type { WriteTx } from "../store/tx.ts";
+import { isSoleSharedWriter } from "../volumes/writers.ts";
 import type { Write } from "./batch-writer.ts";
 import { keyGeneration, withOwnKeys } from "./network/tunnel-keys.ts";
 import { type CheckedUpdate, supersedes } from "./status-reports.ts";
@@ -61,8 +62,21 @@ export function nodeState(
       const { state, message, hostAnswers } = change;
       const downAtMs = state === NodeStatus_State.DOWN ? tx.atMs : undefined;
       const status = { ...node.status, state, message, why: undefined, downAtMs, hostAnswers };
-      return withLock({ ...node, status }, change.isLocked === true);
+      const spec = state === NodeStatus_State.DOWN ? specWhenLost(tx, node) : node.spec;
+      return withLock({ ...node, spec, status }, change.isLocked === true);
     })(tx);
+}
+
+/**
+ * Forcing the drain of a down node confirms that its tasks have stopped. One that was forced earlier only requested it,
+ * so it becomes an ordinary drain while a writer of shared storage may be left.
+ */
+function specWhenLost(tx: WriteTx, { id, spec }: NormalizedNode): NormalizedNode["spec"] {
+  const mayWrite = (task: NormalizedTask): boolean => {
+    const service = tx.services.get(task.serviceId);
+    return service !== undefined && isSoleSharedWriter(tx, service, task);
+  };
+  return spec.drainForce && tx.tasks.byNode(id).some(mayWrite) ? { ...spec, drainForce: false } : spec;
 }
 
 /** A node whose tasks took long to stop is already down for its missed heartbeats. */

@@ -5,7 +5,8 @@ import type { Mount } from "../../proto/gen/specs.ts";
 import { withMounts } from "../../proto/model/image/mounted-images.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { type Constraint, parseConstraint } from "../../proto/model/service/constraint.ts";
-import { isPerSlot, isSingleCopy, isSingleReplica } from "../../proto/model/volume/storage.ts";
+import { isShareable } from "../../proto/model/volume/sharing.ts";
+import { isPerSlot, isSingleCopy, isSingleReplica, storageKindOf } from "../../proto/model/volume/storage.ts";
 import { affectsPlacement, nextTaskOf, usesOf } from "./uses.ts";
 
 export interface Spread {
@@ -37,13 +38,21 @@ function namesNode({ equal, subject }: Constraint): boolean {
 /** Returns `Service.spreadVolumes` for a change to `spec`. */
 export function spreadVolumesAfter(service: NormalizedService, spec: NormalizedServiceSpec): readonly string[] {
   const current = isPinnedByName(service.spec) ? [] : spreadsOf(service);
+  const shared = isSingleReplica(service.spec) ? [] : service.spec.task.container.mounts.filter(isUndeclaredShared);
   const sources = new Set([
     ...service.spreadVolumes,
+    ...shared.map(({ source }) => source),
     ...current.flatMap(({ mount }) => (mount.volumePerNode === true ? [] : mount.source)),
   ]);
+  const isAlone = (mount: Mount): boolean =>
+    isUndeclaredShared(mount) ? isSingleReplica(spec) : affectsPlacement(spec, mount) && !isSingleCopy(spec, mount);
   return spec.task.container.mounts
-    .filter((mount) => sources.has(mount.source) && affectsPlacement(spec, mount) && !isSingleCopy(spec, mount))
+    .filter((mount) => sources.has(mount.source) && isAlone(mount))
     .map(({ source }) => source);
+}
+
+function isUndeclaredShared(mount: Mount): boolean {
+  return storageKindOf(mount) === "shared" && !mount.readOnly && !isPerSlot(mount) && !isShareable(mount);
 }
 
 /** Replicas that had a copy on each node must be replaced to use a single one, which the declaration alone does not do. */

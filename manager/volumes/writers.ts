@@ -6,8 +6,13 @@ import { cleanPath } from "../../proto/base/path.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { isBehindNat } from "../../proto/model/network/nat.ts";
 import { isDown, nodeName } from "../../proto/model/node.ts";
-import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { isGlobal, isJob, maxConcurrentOf } from "../../proto/model/service/mode.ts";
+import type {
+  NormalizedNode,
+  NormalizedService,
+  NormalizedTask,
+  NormalizedVolumeCopy,
+} from "../../proto/model/objects.ts";
+import { isGlobal, isJob, maxConcurrentOf, replicasOf } from "../../proto/model/service/mode.ts";
 import {
   type SlotOfService,
   dataMountsOf,
@@ -22,7 +27,6 @@ import {
 import { isShareable, singleWriterMounts } from "../../proto/model/volume/sharing.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
-import { UPDATE_CAUSE, currentPlan, updatePlanOf } from "../../proto/model/service/update-plan.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import type { Obstacle } from "../../proto/model/volume/wait.ts";
 import { unlockAdvice } from "../../proto/model/autolock/locked.ts";
@@ -48,11 +52,11 @@ export function earlierWriters(tx: ReadTx, service: NormalizedService, task: Nor
     const node = tx.nodes.get(other.nodeId);
     if (node === undefined || other.id === task.id || !mayRun(other)) return [];
     if (isGlobal(service.spec) && other.nodeId !== task.nodeId) return [];
-    const lostMount = lostMountOf(tx, other, service);
+    const lostMount = isUnconfirmed(tx, other) ? sharedMountOf(tx, other, service) : undefined;
     if (lostMount !== undefined) return [{ task: other, node, lostMount }];
     // A job is meant to work beside other tasks, so only a lost one holds it back.
     if (isJob(service.spec) && !rivals.includes(other)) return [];
-    if (!isDown(node)) return other.id === task.replaces && startsFirst(service, task) ? [] : [{ task: other, node }];
+    if (!isDown(node)) return [{ task: other, node }];
     const isReplaced = other.id === task.replaces && wantsToRun(other.desiredState);
     return isReplaced || other.nodeId === task.nodeId ? [{ task: other, node }] : [];
   });
@@ -60,8 +64,13 @@ export function earlierWriters(tx: ReadTx, service: NormalizedService, task: Nor
 
 /** Whether the task is the only writer of shared storage, and its node is down without anyone knowing that it stopped. */
 export function isLostWriter(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
+  return isUnconfirmed(tx, task) && isSoleSharedWriter(tx, service, task);
+}
+
+/** Whether the task may be running as the only writer of shared storage. */
+export function isSoleSharedWriter(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
   const isAlone = (task.spec.oneOff?.claims ?? []).length + guardedMounts(service, task).length > 0;
-  return isAlone && !isGlobal(service.spec) && mayRun(task) && lostMountOf(tx, task, service) !== undefined;
+  return isAlone && !isGlobal(service.spec) && mayRun(task) && sharedMountOf(tx, task, service) !== undefined;
 }
 
 /**
@@ -112,19 +121,18 @@ function guardedMounts({ spec }: NormalizedService, task: NormalizedTask): reado
 
 /**
  * A node that is cut off from the managers looks like a dead one, and may still reach the storage. With `drain
- * --force`, the operator confirms that its tasks have stopped. `waiting` is the service that wants to write next.
+ * --force`, the operator confirms that its tasks have stopped.
  */
-function lostMountOf(tx: ReadTx, task: NormalizedTask, waiting: NormalizedService): Mount | undefined {
-  const node = tx.nodes.get(task.nodeId);
-  if (node === undefined || !isDown(node) || isForceDrained(node)) return undefined;
+function isUnconfirmed(tx: ReadTx, { nodeId }: NormalizedTask): boolean {
+  const node = tx.nodes.get(nodeId);
+  return node !== undefined && isDown(node) && !isForceDrained(node);
+}
+
+/** `waiting` is the service that wants to write next. */
+function sharedMountOf(tx: ReadTx, task: NormalizedTask, waiting: NormalizedService): Mount | undefined {
   return dataMountsOf(task.spec.container.mounts)
     .filter((mount) => task.serviceId !== waiting.id || !isShareable(declaredMount(waiting.spec, mount)))
     .find((mount) => isOnSharedStorage(tx, mount, task));
-}
-
-/** Two tasks may overlap only if the service explicitly sets start-first. */
-function startsFirst(service: NormalizedService, { cause }: NormalizedTask): boolean {
-  return (cause === UPDATE_CAUSE ? currentPlan(service) : updatePlanOf(service.spec.update)).startFirst;
 }
 
 /** A task with desired state READY has never been allowed to start. */
@@ -134,7 +142,7 @@ export function mayRun(task: NormalizedTask): boolean {
   return status.state >= TaskState.ASSIGNED && !isTerminal(status.state) && desiredState !== TaskState.READY;
 }
 
-/** The tasks of the same slot, and those of removed services that mount the same data. */
+/** The tasks of the same slot, and those of other services that have given up the same data. */
 function candidatesOf(
   tx: ReadTx,
   info: { readonly service: NormalizedService; readonly task: NormalizedTask; readonly mounts: readonly Mount[] },
@@ -146,9 +154,24 @@ function candidatesOf(
   const removed = tx.services
     .byState("removing")
     .flatMap(({ id }) => (id === service.id ? [] : tx.tasks.byService(id)));
-  if (removed.length === 0) return own;
+  const lost = tx.nodes
+    .all()
+    .flatMap((node) => (isDown(node) ? tx.tasks.byNode(node.id) : []))
+    .filter(({ serviceId }) => serviceId !== service.id);
+  if (removed.length + lost.length === 0) return own;
   const keys = mounts.flatMap((mount) => keysOf(mount, task));
-  return [...own, ...removed.filter((other) => writesTo(other, keys))];
+  const left = [...removed, ...lost.filter((other) => isLeftBehind(tx, other, keys))];
+  return [...own, ...left.filter((other) => writesTo(other, keys))];
+}
+
+/**
+ * Whether the task is a lost writer of a service that was scaled to 0 or no longer mounts the data. Services that both
+ * mount it write side by side anyway, so waiting would only add an outage.
+ */
+function isLeftBehind(tx: ReadTx, task: NormalizedTask, keys: readonly string[]): boolean {
+  const service = tx.services.get(task.serviceId);
+  if (service === undefined || service.pendingDelete || !isLostWriter(tx, service, task)) return false;
+  return replicasOf(service.spec) === 0 || !writesTo({ ...task, spec: service.spec.task }, keys);
 }
 
 /** A task of `service run --with-volumes` and the other writers of its stack wait for whichever came first. */
@@ -182,6 +205,9 @@ export function keysOf(mount: Mount, task: SlotOfService): readonly string[] {
 function isOnSharedStorage(tx: ReadTx, mount: Mount, task: NormalizedTask): boolean {
   const spec = tx.services.get(task.serviceId)?.spec;
   if (storageKindOf(spec === undefined ? mount : declaredMount(spec, mount)) === "shared") return true;
-  const copy = tx.volumes.get(copyId({ name: dataNameOf(mount, task), nodeId: task.nodeId }));
+  return isSharedCopy(tx.volumes.get(copyId({ name: dataNameOf(mount, task), nodeId: task.nodeId })));
+}
+
+export function isSharedCopy(copy: NormalizedVolumeCopy | undefined): boolean {
   return copy?.shared === true && copy.hostStorage !== HostStorage.SOCKET;
 }

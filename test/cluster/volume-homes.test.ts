@@ -185,7 +185,7 @@ test("warns of start-first with a volume, and of a VOLUME without a mount, throu
     "--mount",
     "src=risky,dst=/data",
   ];
-  const twoWriters = /start-first lets two tasks write to volume risky/;
+  const twoWriters = /start-first would let two tasks write to volume risky/;
   assert.match((await lab.tsswarm("m1", ["service", "create", ...flags, DEMO])).stderr, twoWriters);
   assert.match((await lab.tsswarm("m1", ["service", "update", "-d", "--force", "risky"])).stderr, twoWriters);
 

@@ -10,9 +10,9 @@ function mutant(it: string, { seed, ...edit }: Edit & { readonly seed: number })
 export const MIXED_MUTANTS: readonly Mutant[] = [
   mutant("starts a task before the previous writer has stopped", {
     seed: 7,
-    file: "../proto/model/service/update-plan.ts",
-    find: "config.order === UpdateConfig_Order.START_FIRST",
-    replace: "true",
+    file: "volumes/writers.ts",
+    find: "candidatesOf(tx, { service, task, mounts })",
+    replace: "[]",
   }),
   mutant("never retires a copy that was replaced", {
     seed: 7,

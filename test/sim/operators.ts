@@ -45,7 +45,7 @@ const SERVICES: Readonly<Record<string, readonly [Mount, SpecOptions]>> = {
   loose: [local("loose"), { labels: { exempt: "empty" }, onVolumeUnavailable: VolumePolicy.EMPTY }],
   seeded: [local(SEED), {}],
   reader: [local(SEED, { readOnly: true }), { labels: { exempt: "start-first" } }],
-  eager: [local("eager"), { labels: { exempt: "start-first" } }],
+  eager: [local("eager"), {}],
 };
 const IMAGES = ["image", "image", "image", "bad", "stuck", "crash"];
 /** A node is down after 15 s without heartbeats, or 30 s after an election. */

@@ -23,6 +23,7 @@ import { validateServiceSpec } from "../validate/service.ts";
 import { checkFailover } from "../validate/failover.ts";
 import { checkVolumeOptions } from "../validate/volume-options.ts";
 import { checkVolumeSizes } from "../validate/volume-sizes.ts";
+import { checkNoWriterAdded } from "./added-writers.ts";
 import { allowListWarnings } from "./allow-warnings.ts";
 import { autoscaleWarnings } from "./autoscale.ts";
 import { withEffectiveDigest } from "./image.ts";
@@ -79,7 +80,9 @@ export function checkAgainstCluster(
   checkVolumeOptions(view, spec, before);
   checkFailover(view, spec, before?.spec);
   checkNotSplit(view, { before, spec });
-  if (before !== undefined) checkNoCopyDropped(view, before, spec);
+  if (before === undefined) return;
+  checkNoCopyDropped(view, before, spec);
+  checkNoWriterAdded(view, before, spec);
 }
 
 /** Returns warnings about settings that are valid but may be unexpected. */

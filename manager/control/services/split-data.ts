@@ -125,7 +125,9 @@ function choicesFor({ before, spec }: SpecChange, mount: Mount): string {
   const perNode = `to give each node its own copy, ${how("per-node", "per_node_volumes")}`;
   const shared =
     storageKindOf(mount) === "host"
-      ? [`if every node has the same files there, ${how("shared-storage", "shared_storage")}`]
+      ? [
+          `if every node has the same files there and several tasks may write to them, ${how("shared-storage,multi-writer", "shared_storage and shared_volumes")}`,
+        ]
       : [];
   if (isGlobal(spec)) return [perNode, ...shared].join("; ");
   const perSlot = "to give each replica a new, empty one, put {{.Task.Slot}} in its name";

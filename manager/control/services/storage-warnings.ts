@@ -1,4 +1,4 @@
-// Warns about valid mounts that can still lose data: two writers, and storage that other nodes may lack.
+// Warns about valid mounts that override the update order, or that other nodes may lack.
 // These follow from the spec alone. Warnings about actual volume locations come from manager/volumes.
 
 import { shortList } from "../../../proto/base/text.ts";
@@ -32,11 +32,9 @@ function twoWriterWarnings(spec: NormalizedServiceSpec): string[] {
   const mounts = singleWriterMounts(spec);
   const orders = (["update", "rollback"] as const).filter((key) => spec[key].order === UpdateConfig_Order.START_FIRST);
   if (mounts.length === 0 || orders.length === 0) return [];
-  const fix =
-    UP_LABEL in spec.labels ? "order: stop-first" : orders.map((key) => `--${key}-order stop-first`).join(" ");
   return [
-    `${orders.join(" and ")} order start-first lets two tasks write to ${listed(mounts.map(mountTitle))} at the same time, ` +
-      `which can corrupt the data: use ${fix} unless the application supports it`,
+    `${orders.join(" and ")} order start-first would let two tasks write to ${listed(mounts.map(mountTitle))}, ` +
+      "so the old task stops first: if several may write at once, add the mount option multi-writer (in a stack file, x-tsswarm.shared_volumes)",
   ];
 }
 

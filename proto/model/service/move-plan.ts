@@ -23,8 +23,8 @@ export function isMoveCause(cause: string | undefined): boolean {
 export const VOLUME_CAUSE = "volume";
 
 /**
- * A drain is start-first, unless the service specifies stop-first, or has single-writer data and does not specify
- * start-first.
+ * A drain is start-first, unless the service specifies stop-first, or has exclusive data and its updates do not start
+ * first.
  */
 export function drainsStopFirst(spec: NormalizedServiceSpec): boolean {
   return movesStopFirst(spec) || usesStandby(spec);

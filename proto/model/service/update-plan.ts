@@ -8,7 +8,7 @@ import type { NormalizedService } from "../objects.ts";
 import { routedDrainMs } from "../routes/drain.ts";
 import { isReason } from "../../base/reason.ts";
 import { type Note, noteOf } from "../note.ts";
-import { hasKeptVolumes } from "../volume/anonymous.ts";
+import { singleWriterMounts } from "../volume/sharing.ts";
 
 /** Docker's names. */
 const STATES: Readonly<Record<UpdateStatus_State, string>> = {
@@ -90,12 +90,12 @@ export function failureActionName(action: UpdateConfig_FailureAction): string {
   return ACTIONS[action];
 }
 
-/** "start-first" or "stop-first". */
-/** Nothing in a spec shows that its tasks share a kept anonymous volume, so no order lets two of them write to it. */
+/** Start-first is a request for less downtime, not for two writers, so it needs multi-writer on all exclusive data. */
 export function startsFirst(spec: NormalizedService["spec"], config: UpdateConfig): boolean {
-  return updatePlanOf(config).startFirst && !hasKeptVolumes(spec);
+  return updatePlanOf(config).startFirst && singleWriterMounts(spec).length === 0;
 }
 
+/** "start-first" or "stop-first". */
 export function orderWord({ startFirst }: Pick<UpdatePlan, "startFirst">): string {
   return startFirst ? "start-first" : "stop-first";
 }

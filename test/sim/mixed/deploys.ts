@@ -34,7 +34,7 @@ export function deploys({ fork, isFaulty, trace }: World, configure: NonNullable
     const { rollback, task, update } = withRelease(spec, { kind, number: (number += 1), uses }, random);
     const restart = { ...task.restart, delayMs: 3_000, maxDelayMs: 8_000 };
     const next = { ...spec, task: { ...task, restart, placement: spec.task.placement } };
-    // Start-first would be a request for two writers.
+    // Start-first does not apply to the services with data.
     const order = spec.name === WEB ? {} : { order: undefined };
     return spec === JOB ? next : { ...next, update: { ...update, ...order }, rollback: { ...rollback, ...order } };
   };

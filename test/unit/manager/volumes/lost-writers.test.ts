@@ -3,7 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CHECKS } from "../../../../manager/alerts/detect.ts";
+import { nodeState } from "../../../../manager/dispatcher/node-writes.ts";
 import { isAwaitedWriter } from "../../../../manager/volumes/writers.ts";
+import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
@@ -104,4 +106,42 @@ test("the alert for the node names the service that waits, and the way out", () 
   const [cluster, { nodeId }] = cutOff();
   const finding = CHECKS.find(({ event }) => event === "node-down")?.find(cluster.view, nodeId, cluster.nowMs);
   assert.match(JSON.stringify(finding), /db may still write to shared storage there.*node drain --force host-./);
+});
+
+test("a drain that was forced before the node was lost confirms nothing, until it is repeated", () => {
+  const cluster = new VolumeCluster();
+  const task = cluster.start("db", [NFS]);
+  const idle = task.nodeId === "c" ? "b" : "c";
+  cluster.stubborn.add("db");
+  for (const id of [task.nodeId, idle]) {
+    cluster.setAvailability(id, NodeSpec_Availability.DRAIN, { force: true });
+    cluster.settle();
+    cluster.commit(nodeState(id, { state: NodeStatus_State.DOWN, message: "", stale: () => false }));
+  }
+  cluster.settle();
+  assert.equal(startedElsewhere(cluster, task), 0);
+  assert.equal(cluster.view.nodes.get(idle)?.spec.drainForce, true);
+  cluster.setAvailability(task.nodeId, NodeSpec_Availability.DRAIN, { force: true });
+  cluster.settle();
+  assert.equal(startedElsewhere(cluster, task), 1);
+});
+
+for (const [name, giveUp] of Object.entries({
+  "is scaled to 0": (cluster: VolumeCluster) => cluster.scale("db", 0),
+  "drops the mount": (cluster: VolumeCluster) => cluster.updateService("db", (spec) => withMounts(spec, [])),
+}))
+  test(`a service that takes over the storage waits for the lost writer of one that ${name}`, () => {
+    const [cluster, task] = cutOff();
+    giveUp(cluster);
+    cluster.createService("heir", specOf("heir", [NFS]));
+    cluster.settle();
+    assert.match(cluster.reasonOf("heir"), WAITS);
+    cluster.setAvailability(task.nodeId, NodeSpec_Availability.DRAIN, { force: true });
+    cluster.settle();
+    assert.equal(cluster.running("heir").length, 1);
+  });
+
+test("a service that writes beside the lost one anyway does not wait", () => {
+  const [cluster, task] = cutOff();
+  assert.notEqual(cluster.start("worker", [NFS]).nodeId, task.nodeId);
 });

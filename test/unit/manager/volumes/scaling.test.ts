@@ -223,6 +223,6 @@ test("a stack's host path keeps its home through a removal, and the file can dec
   await assert.rejects(cluster.send(file(3)), /x-tsswarm.shared_storage/);
   await cluster.deploy(file(1));
   assert.deepEqual(cluster.nodeIds, home);
-  await cluster.deploy(file(3, "shared_storage: /srv/db"));
+  await cluster.deploy(file(3, "shared_storage: /srv/db, shared_volumes: /srv/db"));
   assert.equal(new Set(cluster.nodeIds).size, 3);
 });

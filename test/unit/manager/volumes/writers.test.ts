@@ -116,20 +116,28 @@ test("a drain stops one slot with data at a time", () => {
   );
 });
 
-test("an explicit start-first is obeyed", () => {
-  const cluster = new VolumeCluster();
-  const task = cluster.start("db", [NFS], START_FIRST);
-  cluster.setAvailability(task.nodeId, DRAIN);
-  assert.throws(() => cluster.settle(), /two tasks of db run at once/);
-});
+for (const [name, replace] of Object.entries({
+  "a drain": (cluster: VolumeCluster) => cluster.setAvailability(cluster.first("db").nodeId, DRAIN),
+  "an update": (cluster: VolumeCluster) => cluster.forceUpdate("db"),
+}))
+  test(`start-first overlaps two writers in ${name} only with multi-writer`, () => {
+    const [single, multiple] = [new VolumeCluster(), new VolumeCluster()];
+    const { id } = single.start("db", [NFS], START_FIRST);
+    replace(single);
+    single.settle();
+    assert.notEqual(single.first("db").id, id);
+    multiple.start("db", [{ ...NFS, volumeShared: true }], START_FIRST);
+    replace(multiple);
+    assert.throws(() => multiple.settle(), /two tasks of db run at once/);
+  });
 
 test("a successor that was made while two tasks could overlap does not start beside the task", () => {
   const cluster = new VolumeCluster();
   for (const id of ["b", "c"]) cluster.setAvailability(id, PAUSE);
-  cluster.start("db", [NFS], START_FIRST);
+  cluster.start("db", [{ ...NFS, volumeShared: true }], START_FIRST);
   cluster.setAvailability("a", DRAIN);
   cluster.settle();
-  cluster.updateService("db", (spec) => ({ ...spec, update: UpdateConfig.create() }));
+  cluster.updateService("db", () => specOf("db", [NFS], START_FIRST));
   cluster.setAvailability("b", ACTIVE);
   cluster.settle();
   assert.equal(cluster.first("db").nodeId, "b");

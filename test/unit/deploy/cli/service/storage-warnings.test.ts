@@ -49,7 +49,8 @@ const created = (flags: string): Promise<string> => commandsOf(new StackCluster(
 
 test("start-first with exclusive data warns at create, plan, update, rollback and scaling to 1", async () => {
   const run = commandsOf(new StackCluster());
-  const warning = /^(db: )?update order start-first lets two tasks write to volume data at the same time.*\n$/;
+  const warning =
+    /^(db: )?update order start-first would let two tasks write to volume data, so the old task stops first.*\n$/;
   const flags = "--name db --update-order start-first --mount src=data,dst=/data web";
   assert.match(await run(`create --plan ${flags}`), warning);
   assert.match(await run(`create -d ${flags}`), warning);
@@ -63,7 +64,7 @@ test("start-first with exclusive data warns at create, plan, update, rollback an
 test("start-first warns only of data that has one writer", async () => {
   assert.match(
     await created("--rollback-order start-first --mode global --mount type=bind,src=/srv,dst=/data web"),
-    /^rollback order start-first lets two tasks write to bind mount \/srv .* use --rollback-order stop-first/,
+    /^rollback order start-first would let two tasks write to bind mount \/srv, .* multi-writer/,
   );
   const first = "--update-order start-first";
   assert.match(await created(`${first} --replicas 3 --mount src=d{{.Task.Slot}},dst=/data web`), /volume d\{\{/);

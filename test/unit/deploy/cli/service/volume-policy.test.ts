@@ -124,7 +124,7 @@ test("inspect shows the effective policy and orders", () => {
   assert.equal(json({ ...DATA, replicas: "2" }), "stop-first stop-first start-first wait");
   assert.equal(
     json({ ...DATA, updateOrder: "start-first", onVolumeUnavailable: "empty" }),
-    "start-first stop-first start-first empty",
+    "stop-first stop-first stop-first empty",
   );
   assert.equal(
     json({ updateOrder: "start-first", network: ["name=lan,ip=10.0.0.5"] }),
