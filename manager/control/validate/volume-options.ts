@@ -77,7 +77,9 @@ function hasLocalOptions({ source, type, volumeDriver, volumeOptions }: Mount): 
 
 /** The current copies that the mount could get. */
 function copiesFor(view: ReadTx, service: NormalizedService, mount: Mount): readonly NormalizedVolumeCopy[] {
-  const names = new VolumeNames(view, () => [mount], [service]);
+  const { task } = service.spec;
+  const spec = { ...service.spec, task: { ...task, container: { ...task.container, mounts: [mount] } } };
+  const names = new VolumeNames(view, () => [], [{ id: service.id, spec }]);
   return view.nodes
     .all()
     .filter((node) => meetsPlacement(node, service.spec.task.placement))
