@@ -1,6 +1,6 @@
 // Which nodes are behind NAT, and which node relays for them. Pure.
 
-import { isInRange, parseAddress, parseIpRange } from "../../base/ip.ts";
+import { parseAddress } from "../../base/ip.ts";
 import { NodeStatus_State } from "../../gen/objects.ts";
 import type { NormalizedNode } from "../objects.ts";
 import { hasWireGuard } from "./encryption.ts";
@@ -15,16 +15,6 @@ export function isBehindNat({ description, status }: Pick<NormalizedNode, "descr
   if (own.length === 0 || (description.dataPath?.addr ?? "") !== "" || own.includes(status.addr)) return false;
   const source = parseAddress(status.addr);
   return source !== undefined && !own.map(parseAddress).some((each) => each?.address === source.address);
-}
-
-/**
- * A guess for error messages, while the format level keeps the node's addresses from being stored: its session comes
- * from outside all of its IPv4 subnets.
- */
-export function seemsBehindNat({ description: { dataPath, tunnel }, status }: NormalizedNode): boolean {
-  if (tunnel !== undefined || dataPath?.addr !== "" || parseAddress(status.addr)?.bits !== 32) return false;
-  const ranges = dataPath.subnets.flatMap((subnet) => parseIpRange(subnet) ?? []);
-  return ranges.length > 0 && !ranges.some((range) => isInRange(status.addr, range));
 }
 
 /** Whether the node's source address is certainly a router's, because another node has it too. */

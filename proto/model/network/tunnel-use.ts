@@ -6,7 +6,7 @@ import { nodeName } from "../node.ts";
 import type { NormalizedNetwork, NormalizedNode } from "../objects.ts";
 import { keptTasks } from "../restore.ts";
 import { hasWireGuard, isEncrypted } from "./encryption.ts";
-import { isBehindNat, seemsBehindNat } from "./nat.ts";
+import { isBehindNat } from "./nat.ts";
 
 type View = Parameters<typeof keptTasks>[0] & { readonly networks: { all(): readonly NormalizedNetwork[] } };
 
@@ -52,9 +52,8 @@ export function natAdvice(
   view: View,
   { source, target }: { readonly source: NormalizedNode; readonly target: NormalizedNode | undefined },
 ): string | undefined {
-  const isKnown = isBehindNat(source);
-  if (!isKnown && !seemsBehindNat(source)) return undefined;
-  const problem = `${nodeName(source)} ${isKnown ? "is" : "seems to be"} behind NAT, so transfers from it need the tunnel`;
+  if (!isBehindNat(source)) return undefined;
+  const problem = `${nodeName(source)} is behind NAT, so transfers from it need the tunnel`;
   if (!usesTunnel(view)) return `${problem}: run 'tsswarm swarm update --encrypt-data-path'`;
   const [obstacle] = [source, target].flatMap((node) => (node && tunnelProblem(node)) ?? []);
   return obstacle && `${problem}, but ${obstacle}`;

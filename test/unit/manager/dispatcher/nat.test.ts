@@ -41,7 +41,7 @@ test("the table marks the nodes behind NAT and one relay, which stays when anoth
   assert.deepEqual(await relaysAfter("b", undefined), ["a"]);
 });
 
-test("a transfer from behind NAT names what it lacks, even before the nodes' addresses are stored", async (t) => {
+test("a transfer from behind NAT names what it lacks", async (t) => {
   const cluster = await TunnelCluster.open(t);
   const routed = (hostname: string, addr: string): NodeDescription => ({
     ...at(hostname, addr),
@@ -54,7 +54,7 @@ test("a transfer from behind NAT names what it lacks, even before the nodes' add
     return natAdvice(view, { source: defined(view.nodes.get(from), "the node"), target: view.nodes.get(to) });
   };
   assert.equal(advice("a", "home"), undefined);
-  assert.match(advice("home", "a") ?? "", /^home seems to be behind NAT.*--encrypt-data-path'$/);
+  assert.match(advice("home", "a") ?? "", /^home is behind NAT.*--encrypt-data-path'$/);
   await make(cluster.control, "secret", { options: { encrypted: "" } });
   await cluster.settle();
   assert.equal(advice("home", "a"), undefined);
