@@ -51,8 +51,7 @@ export class EpochCluster extends VolumeCluster {
 
   setBtrfs(id: string, btrfs: boolean): void {
     const volumeSupport = VolumeSupport.create({ btrfs });
-    const about = { volumeSupport, engineVersion: "0.3.0" };
-    this.changeNode(id, (node) => ({ ...node, description: { ...node.description, ...about } }));
+    this.changeNode(id, (node) => ({ ...node, description: { ...node.description, volumeSupport } }));
   }
 
   setDisk(id: string, disk: Partial<VolumeDisk>): void {

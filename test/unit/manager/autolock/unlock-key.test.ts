@@ -11,6 +11,7 @@ import type { Cluster } from "../../../../proto/gen/objects.ts";
 import { RaftMembershipService } from "../../../../proto/gen/raft.ts";
 import { ClusterSpec, RaftSettings } from "../../../../proto/gen/specs.ts";
 import { untilRewrapped } from "../../../../deploy/client/operations/swarm/autolock.ts";
+import { LEVEL } from "../../../../proto/model/levels.ts";
 import { RAFT_DEFAULTS } from "../../../../proto/model/swarm-settings.ts";
 import { LOCAL, ManagerGroup, never } from "../../../support/manager/manager-group.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
@@ -56,7 +57,7 @@ test("a manager certificate comes with the key, and a worker certificate does no
     const csrPem = Buffer.from((await newKeyAndRequest()).csrPem);
     const context = { caller: { kind: "anonymous", addr: "10.0.0.9:1" }, signal: never } as const;
     const ca = group.handlers(group.machine("m1"), NodeCaService);
-    const request = IssueNodeCertificateRequest.create({ csrPem, token });
+    const request = IssueNodeCertificateRequest.create({ csrPem, token, level: LEVEL });
     return (await group.settle(ca.issueNodeCertificate(request, context))).unlockKey;
   };
   assert.equal(await keyFor(rootCa?.joinTokenWorker), undefined);

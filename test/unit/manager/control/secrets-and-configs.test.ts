@@ -18,7 +18,6 @@ import {
   UpdateConfig,
   UpdateConfig_FailureAction,
 } from "../../../../proto/gen/specs.ts";
-import { firstReleaseOfLevel } from "../../../../proto/model/levels.ts";
 import type { NormalizedServiceSpec, NormalizedTask } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { webSpec } from "../../../support/manager/cluster-state.ts";
@@ -35,16 +34,7 @@ class Site extends FakeCluster {
 
   static async open(): Promise<Site> {
     const site = new Site();
-    for (const [id, level] of [
-      ["old", 1],
-      ["n1", 2],
-    ] as const) {
-      site.addNode(id);
-      site.changeNode(id, (node) => ({
-        ...node,
-        description: { ...node.description, engineVersion: firstReleaseOfLevel(level) },
-      }));
-    }
+    site.addNode("n1");
     await site.add({ name: "db" }, "one");
     return site;
   }
@@ -201,16 +191,17 @@ test("a secret in use cannot be removed, and no service rolls back to a removed 
   await assert.rejects(site.change({ rollbackTo: 1 }), /secret not found: db/);
 });
 
-test("a node gets only the files of its own tasks, and a node of the first release gets no such task", async () => {
+test("a node gets only the files of its own tasks", async () => {
   const site = await Site.open();
   const id = await site.serve();
+  site.addNode("other");
   assert.deepEqual(
     site.running(id).map(({ nodeId }) => nodeId),
     ["n1", "n1", "n1"],
   );
   const taskId = site.running(id)[0]?.id ?? "";
   const denied = refusal("PermissionDenied", /is not assigned to run this task/);
-  assert.throws(() => taskFiles(site.view, { nodeId: "old", taskId }), denied);
+  assert.throws(() => taskFiles(site.view, { nodeId: "other", taskId }), denied);
   assert.throws(() => taskFiles(site.view, { nodeId: "n1", taskId: "none" }), denied);
   site.scale(id, 0);
   site.run();

@@ -57,6 +57,6 @@ test("each node has access for the duration of its transfer, and one failure doe
     ["it is down"],
   );
   await addNode(store, "n4");
-  assert.match((await send("n4"))[0]?.error ?? "", /it may run an older tsswarm/);
+  assert.match((await send("n4"))[0]?.error ?? "", /it has not reported that it can fetch images/);
   await assert.rejects(send("n9"), { code: "NotFound" });
 });

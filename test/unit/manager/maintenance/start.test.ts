@@ -20,7 +20,7 @@ test("lists every reason not to upgrade, and stores nothing", async (t) => {
   const cases: [Partial<NormalizedNode>, string][] = [
     [{ status: NodeStatus.create({ state: NodeStatus_State.DOWN }) }, "is down"],
     [{ role: NodeRole.MANAGER }, "is changing"],
-    [{ host: undefined }, "is too old"],
+    [{ host: undefined }, "has not reported its host yet"],
     [host({ installed: undefined }), "runs from a clone"],
     [host({ hasSystemd: false }), "is not started by systemd"],
     [host({ needsUnlock: true }), "would wait for its unlock key"],

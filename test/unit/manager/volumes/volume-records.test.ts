@@ -5,7 +5,6 @@ import { test } from "node:test";
 import { findNode } from "../../../../manager/control/nodes/nodes.ts";
 import { neededVolumes, reportVolumes } from "../../../../manager/dispatcher/volume-reports.ts";
 import type { Store } from "../../../../manager/store/store.ts";
-import { storeReports } from "../../../../manager/volumes/reports.ts";
 import { VolumeReport } from "../../../../proto/gen/volumes.ts";
 import { addNode, addService, addTask } from "../../../support/manager/cluster-state.ts";
 import { copiesOf, mounting, putCopy, volumeStore } from "../../../support/manager/volume-state.ts";
@@ -61,10 +60,8 @@ test("a removal marks all same-named copies stale, even more than fit in one tra
   assert.deepEqual(Object.values(copiesOf(store)), Array<string>(250).fill("hasData stale"));
 });
 
-test("nothing is stored while a manager is too old, and a report is bounded", async () => {
+test("a report is bounded", async () => {
   const store = await volumeStore();
-  const reports = [VolumeReport.create({ name: "data", present: true })];
-  assert.equal(await store.update((tx) => storeReports({ ...tx, allows: () => false }, "n1", reports)), undefined);
   await assert.rejects(report(store, { name: "x".repeat(256) }), { code: "InvalidArgument" });
   await assert.rejects(
     report(store, ...Array<VolumeReport>(501).fill(VolumeReport.create({ name: "data" }))),

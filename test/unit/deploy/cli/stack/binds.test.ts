@@ -216,7 +216,7 @@ test("host paths get warnings, unless they are the system's or the services are 
   project.edit({ a: ["~/m:/m:ro"], b: ["~/m/tv:/tv"], c: ["${PWD}/x:/x", "v:/v"] }, volumes);
   const output = await project.up();
   assert.match(output, /shop_a: tasks that use bind mount \/home\/ann\/m can move/);
-  assert.match(output, /services a, b share \/home\/ann\/m,/);
+  assert.match(output, /services a, b may run on different nodes, each with its own \/home\/ann\/m\/tv:/);
   assert.match(output, /to send it with the stack, write \.\/x/);
   assert.match(output, /mount \.\/v instead of the volume/);
   assert.equal(project.mountsOf("c")[1]?.volumeOptions["device"], `${project.dir}/v`);

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { VolumeSupport } from "../../../../../proto/gen/objects.ts";
 import { BackupDestination } from "../../../../../proto/gen/backups.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { BoundProject } from "./support/bound-project.ts";
@@ -13,6 +14,9 @@ async function deployed(t: TestContext, mount: string, volumes: string): Promise
   const project = new BoundProject(t, {});
   const destination = withMeta(BackupDestination.create({ id: "d1", name: "offsite" }));
   project.cluster.fake.commit((tx) => tx.backupDestinations.create(destination));
+  const volumeSupport = VolumeSupport.create({ btrfs: true });
+  for (const { id } of project.cluster.fake.view.nodes.all())
+    project.cluster.fake.changeNode(id, (node) => ({ ...node, description: { ...node.description, volumeSupport } }));
   project.edit({ db: [mount] }, `volumes: {${volumes}}`);
   await project.up();
   return project;

@@ -70,12 +70,11 @@ test("a body that is declared as another type is not read as JSON", async (t) =>
   assert.equal((await api.call("POST /things", undefined, { "Content-Type": "text/plain" })).status, 200);
 });
 
-test("filters come in two forms, and every label must match", async (t) => {
+test("filters come in two forms", async (t) => {
   const { api } = await served(t, ROUTES);
   assert.deepEqual(await api.ok('GET /things/a/filters?filters={"name":{"a":true,"b":true},"label":["x","y"]}'), [
     { key: "name", values: ["a", "b"] },
-    { key: "label", values: ["x"] },
-    { key: "label", values: ["y"] },
+    { key: "label", values: ["x", "y"] },
   ]);
   assert.match(await api.refusal('GET /things/a/filters?filters={"name":3}'), /^400 invalid filters.name/);
 });

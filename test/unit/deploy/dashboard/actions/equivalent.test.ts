@@ -74,8 +74,14 @@ test("an action sends the requests of its command", async () => {
       /(create|set)File|setRouteMaintenance|removeService|updateService|steerUpdate|updateNode|deployStack/,
       err,
     );
+    // Only a page knows which version its user edited.
+    const edited = action.kind === "set-file" ? { replaces: action.version } : {};
+    const expected = cli.calls.map(([method, request]): unknown => [
+      method,
+      method === "setFile" ? { ...(request as object), ...edited } : request,
+    ]);
     // A run starts by planning again.
-    assert.deepEqual(withoutRequestIds(page.calls.slice(planCalls)), withoutRequestIds(cli.calls));
+    assert.deepEqual(withoutRequestIds(page.calls.slice(planCalls)), withoutRequestIds(expected));
   };
   // The dashboard limits the number of concurrent plans.
   for (let at = 0; at < ACTIONS.length; at += 10) await Promise.all(ACTIONS.slice(at, at + 10).map(compare));

@@ -242,7 +242,7 @@ test("an update after which a schedule cannot work says so", async (t) => {
   cluster.start("db", [local("data")], daily("data"));
   const warningsOf = async (replicas: number): Promise<string> => {
     const request = UpdateServiceRequest.create({ id: "db", version: cluster.service("db").meta.version });
-    const spec = specOf("db", [local("data")], { replicas });
+    const spec = specOf("db", [local("data", { volumePerNode: replicas > 1 })], { replicas });
     return (await createControl(cluster.deps).updateService({ ...request, spec }, LOCAL)).warnings.join();
   };
   assert.doesNotMatch(await warningsOf(0), /backups/);

@@ -51,8 +51,8 @@ test("a volume whose node is down is listed for its own deployer, and is not rep
   const cluster = await open(t);
   cluster.lose("a");
   const list = (stack: string): unknown => deployerOf(cluster, stack).listDirectoryVolumes({ ref: "shop" }, LOCAL);
-  assert.deepEqual(await list("shop"), { volumes: [{ name: volume, ...directory }] });
-  assert.deepEqual(await list("blog"), { volumes: [] });
+  assert.deepEqual(await list("shop"), { volumes: [{ name: volume, ...directory }], files: [] });
+  assert.deepEqual(await list("blog"), { volumes: [], files: [] });
   await assert.rejects(createControl(cluster.deps).replaceVolume({ volume, seed: seedOf("b") }, LOCAL), /not ready/);
 });
 

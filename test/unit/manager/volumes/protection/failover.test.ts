@@ -146,7 +146,6 @@ test("a volume that its standby could not take over has no lease, and says why",
     [(cluster) => cluster.lose("b"), /replica on host-b cannot be promoted/],
     [(cluster) => cluster.removeNode("c"), /needs 3 managers/],
     [(cluster) => cluster.start("app", [local("files")], { follows: ["db"] }), /must stay with volume files/],
-    [(cluster) => cluster.setBtrfs("b", true), /0\.4\.0/],
   ];
   for (const [cause, problem] of causes) {
     const cluster = protectedCluster({ memoryBytes: 5e9 });
