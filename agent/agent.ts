@@ -10,6 +10,7 @@ import { Group } from "../proto/base/task-group.ts";
 import type { Logger } from "../proto/base/log.ts";
 import { Notifier } from "../proto/base/notifier.ts";
 import type { Random } from "../proto/base/random.ts";
+import { type WarningText, asWarning } from "../proto/base/warning.ts";
 import type { ImageSourcesService } from "../proto/gen/blobs.ts";
 import type { NodeTrust } from "../proto/gen/ca-rotation.ts";
 import type { NodeCaService } from "../proto/gen/ca.ts";
@@ -239,7 +240,7 @@ export class Agent {
    * Leaves the cluster: drains traffic, ends the session, stops and removes all tasks, and notifies the managers. `run`
    * then stays idle. Every wait has a limit. Returns warnings.
    */
-  async leave(signal: AbortSignal): Promise<readonly string[]> {
+  async leave(signal: AbortSignal): Promise<readonly WarningText[]> {
     const { clock, dial, logger } = this.#options;
     await this.#options.router?.drain(signal);
     const near = this.#connection.kind === "connected" ? [this.#connection.manager] : [];
@@ -250,7 +251,12 @@ export class Agent {
     this.#options.logins?.take({ complete: true, updated: [], removed: [] });
     // Notify last: the managers replace the tasks immediately, and no task may run twice.
     if (stuck.length > 0)
-      return stuck.map((task) => `task ${task.id} of ${task.serviceName} did not stop cleanly; see the daemon's log`);
+      return stuck.map((task) =>
+        asWarning(
+          "leave-leftovers",
+          `task ${task.id} of ${task.serviceName} did not stop cleanly; see the daemon's log`,
+        ),
+      );
     return notifyLeave({ clock, dial, logger, managers: [...new Set([...near, ...this.managers])] }, signal);
   }
 

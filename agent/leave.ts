@@ -6,6 +6,7 @@ import { AssertionError } from "../proto/base/assert.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { errorText } from "../proto/base/errors.ts";
 import type { Logger } from "../proto/base/log.ts";
+import type { WarningText } from "../proto/base/warning.ts";
 import type { DispatcherService } from "../proto/gen/dispatcher.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 
@@ -24,7 +25,7 @@ export async function notifyLeave(
     readonly logger: Logger;
   },
   signal: AbortSignal,
-): Promise<readonly string[]> {
+): Promise<readonly WarningText[]> {
   const { clock, dial, logger, managers } = options;
   const untilMs = clock.monotonicMs() + TOTAL_TIMEOUT_MS;
   for (const address of managers) {

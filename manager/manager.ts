@@ -3,6 +3,7 @@
 
 import { errorText, isSwarmError, preconditionError } from "../proto/base/errors.ts";
 import { Group } from "../proto/base/task-group.ts";
+import { type WarningText, asWarning } from "../proto/base/warning.ts";
 import type { HeldImage, NeededImage } from "../proto/gen/blobs.ts";
 import { HistorySegmentsService } from "../proto/gen/history-segments.ts";
 import type { MetricFamily } from "../proto/model/monitoring/metrics.ts";
@@ -339,7 +340,7 @@ export class Manager implements GroupManager {
   async *backup(
     signal: AbortSignal,
     passphrase = "",
-    warn?: (warning: string) => void,
+    warn?: (warning: WarningText) => void,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     await this.#catchUp(signal);
     checkBackupAllowed(this.#store.view(), passphrase);
@@ -349,7 +350,10 @@ export class Manager implements GroupManager {
     const missing = this.missingFiles();
     if (missing !== "")
       warn?.(
-        `project files that this manager lacks are NOT in this backup (${missing}): back up on another manager, or again after "tsswarm up"`,
+        asWarning(
+          "backup-lacks-files",
+          `project files that this manager lacks are NOT in this backup (${missing}): back up on another manager, or again after "tsswarm up"`,
+        ),
       );
     if (passphrase === "") yield* encodeWithAttachments(header, this.#store.save("without secrets"), files);
     else yield* encryptBackup(encodeWithAttachments(header, this.#store.save(), files), passphrase, random);

@@ -4,6 +4,7 @@ import type { Clock } from "../proto/base/clock.ts";
 import type { Disk } from "../proto/base/disk.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
+import type { WarningText } from "../proto/base/warning.ts";
 import type { NodeSpec_Availability } from "../proto/gen/specs.ts";
 import type { DiskLock } from "../proto/model/autolock/disk-lock.ts";
 import type { NormalizedServiceSpec } from "../proto/model/objects.ts";
@@ -186,7 +187,7 @@ export interface GroupManager extends EventSource {
    * Streams the state, including the CA key and join tokens. Secret contents are included only if a passphrase encrypts
    * the backup. Throws Unavailable without a quorum, and FailedPrecondition without a passphrase if autolock is on.
    */
-  backup(signal: AbortSignal, passphrase?: string, warn?: (warning: string) => void): AsyncIterable<Uint8Array>;
+  backup(signal: AbortSignal, passphrase?: string, warn?: (warning: WarningText) => void): AsyncIterable<Uint8Array>;
   /** Names the project files that services use and this node lacks. Returns "" if there are none. */
   missingFiles(): string;
   /**

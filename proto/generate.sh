@@ -8,4 +8,10 @@ PATH="$PWD/../node_modules/.bin:$PATH"
 protoc --plugin=../node_modules/.bin/protoc-gen-ts_proto --ts_proto_out=gen.new --proto_path=. \
   --ts_proto_opt=esModuleInterop=true,importSuffix=.ts,oneof=unions-value,useReadonlyTypes=true,outputServices=grpc-js,outputClientImpl=false,outputJsonMethods=false,unrecognizedEnum=false,enumsAsLiterals=true,removeEnumPrefix=true,useDate=false,useJsTypeOverride=true,exportCommonSymbols=false,outputIndex=false \
   ./*.proto
+# The plugin cannot give a field its own type, so this types the warnings, which then need a code (base/warning.ts).
+sed -i -E '
+  /^  readonly kernelWarning\?:$/N
+  s/^(  readonly (notes|warnings?|kernelWarning)(\?:[ |\n]*|: readonly ))string/\1import("..\/base\/warning.ts").WarningText/
+  s/^(  readonly warning: )string/\1"" | import("..\/base\/warning.ts").WarningText/
+' gen.new/*.ts
 rm -rf gen && mv gen.new gen

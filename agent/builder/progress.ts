@@ -2,12 +2,13 @@
 
 import { abortable } from "../../proto/base/abort.ts";
 import { errorText } from "../../proto/base/errors.ts";
+import type { WarningText } from "../../proto/base/warning.ts";
 import { keyOf } from "./cache/keys.ts";
 import type { BuildRequest, BuildStep, SourceLocation, ReportStatus } from "./types.ts";
 
 export interface StepReporter {
   readonly report: ReportStatus;
-  warn(text: string, source?: SourceLocation): void;
+  warn(text: WarningText, source?: SourceLocation): void;
   running(containerId: string): void;
   log(stream: "stdout" | "stderr", bytes: Uint8Array): Promise<void>;
 }
@@ -21,7 +22,7 @@ export interface StepEnd {
 const WARNINGS_MAX = 100;
 
 /** Returns a function that reports warnings about the whole build, each only once. */
-export function buildWarnings(emit: BuildRequest["progress"], buildId: string): (text: string) => void {
+export function buildWarnings(emit: BuildRequest["progress"], buildId: string): (text: WarningText) => void {
   const step = { name: "", id: `sha256:${keyOf(buildId, "warnings")}` };
   const seen = new Set<string>();
   return (text) => {

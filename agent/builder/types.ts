@@ -4,6 +4,7 @@
 import type { ResolveImageResponse } from "../../proto/gen/local.ts";
 import type { RegistryLogin, Ulimit } from "../../proto/gen/specs.ts";
 import type { Duplex } from "node:stream";
+import type { WarningText } from "../../proto/base/warning.ts";
 import type { RestrictedImages } from "../image/restricted/restricted-images.ts";
 import type { Lines } from "./dockerfile/types.ts";
 
@@ -133,7 +134,7 @@ export type BuildEvent = { readonly step: BuildStep } & (
   | ({ readonly kind: "status" } & StepStatus)
   | { readonly kind: "running"; readonly containerId: string }
   | { readonly kind: "log"; readonly stream: "stdout" | "stderr"; readonly bytes: Uint8Array }
-  | { readonly kind: "warning"; readonly text: string; readonly source?: SourceLocation }
+  | { readonly kind: "warning"; readonly text: WarningText; readonly source?: SourceLocation }
   /** `resultId` is the "sha256:<hex>" of the state after the step, not an image ID. It is empty for internal steps. */
   | { readonly kind: "done"; readonly isCached: boolean; readonly resultId: string }
   /** The message is "context canceled" if the step was canceled. */

@@ -7,6 +7,7 @@ import { mkdir } from "node:fs/promises";
 import { dirname, join, posix } from "node:path";
 import { invalid } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import type { WarningText } from "../../proto/base/warning.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { dockerPathOf, literalWarning } from "../../proto/model/volume/docker-paths.ts";
 import { BOOKKEEPING_DIRS } from "../volume/local.ts";
@@ -34,7 +35,7 @@ const THIS_HOST: DockerHost = {
 };
 
 /** Returns a warning if this node does not redirect the mapped bind. */
-export function whyLiteral(mount: Mount, host: DockerHost = THIS_HOST): string | undefined {
+export function whyLiteral(mount: Mount, host: DockerHost = THIS_HOST): WarningText | undefined {
   if (host.hasDockerd()) return literalWarning(mount, "dockerd is installed");
   const found = dockerPathOf(mount);
   if (found?.dir !== "volumes" || found.below === "") return undefined;

@@ -12,6 +12,7 @@ import {
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import type { NodeDescription } from "../../proto/gen/objects.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
+import { type WarningText, asWarning } from "../../proto/base/warning.ts";
 import type { RedisSink } from "../redis/sink.ts";
 import { ContainerProfiles } from "../container/apparmor.ts";
 import { readCdiCatalog } from "../container/cdi/catalog.ts";
@@ -37,7 +38,7 @@ import { declaredVolumes } from "../../proto/model/image/volumes.ts";
 
 export interface ContainerComponents {
   /** Set if this node cannot enforce memory limits. */
-  readonly memoryWarning: string | undefined;
+  readonly memoryWarning: WarningText | undefined;
   /** The names of the CDI devices that this node has now. */
   readonly cdiDevices: () => Promise<readonly string[]>;
   readonly apparmor: ContainerProfiles;
@@ -74,7 +75,7 @@ export function createContainers(options: SubsystemOptions, resources: Resources
     });
   const endedRuns = new ExitedRuns(clock);
   const cgroups = openCgroups();
-  const memoryWarning = cgroups.limitsMemory ? undefined : NO_MEMORY_CONTROLLER;
+  const memoryWarning = cgroups.limitsMemory ? undefined : asWarning("no-memory-limits", NO_MEMORY_CONTROLLER);
   if (memoryWarning !== undefined) logger.warn(memoryWarning);
   const apparmor = new ContainerProfiles(new AppArmor(), logger);
   const deps = {

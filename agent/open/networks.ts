@@ -1,6 +1,7 @@
 // Creates this node's networks and its router.
 
 import { join } from "node:path";
+import { type WarningText, asWarning } from "../../proto/base/warning.ts";
 import { NO_EGRESS_HOOK, firewallProblem, lacksEgressHook } from "../../native/index.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { ReservedPort } from "../../proto/model/network/reserved-ports.ts";
@@ -40,7 +41,7 @@ export interface NetworkComponents {
   /** Networks that exist on this node only, and the attachments of standalone containers. */
   readonly localNetworks: LocalNetworks;
   /** Explains what this node's kernel or firewall lacks for cluster networking, if anything. */
-  readonly kernelWarning: (clusterPort: number) => Promise<string | undefined>;
+  readonly kernelWarning: (clusterPort: number) => Promise<WarningText | undefined>;
   /** Passes the containers' DNS queries to a stand-in process. Call it last before the daemon exits. */
   readonly handOverDns: () => Promise<void>;
   readonly bridge: DefaultBridge;
@@ -121,10 +122,12 @@ export function createNetworks(options: SubsystemOptions): NetworkComponents {
     localNetworks,
     router,
     nat: tunnel.nat,
-    kernelWarning: async (port) =>
-      (await lacksEgressHook(bridge.worker))
+    kernelWarning: async (port) => {
+      const problem = (await lacksEgressHook(bridge.worker))
         ? NO_EGRESS_HOOK
-        : firewallProblem({ port, defaultPort: DEFAULTS.clusterPort }, options.signal),
+        : await firewallProblem({ port, defaultPort: DEFAULTS.clusterPort }, options.signal);
+      return problem === undefined ? undefined : asWarning("node-trouble", problem);
+    },
     handOverDns: () => handover.handOver(),
   };
 }

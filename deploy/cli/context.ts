@@ -4,6 +4,7 @@
 import type { Readable, Writable } from "node:stream";
 import { errorText } from "../../proto/base/errors.ts";
 import { sanitizeOutput, sanitizeText } from "../../proto/base/sanitize.ts";
+import { type WarningText, labeled } from "../../proto/base/warning.ts";
 import { withBackupAges } from "../../proto/model/volume/backup-age.ts";
 import { isFromDaemon } from "../client/errors.ts";
 import type { OperationClient } from "../client/operation.ts";
@@ -42,13 +43,18 @@ export function print(context: Context, text: string, format?: string): void {
   context.stdout.write(printable(context, text.endsWith("\n") ? text : `${text}\n`, format));
 }
 
-export function warn(context: Context, text: string): void {
+/** Prints progress, an error or a next step to stderr. */
+export function inform(context: Context, text: string): void {
   const plain = sanitizeText(text);
   context.stderr.write(plain.endsWith("\n") ? plain : `${plain}\n`);
 }
 
-export function warnAll(context: Context, warnings: Iterable<string>): void {
-  for (const warning of warnings) warn(context, `WARNING: ${warning}`);
+export function warn(context: Context, warning: WarningText): void {
+  inform(context, warning);
+}
+
+export function warnAll(context: Context, warnings: Iterable<WarningText>): void {
+  for (const warning of warnings) warn(context, labeled(warning));
 }
 
 /** Formats an error for the user, with a prefix if the daemon reported it. */

@@ -3,7 +3,7 @@
 
 import { errorText, invalid, isSwarmError } from "../../proto/base/errors.ts";
 import type { Json } from "../docker/json/value.ts";
-import { type Context, print, warn } from "./context.ts";
+import { type Context, inform, print } from "./context.ts";
 import { compileTemplate } from "../../proto/base/template.ts";
 
 export interface InspectRequest<T> {
@@ -34,6 +34,6 @@ export async function inspectObjects<T>(context: Context, request: InspectReques
   if (pretty !== undefined) print(context, found.map(pretty).join("\n"));
   else if (template !== undefined) for (const object of found) print(context, template(json(object)), format);
   else print(context, JSON.stringify(found.map(json), null, format === "json" ? 0 : 4));
-  for (const failure of failures) warn(context, `Error: ${failure}`);
+  for (const failure of failures) inform(context, `Error: ${failure}`);
   if (failures.length > 0) context.exit(1);
 }

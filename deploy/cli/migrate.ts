@@ -9,7 +9,7 @@ import { migrate } from "../migrate/migrate.ts";
 import { planMigration } from "../migrate/plan/plan.ts";
 import { planText } from "../migrate/plan/text.ts";
 import type { Side } from "../migrate/record.ts";
-import { type Context, print, warn } from "./context.ts";
+import { type Context, inform, print, warn } from "./context.ts";
 import { collect, validatedBy } from "./options.ts";
 
 interface MoveFlags {
@@ -69,7 +69,7 @@ function addMove(command: Command, context: Context, target: Side): Command {
         });
       } finally {
         if (context.signal.aborted)
-          warn(context, "Services may be stopped. Repeat the command to continue, or run its opposite to undo it.");
+          inform(context, "Services may be stopped. Repeat the command to continue, or run its opposite to undo it.");
       }
     });
 }

@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { invalid } from "../../proto/base/errors.ts";
 import { type ForwardedPort, forwardPorts } from "../client/operations/task/port-forward.ts";
-import { type Context, print, warn } from "./context.ts";
+import { type Context, inform, print, warn } from "./context.ts";
 
 export function addPortForward(command: Command, context: Context): void {
   command
@@ -15,7 +15,8 @@ export function addPortForward(command: Command, context: Context): void {
     .action((ref: string, ports: readonly string[]) =>
       forwardPorts(context, { ref, ports: ports.map(parsePort) }, (event) => {
         if (event.kind === "listening") print(context, `Forwarding ${event.address} to port ${event.remote} of ${ref}`);
-        else warn(context, event.kind === "reached" ? `Connected to task ${event.task}` : event.message);
+        else if (event.kind === "reached") inform(context, `Connected to task ${event.task}`);
+        else warn(context, event.message);
       }),
     );
 }

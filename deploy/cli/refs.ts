@@ -1,7 +1,7 @@
 // Runs a command for each of several names (`rm a b c`). It reports failures, continues, and exits with 1.
 
 import { errorText, hasReason, isSwarmError } from "../../proto/base/errors.ts";
-import { type Context, warn } from "./context.ts";
+import { type Context, inform } from "./context.ts";
 
 /** Whether the remaining names would fail in the same way. */
 export function endsCommand(error: unknown): boolean {
@@ -18,7 +18,7 @@ export async function forEachRef(
       await act(ref);
     } catch (error) {
       if (endsCommand(error)) throw error;
-      warn(context, `Error response from daemon: ${errorText(error)}`);
+      inform(context, `Error response from daemon: ${errorText(error)}`);
       context.exit(1);
     }
   }

@@ -3,6 +3,7 @@
 
 import { childSignal } from "../../proto/base/abort.ts";
 import { SwarmError, invalid } from "../../proto/base/errors.ts";
+import type { WarningText } from "../../proto/base/warning.ts";
 import { type Selection, type Target, localHost, select, socketPathOf } from "./contexts/selection.ts";
 import type { Connection } from "./transport/grpc.ts";
 import { type DaemonClient, createDaemonClient } from "./client.ts";
@@ -25,7 +26,7 @@ export const COMPLETE = "__complete";
 export function openClient(
   target: Target,
   signal: AbortSignal,
-  warn: (text: string) => void = () => undefined,
+  warn: (text: WarningText) => void = () => undefined,
 ): OpenClient {
   const calls = childSignal(signal);
   const closed = new AbortController();

@@ -20,6 +20,7 @@ import type { BootstrapResult, ClusterControl, GroupManager, RestoreGroupRequest
 import { abortable } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError, preconditionError, unavailable } from "../../proto/base/errors.ts";
 import { because } from "../../proto/base/reason.ts";
+import type { WarningText } from "../../proto/base/warning.ts";
 import type {
   DiskUsageResponse,
   InfoResponse,
@@ -67,7 +68,7 @@ export class SwarmNode {
   /** Set instead of the membership while this manager waits for its unlock key. */
   #locked: LockedNode | undefined;
   #busy = false;
-  #leaving: Promise<readonly string[]> | undefined;
+  #leaving: Promise<readonly WarningText[]> | undefined;
   /** Aborts when the daemon stops. */
   #stopping = new AbortController().signal;
   #shutdown: Promise<void> | undefined;
@@ -300,7 +301,7 @@ export class SwarmNode {
   }
 
   /** Stops this node's tasks and deletes its cluster state. `signal` ends only the wait, which another call resumes. */
-  leave({ force }: { readonly force: boolean }, signal: AbortSignal): Promise<readonly string[]> {
+  leave({ force }: { readonly force: boolean }, signal: AbortSignal): Promise<readonly WarningText[]> {
     this.#leaving ??= this.#exclusively(async () => {
       const manager = this.#membership?.manager;
       if (this.#membership === undefined && !existsSync(this.#nodeDir))

@@ -1,6 +1,7 @@
 // The operations that move stacks from Docker to tsswarm and back. One that fails returns them to where they were.
 
 import { errorText, isSwarmError, notFound, preconditionError, rewrap } from "../../proto/base/errors.ts";
+import { asWarning } from "../../proto/base/warning.ts";
 import type { OnProgress, OperationClient } from "../client/operation.ts";
 import { stackOf } from "./docker-types.ts";
 import { findHosts } from "./hosts.ts";
@@ -92,7 +93,7 @@ async function complete(move: Move, migration: Migration): Promise<void> {
   const healthy = await advance(move, migration).catch(async (error: unknown) => {
     if (!isSwarmError(error) || client.signal.aborted) throw error;
     const source = opposite(migration.target);
-    move.onProgress({ kind: "warning", message: `Failed: ${errorText(error)}` });
+    move.onProgress({ kind: "warning", message: asWarning("progress", `Failed: ${errorText(error)}`) });
     say(move, `Returning to ${SIDES[source].title}`);
     const returning = async (): Promise<void> =>
       retire(move, await advance(move, await turn(move, await latest(), source)));

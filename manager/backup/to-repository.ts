@@ -4,6 +4,7 @@ import { createHmac } from "node:crypto";
 import type { Clock } from "../../proto/base/clock.ts";
 import { preconditionError, unavailable } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
+import type { WarningText } from "../../proto/base/warning.ts";
 import type { BackupDestination, MissingImage } from "../../proto/gen/backups.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import type { Repositories } from "../../proto/model/volume/repository.ts";
@@ -28,7 +29,7 @@ export interface StateBackup {
   readonly snapshotId: string;
   readonly sizeBytes: number;
   readonly missingImages: readonly MissingImage[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 /** Call it on the leader. It applies no retention. */

@@ -3,6 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { rootCertificates } from "node:tls";
 import { sanitizeLine } from "../../proto/base/sanitize.ts";
+import { type WarningText, asWarning } from "../../proto/base/warning.ts";
 
 let publicRoots: readonly X509Certificate[] | undefined;
 
@@ -18,7 +19,7 @@ export function chainOf(leaf: X509Certificate, supplied: readonly X509Certificat
 }
 
 /** An unknown issuer may be a private root, so this is never an error. */
-export function chainWarning(leaf: X509Certificate, supplied: readonly X509Certificate[]): string | undefined {
+export function chainWarning(leaf: X509Certificate, supplied: readonly X509Certificate[]): WarningText | undefined {
   const chain = chainOf(leaf, supplied);
   const last = chain.at(-1) ?? leaf;
   const hasStrayCa = supplied.some((each) => each.ca && !chain.some(({ raw }) => raw.equals(each.raw)));
@@ -30,8 +31,14 @@ export function chainWarning(leaf: X509Certificate, supplied: readonly X509Certi
   const name = sanitizeLine((last.issuer as string | undefined)?.replaceAll("\n", ", ") ?? "").slice(0, 200);
   const lacks = `the chain lacks the issuer "${name.toWellFormed()}"`;
   return hasStrayCa
-    ? `${lacks} and has an unrelated CA, so clients may reject it; use the intermediates that came with the certificate`
-    : `${lacks}, so only clients that trust that CA directly accept it; append its certificate`;
+    ? asWarning(
+        "certificate-chain",
+        `${lacks} and has an unrelated CA, so clients may reject it; use the intermediates that came with the certificate`,
+      )
+    : asWarning(
+        "certificate-chain",
+        `${lacks}, so only clients that trust that CA directly accept it; append its certificate`,
+      );
 }
 
 /** CAs reuse a name with a new key, so the signature decides. */

@@ -3,6 +3,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { invalid } from "../../proto/base/errors.ts";
 import { asUtf8 } from "../../proto/base/text-file.ts";
+import { type WarningText, asWarning, labeled } from "../../proto/base/warning.ts";
 import { type RouteConfig, RouteConfig_Tls } from "../../proto/gen/route-specs.ts";
 import { DEFAULT_HOST } from "../../proto/model/routes/hosts.ts";
 import { clusterRoutesOf, routeName, routesOf } from "../../proto/model/routes/routes.ts";
@@ -32,8 +33,8 @@ export function checkOwnCertificate(view: SecretView, route: OwnRoute): void {
  * Checks the current version of a secret against the routes that use it. Throws InvalidArgument, except for a
  * certificate and key in two secrets that do not match, because they cannot be replaced at once. Returns warnings.
  */
-export function checkRenewal(view: ReadTx, secretName: string, now: UnixMs): readonly string[] {
-  const warnings = new Set<string>();
+export function checkRenewal(view: ReadTx, secretName: string, now: UnixMs): readonly WarningText[] {
+  const warnings = new Set<WarningText>();
   const routes = allRoutes(view).filter((route) => usesSecret(route, secretName));
   for (const [first, ...others] of Map.groupBy(routes, (route) => ownOrigin(view, route)).values()) {
     if (first === undefined) continue;
@@ -46,7 +47,9 @@ export function checkRenewal(view: ReadTx, secretName: string, now: UnixMs): rea
     const other = secretNames(route).find((name) => name !== secretName.toLowerCase());
     if (other === undefined || !(found.kind === "mismatch" || contentOf(view, other)?.data.length === 0))
       throw invalid(`the new version cannot serve route ${routeName(route)}: ${reason}`);
-    warnings.add(`${reason}; routers keep their certificate until you also set secret ${other}`);
+    warnings.add(
+      asWarning("certificate-pair", `${reason}; routers keep their certificate until you also set secret ${other}`),
+    );
   }
   return [...warnings];
 }
@@ -77,9 +80,9 @@ export function readOwn(view: SecretView, route: OwnRoute): Bundle | BundleProbl
 }
 
 /** Why clients may reject what `readOwn` found. */
-export function ownWarning({ certSecret }: OwnRoute, found: Bundle | BundleProblem): string | undefined {
+export function ownWarning({ certSecret }: OwnRoute, found: Bundle | BundleProblem): WarningText | undefined {
   const warning = found.kind === "bundle" ? chainWarning(found.leaf, found.certificates) : undefined;
-  return warning && `incomplete certificate chain in secret ${certSecret}: ${warning}`;
+  return warning && labeled(warning, `incomplete certificate chain in secret ${certSecret}`);
 }
 
 export function whyNotCurrent({ expiresAtMs, notBeforeMs }: Bundle, now: UnixMs): string | undefined {

@@ -2,6 +2,7 @@
 // Redis supplies those that the nodes no longer have.
 
 import { isSwarmError } from "../../proto/base/errors.ts";
+import { asWarning } from "../../proto/base/warning.ts";
 import type { CapsulesMessage, CapsulesRequest, NodeCapsule } from "../../proto/gen/control.ts";
 import type { StreamFrame } from "../../proto/gen/streams.ts";
 import { type RecordSink, NO_REDIS } from "../../proto/model/redis/sink.ts";
@@ -66,7 +67,11 @@ async function capsulesOf(
   const { max, node, request } = requested;
   const name = nodeName(node);
   const outcome = deps.redis?.isSet === true ? "are shown only if they reached Redis" : "are missing";
-  if (isDown(node)) return { capsules: [], warning: `node ${name} is down: the capsules of its tasks ${outcome}` };
+  if (isDown(node))
+    return {
+      capsules: [],
+      warning: asWarning("records-missing", `node ${name} is down: the capsules of its tasks ${outcome}`),
+    };
   const { running, service, task, withLog } = request;
   const kind = { $case: "capsules", value: { running, service, task, withLog } } as const;
   const found: NodeCapsule[] = [];
@@ -75,6 +80,9 @@ async function capsulesOf(
     return found.length < max;
   };
   const failure = await queryNode(deps, { node, kind, ms: RESPONSE_TIMEOUT_MS, take }, signal);
-  const warning = failure === undefined ? "" : `failed to get all capsules from node ${name}: ${failure}`;
+  const warning =
+    failure === undefined
+      ? ""
+      : asWarning("records-missing", `failed to get all capsules from node ${name}: ${failure}`);
   return { capsules: found, warning };
 }

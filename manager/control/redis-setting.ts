@@ -10,6 +10,7 @@ import { normalizeRedisSetting } from "../../proto/model/objects.ts";
 import { parseRedisUrl, redisAddress } from "../../proto/model/redis/url.ts";
 import { checkWorkerUrl } from "../../proto/model/redis/worker-url.ts";
 import { CA_BUNDLE } from "../../proto/base/size-limits.ts";
+import { type WarningText, asWarning } from "../../proto/base/warning.ts";
 import type { Store } from "../store/store.ts";
 import { fieldError } from "./validate/fields.ts";
 
@@ -52,17 +53,28 @@ export async function setRedis(
 function warningsOf(
   { after, before }: { readonly before: RedisSetting | undefined; readonly after: RedisSetting },
   request: SetRedisRequest,
-): readonly string[] {
-  const warnings: string[] = [];
+): readonly WarningText[] {
+  const warnings: WarningText[] = [];
   if (after.workerUrl === undefined && (request.url ?? request.workerUrl) !== undefined)
     warnings.push(
-      "every worker can read all records in Redis: give workers a write-only user with --redis-worker-url-stdin",
+      asWarning(
+        "redis-exposure",
+        "every worker can read all records in Redis: give workers a write-only user with --redis-worker-url-stdin",
+      ),
     );
   if (after.workerUrl !== undefined && before?.workerUrl === undefined && before?.url === after.url)
-    warnings.push("workers have had the managers' Redis password: change it, and set it with --redis-url-stdin");
+    warnings.push(
+      asWarning(
+        "redis-exposure",
+        "workers have had the managers' Redis password: change it, and set it with --redis-url-stdin",
+      ),
+    );
   if (before === undefined)
     warnings.push(
-      "capsules in Redis contain the end of each task's log, except from daemons with --strict redis-log-tails",
+      asWarning(
+        "redis-exposure",
+        "capsules in Redis contain the end of each task's log, except from daemons with --strict redis-log-tails",
+      ),
     );
   return warnings;
 }

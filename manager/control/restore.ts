@@ -1,6 +1,7 @@
 // Reports the status of a held restore and records the request to apply it. The leader's restore pass does the work.
 
 import { equalValues } from "../../proto/base/equal.ts";
+import { type WarningText, asWarning } from "../../proto/base/warning.ts";
 import { type RestoreDifference, RestoreStatus, type ServiceWithoutSecrets } from "../../proto/gen/restore.ts";
 import { FILE_KIND_NAMES, versionId } from "../../proto/model/secrets/files.ts";
 import { nodeName } from "../../proto/model/node.ts";
@@ -59,12 +60,17 @@ export function applyRestore(store: Store): Promise<RestoreStatus> {
   });
 }
 
-export function restoreWarnings(view: ReadTx): readonly string[] {
+export function restoreWarnings(view: ReadTx): readonly WarningText[] {
   const hold = restoreHoldOf(view);
   if (hold === undefined) return recoveryWarnings(view);
   return hold.applying
-    ? [`a restored backup is being applied; ${STATUS_COMMAND} lists what is left`]
-    : [`a restored backup is not applied yet; ${STATUS_COMMAND} lists what differs, and ${APPLY_COMMAND} applies it`];
+    ? [asWarning("recovery-progress", `a restored backup is being applied; ${STATUS_COMMAND} lists what is left`)]
+    : [
+        asWarning(
+          "recovery-progress",
+          `a restored backup is not applied yet; ${STATUS_COMMAND} lists what differs, and ${APPLY_COMMAND} applies it`,
+        ),
+      ];
 }
 
 function differenceOf(view: ReadTx, task: NormalizedTask): RestoreDifference {

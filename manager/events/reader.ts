@@ -4,6 +4,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { because } from "../../proto/base/reason.ts";
 import { printTimestamp, printEarliestTimestamp } from "../../proto/base/timestamp.ts";
+import { asWarning } from "../../proto/base/warning.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import { type RecordSink, NO_REDIS } from "../../proto/model/redis/sink.ts";
 import type { ClusterEvents, EventPeriod, EventWarning } from "../../proto/model/monitoring/events.ts";
@@ -40,7 +41,10 @@ export class EventReader implements ClusterEvents {
     const firstMs = sinceMs > 0 && sinceMs < fromMs ? ((await archived.firstIn(before)) ?? fromMs) : 0;
     if (sinceMs < firstMs)
       yield {
-        warning: `the cluster's history reaches back to ${printEarliestTimestamp(firstMs)}`,
+        warning: asWarning(
+          "records-missing",
+          `the cluster's history reaches back to ${printEarliestTimestamp(firstMs)}`,
+        ),
         reason: because("history-start"),
       };
     const isRequested = (gap: Gap): boolean => gap.toMs >= sinceMs && gap.fromMs <= untilMs;
@@ -76,6 +80,9 @@ export class EventReader implements ClusterEvents {
 
 function gapWarning({ fromMs, toMs }: Gap): EventWarning {
   return {
-    warning: `this manager has no events from ${printTimestamp(fromMs)} to ${printEarliestTimestamp(toMs)}; another manager may have them`,
+    warning: asWarning(
+      "records-missing",
+      `this manager has no events from ${printTimestamp(fromMs)} to ${printEarliestTimestamp(toMs)}; another manager may have them`,
+    ),
   };
 }

@@ -3,6 +3,7 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { isSwarmError } from "../../proto/base/errors.ts";
+import { asWarning } from "../../proto/base/warning.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
 import type { RecordSink, Series } from "../../proto/model/redis/sink.ts";
 import { CLUSTER_EVENTS, CONTAINER_EVENTS, eventFromRecord, comesAfter } from "../../proto/model/redis/events.ts";
@@ -76,7 +77,8 @@ export class RedisEvents {
     yield* sorted();
     try {
       const lost = this.#isAway ? 0 : await this.#redis.lostIn(CONTAINER_EVENTS, this.#period, this.#signal);
-      if (lost > 0) this.#warnings.push({ warning: `${lost} container events never reached Redis` });
+      if (lost > 0)
+        this.#warnings.push({ warning: asWarning("records-missing", `${lost} container events never reached Redis`) });
     } catch (error) {
       this.#failed(error);
     }
@@ -95,7 +97,9 @@ export class RedisEvents {
     this.#signal.throwIfAborted();
     if (!isSwarmError(error)) throw error;
     if (!this.#isAway)
-      this.#warnings.push({ warning: withCause("showing only the events stored on this node", error.message) });
+      this.#warnings.push({
+        warning: asWarning("records-missing", withCause("showing only the events stored on this node", error.message)),
+      });
     this.#isAway = true;
   }
 }

@@ -1,6 +1,7 @@
 // Collects, for a backup of the cluster's state, the images that services need and no registry is known to have.
 
 import { shortList } from "../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../proto/base/warning.ts";
 import type { MissingImage } from "../../proto/gen/backups.ts";
 import { normalizeArchitecture } from "../../proto/model/image/architecture.ts";
 import type { BackupImage, ExportedImages, ImageExporter } from "../../proto/model/image/backup.ts";
@@ -22,7 +23,7 @@ export interface BackupImagesDeps extends TransferDeps {
 export interface IncludedImages {
   readonly exported?: Pick<ExportedImages, "catalog" | "dir">;
   readonly missingImages: readonly MissingImage[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 export interface ImagesRequest<T> {
@@ -86,10 +87,18 @@ export async function withBackupImages<T>(
     const warnings = [...warningsOf(deps, { images, exported, unfetched })];
     if (unpinned.length > 0)
       warnings.push(
-        `images that only workers have named are NOT in the backup (${shortList(unpinned, NAMED_MAX)}): load them on a manager, and back up again`,
+        asWarning(
+          "backup-lacks-image",
+          `images that only workers have named are NOT in the backup (${shortList(unpinned, NAMED_MAX)}): load them on a manager, and back up again`,
+        ),
       );
     if (kept.length > 0)
-      warnings.push(`backups that may have the missing images are kept: ${shortList(kept, PROBLEMS_MAX)}`);
+      warnings.push(
+        asWarning(
+          "backup-images",
+          `backups that may have the missing images are kept: ${shortList(kept, PROBLEMS_MAX)}`,
+        ),
+      );
     return use({ exported, missingImages, warnings });
   };
   return deps.exporter.export(images, include, signal);
@@ -177,19 +186,34 @@ function warningsOf(
     readonly exported: ExportedImages;
     readonly unfetched: ReadonlyMap<string, string>;
   },
-): readonly string[] {
+): readonly WarningText[] {
   const stored = images.filter(({ digest }) => !exported.failures.has(digest));
   const fix = "load it on the leader or push it to a registry, and back up again";
   const problems = localImages(deps).flatMap(({ digest, name }) => {
     const failure = exported.failures.get(digest);
     if (failure !== undefined)
-      return [`image ${name} is NOT in the backup: ${unfetched.get(digest) || failure}; ${fix}`];
+      return [
+        asWarning(
+          "backup-lacks-image",
+          `image ${name} is NOT in the backup: ${unfetched.get(digest) || failure}; ${fix}`,
+        ),
+      ];
     if (!stored.some((image) => image.digest === digest))
-      return [`image ${name} is NOT in the backup: it was deployed while the backup ran; back up again`];
+      return [
+        asWarning(
+          "backup-lacks-image",
+          `image ${name} is NOT in the backup: it was deployed while the backup ran; back up again`,
+        ),
+      ];
     const missing = missingInUse(deps, exported, digest);
     return missing.length === 0
       ? []
-      : [`image ${name} is NOT in the backup for ${shortList(missing, PROBLEMS_MAX)}: ${fix}`];
+      : [
+          asWarning(
+            "backup-lacks-image",
+            `image ${name} is NOT in the backup for ${shortList(missing, PROBLEMS_MAX)}: ${fix}`,
+          ),
+        ];
   });
   const names = shortList(
     stored.map(({ name }) => name),
@@ -198,9 +222,16 @@ function warningsOf(
   return [
     ...(stored.length === 0
       ? []
-      : [`the backup has no images other than ${names}, which no registry is known to have`]),
+      : [
+          asWarning(
+            "backup-images",
+            `the backup has no images other than ${names}, which no registry is known to have`,
+          ),
+        ]),
     ...problems.slice(0, PROBLEMS_MAX),
-    ...(problems.length > PROBLEMS_MAX ? [`${problems.length - PROBLEMS_MAX} more images are NOT in the backup`] : []),
+    ...(problems.length > PROBLEMS_MAX
+      ? [asWarning("backup-lacks-image", `${problems.length - PROBLEMS_MAX} more images are NOT in the backup`)]
+      : []),
   ];
 }
 

@@ -3,6 +3,7 @@
 
 import { printDuration } from "../../proto/base/units.ts";
 import { reasonFields } from "../../proto/base/reason.ts";
+import { labeled } from "../../proto/base/warning.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
 import {
   type NormalizedStep,
@@ -117,7 +118,7 @@ function watch(turn: Turn, step: NormalizedStep, created: Created): Verdict {
     updateStep(turn, step, { state: StepState.STARTED, message: reason });
     return { kind: "waiting", reason: reason === undefined ? count : compose(count, "; ", reason), taskId };
   }
-  const message = standing.warning === undefined ? count : compose(count, "; ", quoted(`WARNING: ${standing.warning}`));
+  const message = standing.warning === undefined ? count : compose(count, "; ", quoted(labeled(standing.warning)));
   updateStep(turn, step, { state: StepState.DONE, message });
   const isWatched = standing.steadyAtMs > turn.now || isResumed || isUpdateInProgress(service.updateStatus);
   return { kind: isWatched && !isKept && !turn.isOverdue ? "running" : "steady" };

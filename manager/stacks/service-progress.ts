@@ -3,6 +3,7 @@
 // not checked separately.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
+import { type WarningText, asWarning } from "../../proto/base/warning.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { isDown } from "../../proto/model/node.ts";
@@ -48,7 +49,7 @@ export interface ServiceProgress {
   /** The latest problem in a slot that is not ready. */
   readonly trouble: Failure | undefined;
   /** Where the data remained, if a task is running without it, or else how many replicas have no node. */
-  readonly warning: string | undefined;
+  readonly warning: WarningText | undefined;
   /** A problem that waiting will not fix. */
   readonly failure: Failure | undefined;
   /** The failure may be due to a service that came up after this time. Infinity if no other service could fix it. */
@@ -93,7 +94,9 @@ export function serviceProgressOf(
     trouble: troubles(waiting),
     warning:
       running.map(({ current }) => volumeWarningOf(current)).find((warning) => warning !== undefined) ??
-      (surplus > 0 ? `${surplus} more will start when there are more nodes (max_replicas_per_node)` : undefined),
+      (surplus > 0
+        ? asWarning("tasks-wait", `${surplus} more will start when there are more nodes (max_replicas_per_node)`)
+        : undefined),
     failure: troubles(hopeless),
     failingSinceMs: latest(hopeless, (slot) =>
       judgePortsAtMs !== undefined && hasWrongPort(slot) ? judgePortsAtMs - WRONG_PORT_MS : failingSince(slot, service),

@@ -1,6 +1,7 @@
 // Computes what to record when a task with named volumes is assigned a node: a first home, the volumes that the node
 // must verify, and a warning for the user.
 
+import { type WarningText, asWarning, joinWarnings } from "../../proto/base/warning.ts";
 import type { TaskVolumes } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import type {
@@ -46,7 +47,12 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
   const first = owned.filter((use) => !moved.includes(use) && storedHomeOf(tx, service, use.name) === undefined);
   const required = waitsForVolumes(tx, service) ? uses.filter((use) => here(use).hasData || here(use).shared) : [];
   const warning =
-    uses.length === 0 ? replicaWarning(tx, placed) : uses.flatMap((use) => warningOf(tx, placed, use) ?? []).join("; ");
+    uses.length === 0
+      ? replicaWarning(tx, placed)
+      : joinWarnings(
+          uses.flatMap((use) => warningOf(tx, placed, use) ?? []),
+          "; ",
+        );
   const names = required.map(({ name }) => name);
   const paths = writablePathsOf(task, service.spec).filter(() => waitsForVolumes(tx, service));
   const volumes = {
@@ -67,10 +73,14 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
   };
 }
 
-function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner }: VolumeUse): string | undefined {
+function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner }: VolumeUse): WarningText | undefined {
   const here = copyOn(tx, node, name);
   const host = nodeName(node);
-  if (here.missing) return `${dataTitle(name)} is missing on ${host}; the task uses a new, empty volume`;
+  if (here.missing)
+    return asWarning(
+      "starts-without-data",
+      `${dataTitle(name)} is missing on ${host}; the task uses a new, empty volume`,
+    );
   const requirement = requirementsOf(tx, service, task).find((each) => each.name === name);
   const isRight = requirement?.copies.some(({ id }) => id === here.id) === true;
   if (isRight && !requirement.isAmbiguous) return conflictText(tx, here);
@@ -78,17 +88,22 @@ function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner 
     requirement?.copies ?? (isOwner && !isHostPath(name) ? tx.volumes.byName(name).filter(({ stale }) => !stale) : []);
   const left = others.filter(({ hasData, id, shared }) => id !== here.id && (hasData || shared));
   if (left.length === 0)
-    return here.stale && here.hasData ? `the task uses a stale copy of ${dataTitle(name)} on ${host}` : undefined;
+    return here.stale && here.hasData
+      ? asWarning("starts-without-data", `the task uses a stale copy of ${dataTitle(name)} on ${host}`)
+      : undefined;
   return leftBehind(tx, here, left);
 }
 
-function replicaWarning(tx: ReadTx, { service, task, node }: Placed): string {
+function replicaWarning(tx: ReadTx, { service, task, node }: Placed): WarningText | "" {
   const left = unusedData(tx, service, task);
   if (left[0] === undefined || left.some(({ nodeId }) => nodeId === node.id)) return "";
   return leftBehind(tx, copyOn(tx, node, left[0].name), left);
 }
 
-function leftBehind(tx: ReadTx, here: NormalizedVolumeCopy, left: readonly NormalizedVolumeCopy[]): string {
+function leftBehind(tx: ReadTx, here: NormalizedVolumeCopy, left: readonly NormalizedVolumeCopy[]): WarningText {
   const uses = here.hasData ? "another copy" : "a new, empty volume";
-  return `the data of ${dataTitle(here.name)} stayed on ${nodesOf(tx, left)}; the task uses ${uses} on ${hostOf(tx, here)}`;
+  return asWarning(
+    "starts-without-data",
+    `the data of ${dataTitle(here.name)} stayed on ${nodesOf(tx, left)}; the task uses ${uses} on ${hostOf(tx, here)}`,
+  );
 }

@@ -1,6 +1,7 @@
 // Warnings about volume homes, shown when a user changes a service or drains a node.
 
 import { plural } from "../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../proto/base/warning.ts";
 import { Service } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import {
@@ -32,7 +33,7 @@ import { type VolumeTask, nextTaskOf, sharersOf, usesOf } from "./uses.ts";
 const SLOTS_MAX = 20;
 
 /** Accepts a stored or a proposed spec. */
-export function homeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonly string[] {
+export function homeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonly WarningText[] {
   if (spec.task.container.mounts.length === 0) return [];
   const stored = liveServiceNamed(view, spec.name);
   const service = { ...(stored ?? normalizeService(Service.create())), spec };
@@ -42,20 +43,26 @@ export function homeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonl
   return [...new Set(tasks.flatMap((task) => checks.flatMap((check) => check(view, service, task))))];
 }
 
-export function unavailableWarnings(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly string[] {
+export function unavailableWarnings(
+  view: ReadTx,
+  service: NormalizedService,
+  task: VolumeTask,
+): readonly WarningText[] {
   const requirements = awaitedData(view, service, task).filter(({ copies }) => copies.some(({ hasData }) => hasData));
   const obstacle = obstacleOf(view, service, requirements);
   if (obstacle === undefined) return [];
   if (waitsForVolumes(view, service))
-    return [`new tasks of service ${service.spec.name} will wait, because ${obstacle}`];
-  return requirements.map(
-    ({ copies, name }) =>
+    return [asWarning("tasks-wait", `new tasks of service ${service.spec.name} will wait, because ${obstacle}`)];
+  return requirements.map(({ copies, name }) =>
+    asWarning(
+      "starts-without-data",
       `the data of ${dataTitle(name)} is on ${nodesOf(view, copies)}, and a new task of service ${service.spec.name} may start without it: use --on-volume-unavailable wait to prevent that`,
+    ),
   );
 }
 
 /** Warns about services that mount the same volume name but get different copies. */
-function apart(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly string[] {
+function apart(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly WarningText[] {
   // Services that are pinned to different nodes mean to have their own directory at a host path.
   return usesOf(service, task).flatMap((use) => {
     if (isHostPath(use.name)) return [];
@@ -69,7 +76,10 @@ function apart(view: ReadTx, service: NormalizedService, task: VolumeTask): read
     const homes = view.volumes.byName(use.name).filter(isHome);
     const where = homes.map((copy) => `${copy.homeOf.join(", ")} on ${hostOf(view, copy)}`).sort();
     return [
-      `services ${names.join(" and ")} mount ${dataTitle(use.name)} on different nodes, so each has its own copy${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints${homes.length > 1 ? ` and ${adviceText(choices(view, homes))}` : ""}`,
+      asWarning(
+        "services-apart",
+        `services ${names.join(" and ")} mount ${dataTitle(use.name)} on different nodes, so each has its own copy${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints${homes.length > 1 ? ` and ${adviceText(choices(view, homes))}` : ""}`,
+      ),
     ];
   });
 }
@@ -87,14 +97,14 @@ function nodesFor(
 }
 
 /** Describes the effect of a drain on the tasks whose data is on the node, whether or not it is already drained. */
-export function drainWarnings(view: ReadTx, node: NormalizedNode): readonly string[] {
+export function drainWarnings(view: ReadTx, node: NormalizedNode): readonly WarningText[] {
   const tasks = view.tasks
     .byNode(node.id)
     .filter((task) => wantsToRun(task.desiredState) && !isTerminal(task.status.state));
   return tasks.flatMap((task) => drainWarning(view, node, task) ?? []).sort();
 }
 
-function drainWarning(view: ReadTx, node: NormalizedNode, task: NormalizedTask): string | undefined {
+function drainWarning(view: ReadTx, node: NormalizedNode, task: NormalizedTask): WarningText | undefined {
   const service = view.services.get(task.serviceId);
   const isOnlyHere = ({ copies }: Requirement): boolean => copies.every(({ nodeId }) => nodeId === node.id);
   const ofPartners = (service === undefined ? [] : partnersOf(view, service))
@@ -108,10 +118,19 @@ function drainWarning(view: ReadTx, node: NormalizedNode, task: NormalizedTask):
     ? names.map(dataTitle).join(", ")
     : `${plural(names.length, "volume")} ${names.join(", ")}`;
   if (own.length > 0 && !waitsForVolumes(view, service))
-    return `${taskName(task)} starts on another node without its data, which stays in ${volumes} on ${host}: use --on-volume-unavailable wait to prevent that`;
+    return asWarning(
+      "starts-without-data",
+      `${taskName(task)} starts on another node without its data, which stays in ${volumes} on ${host}: use --on-volume-unavailable wait to prevent that`,
+    );
   if (isForceDrained(node))
-    return `${taskName(task)} stops, and starts again only when ${host} is active: its data is in ${volumes} on ${host}`;
+    return asWarning(
+      "tasks-wait",
+      `${taskName(task)} stops, and starts again only when ${host} is active: its data is in ${volumes} on ${host}`,
+    );
   const copy = copyOn(view, node, names.find(isHostPath) ?? names[0] ?? "");
   const advice = adviceFor(view, copy, { service, isDraining: true });
-  return `${taskName(task)} keeps running on ${host}, because its data is in ${volumes} there: ${advice}. To stop it, run "tsswarm node drain --force ${nodeArgument(view, copy)}"`;
+  return asWarning(
+    "drain-keeps-task",
+    `${taskName(task)} keeps running on ${host}, because its data is in ${volumes} there: ${advice}. To stop it, run "tsswarm node drain --force ${nodeArgument(view, copy)}"`,
+  );
 }

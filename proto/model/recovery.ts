@@ -1,6 +1,7 @@
 // Definitions for `system recover`, shared by managers and the CLI.
 
 import { preconditionError } from "../base/errors.ts";
+import { type WarningText, asWarning } from "../base/warning.ts";
 import { type RecoveredVolume, RecoveredVolume_State as State, type Recovery } from "../gen/recovery.ts";
 import type { NormalizedCluster } from "./objects.ts";
 
@@ -39,10 +40,17 @@ export function pausesBackups(view: View, name: string): boolean {
   return isRehearsal(view) || recoveryOf(view)?.volumes.some((each) => each.name === name && isAwaited(each)) === true;
 }
 
-export function recoveryWarnings(view: View): readonly string[] {
+export function recoveryWarnings(view: View): readonly WarningText[] {
   const isUnfinished = recoveryOf(view)?.volumes.some(isAwaited) === true;
   return [
-    ...(isRehearsal(view) ? [REHEARSAL_WRITES_NOTHING] : []),
-    ...(isUnfinished ? ['some volumes are not recovered yet; "tsswarm system recover" shows what they wait for'] : []),
+    ...(isRehearsal(view) ? [asWarning("recovery-progress", REHEARSAL_WRITES_NOTHING)] : []),
+    ...(isUnfinished
+      ? [
+          asWarning(
+            "recovery-progress",
+            'some volumes are not recovered yet; "tsswarm system recover" shows what they wait for',
+          ),
+        ]
+      : []),
   ];
 }

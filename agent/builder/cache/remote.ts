@@ -5,6 +5,7 @@
 import { defined } from "../../../proto/base/assert.ts";
 import { readAtMost } from "../../../proto/base/bytes.ts";
 import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
 import { synthesizeManifest } from "../../image/archive/images.ts";
 import type { Layers } from "../../image/store/build-store.ts";
@@ -54,7 +55,7 @@ export async function importCaches(
       Array.fromAsync(platforms, (platform) =>
         offersOf(job, ref, platform).catch((error: unknown) => {
           if (job.signal.aborted || !isSwarmError(error)) throw error;
-          shown.warn(`ignoring cache ${ref}: ${error.message}`);
+          shown.warn(asWarning("build-cache", `ignoring cache ${ref}: ${error.message}`));
           return [];
         }),
       ),
@@ -128,7 +129,7 @@ export async function exportCache(
       shown.report({ text: `writing cache manifest ${(await push(job, to.ref, content)).digest}`, isDone: true });
     } catch (error) {
       if (to.ignoresErrors !== true || job.signal.aborted || !isSwarmError(error)) throw error;
-      shown.warn(`failed to export cache to ${to.ref}: ${error.message}`);
+      shown.warn(asWarning("build-cache", `failed to export cache to ${to.ref}: ${error.message}`));
     }
   });
 }

@@ -2,6 +2,7 @@
 // is always strict.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type Strict, type StrictCheck, strictError } from "../../../proto/model/strict.ts";
 import type { AddressRule } from "../../image/registry/address-rule.ts";
 
@@ -9,7 +10,7 @@ export interface FetchChecks {
   readonly strict: Strict;
   /** Recognizes the node's own addresses. Unset if the user has allowed the host's network. */
   readonly isLocal?: AddressRule | undefined;
-  readonly warn: (text: string) => void;
+  readonly warn: (text: WarningText) => void;
 }
 
 export interface Checked {
@@ -26,7 +27,7 @@ export function isStrict({ checks, forbids }: Checked, check: StrictCheck): bool
 export function warnOrThrow(checked: Checked, check: StrictCheck, problem: string): void {
   if (checked.forbids !== undefined) throw new SwarmError("PermissionDenied", problem);
   if (isStrict(checked, check)) throw strictError(check, problem);
-  checked.checks?.warn(problem);
+  checked.checks?.warn(asWarning("build-fetch", problem));
 }
 
 /** The rule for each address that is dialed. Without the strict check, it only warns. */
@@ -40,7 +41,10 @@ export function addressRuleOf({ checks, forbids }: Checked): AddressRule | undef
   const watch = (address: string): boolean => {
     if (isLocal(address))
       warn(
-        `the build fetches from ${address}, a loopback or link-local address of the node: if that is intended, build with --allow network.host`,
+        asWarning(
+          "build-fetch",
+          `the build fetches from ${address}, a loopback or link-local address of the node: if that is intended, build with --allow network.host`,
+        ),
       );
     return false;
   };

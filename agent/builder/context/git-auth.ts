@@ -3,6 +3,7 @@
 
 import { open } from "node:fs/promises";
 import { invalid } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { serveAgent } from "../ssh-socket.ts";
 import { isStrict } from "./fetch-checks.ts";
 import { basicAuthOf } from "./source-url.ts";
@@ -50,7 +51,10 @@ async function tokenFor({ isContext, remote }: GitServer, fetching: FetchDeps): 
     if (value === "") continue;
     const risk = riskOf(id, { url, isContext });
     const isWithheld = risk !== undefined && isStrict(fetching, "git-token");
-    if (risk !== undefined) checks?.warn(`the secret ${id} is ${isWithheld ? "not " : ""}sent to ${url.host}: ${risk}`);
+    if (risk !== undefined)
+      checks?.warn(
+        asWarning("build-fetch", `the secret ${id} is ${isWithheld ? "not " : ""}sent to ${url.host}: ${risk}`),
+      );
     if (!isWithheld)
       return header(id.startsWith("GIT_AUTH_HEADER") ? value : `Basic ${btoa(`x-access-token:${value}`)}`);
   }

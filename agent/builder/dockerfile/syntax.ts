@@ -3,6 +3,7 @@
 
 import { type DecodedText, decodeTextFile } from "../../../proto/base/text-file.ts";
 import { DOCKERFILE } from "../../../proto/base/size-limits.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { heredocMarkersOf, readHeredoc } from "./heredoc.ts";
 import { LinesError, atLines, quoted, syntaxError, shortened } from "./errors.ts";
 import { type Statement, statementOf } from "./statement.ts";
@@ -72,7 +73,12 @@ class Reader {
           throw this.#error(`invalid escape token '${shortened(value)}' does not match \` or \\`);
         this.#escape = value;
       } else if (name === "syntax" && !/(?:^|\/)docker\/dockerfile(?:-upstream)?(?:[:@\s]|$)/.test(value)) {
-        this.#warn(`Ignoring the frontend ${quoted(value)}: the file is parsed as a standard Dockerfile`);
+        this.#warn(
+          asWarning(
+            "dockerfile-syntax",
+            `Ignoring the frontend ${quoted(value)}: the file is parsed as a standard Dockerfile`,
+          ),
+        );
       }
     }
   }
@@ -90,7 +96,8 @@ class Reader {
     let text = "";
     for (let line: string | undefined = first; line !== undefined; line = this.#nextCode()) {
       const trimmed = line.trimEnd();
-      if (trimmed === "" && text !== "") this.#warn("NoEmptyContinuation: Empty continuation line");
+      if (trimmed === "" && text !== "")
+        this.#warn(asWarning("dockerfile-syntax", "NoEmptyContinuation: Empty continuation line"));
       else if (trimmed.endsWith(this.#escape) && trimmed.at(-2) !== this.#escape) text += trimmed.slice(0, -1);
       else return (text + line).trim();
     }
@@ -113,7 +120,7 @@ class Reader {
     return line;
   }
 
-  #warn(text: string): void {
+  #warn(text: WarningText): void {
     if (this.#warnings.length < WARNINGS_MAX)
       this.#warnings.push({ text, lines: { first: this.#line, last: this.#line } });
   }

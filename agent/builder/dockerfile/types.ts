@@ -1,6 +1,7 @@
 // A parsed Dockerfile: stages and instructions with validated syntax. Unless noted, texts are as written, including
 // quotes and variables. A flag that is not set is empty.
 
+import type { WarningText } from "../../../proto/base/warning.ts";
 import type { ImageHealthcheck } from "../../image/image-config.ts";
 
 /** 1-based and inclusive. */
@@ -15,7 +16,7 @@ export interface Dockerfile {
   readonly args: readonly InstructionOf<"ARG">[];
   /** Never empty. */
   readonly stages: readonly Stage[];
-  readonly warnings: readonly { readonly text: string; readonly lines: Lines }[];
+  readonly warnings: readonly { readonly text: WarningText; readonly lines: Lines }[];
 }
 
 export interface SourceText {

@@ -2,6 +2,7 @@
 // Only an image for this node is pulled under its name. One for another platform or a preview goes to the build cache.
 
 import { isSwarmError, notFound, rewrap } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { ImageProgress } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import {
@@ -49,7 +50,7 @@ export async function baseImage(job: Job, ref: string, platform: TargetPlatform)
     });
     if (found === undefined) throw noSuchImage(ref);
     const image = { ...found, name };
-    if (!runsOn(image.platform, platform)) shown.warn(mismatch(image, platform));
+    if (!runsOn(image.platform, platform)) shown.warn(asWarning("other-platform", mismatch(image, platform)));
     return image;
   });
 }
@@ -101,7 +102,9 @@ async function find(job: Job, lookup: Lookup): Promise<LeasedImage | undefined> 
   } catch (error) {
     // Files can be copied from an image of any platform.
     if (fallback === undefined || signal.aborted || !isSwarmError(error)) throw error;
-    shown.warn(`failed to pull ${ref} for ${platformText(platform)}: ${error.message}`);
+    shown.warn(
+      asWarning("build-base-fallback", `failed to pull ${ref} for ${platformText(platform)}: ${error.message}`),
+    );
     return fallback;
   }
 }

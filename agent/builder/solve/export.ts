@@ -3,6 +3,7 @@
 import { viewStopped } from "../../../native/index.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { ResolveImageResponse } from "../../../proto/gen/local.ts";
 import { PREVIEW_NODE } from "../../../proto/model/image/build-job.ts";
 import { fullReference, parseImageReference } from "../../../proto/model/image/reference.ts";
@@ -55,7 +56,12 @@ async function exportImage(job: Job, built: Built, shown: StepReporter): Promise
   const { solved, tags } = built;
   for (const { platform, target } of solved.map(({ plan }) => plan))
     if (target.image !== undefined && !runsOn(target.image.platform, platform))
-      shown.warn(`${mismatch(target.image, platform)}, so the result contains programs for another platform`);
+      shown.warn(
+        asWarning(
+          "other-platform",
+          `${mismatch(target.image, platform)}, so the result contains programs for another platform`,
+        ),
+      );
   const images = imagesOf(job, solved, outcomesOf(built));
   await completeLayers(job, images, shown);
   for (const { layers } of images) await checkLayers(job, layers);
@@ -122,7 +128,10 @@ async function completeLayers(job: Job, images: readonly BuiltImage[], shown: St
   if (images.length > 1)
     throw preconditionError("this node has some base layers only in unpacked form: pull or load the base image again");
   shown.warn(
-    "other nodes cannot fetch this image from this node, which has some base layers only in unpacked form: load the base image again, or push this image",
+    asWarning(
+      "build-not-shareable",
+      "other nodes cannot fetch this image from this node, which has some base layers only in unpacked form: load the base image again, or push this image",
+    ),
   );
 }
 

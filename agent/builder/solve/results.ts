@@ -1,6 +1,7 @@
 // The step results of one build: looks them up in the local and imported caches, and records new ones.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { Layer, Layers } from "../../image/store/build-store.ts";
 import type { StepOutcome } from "../cache/keys.ts";
 import type { CacheCandidate } from "../cache/remote.ts";
@@ -49,7 +50,7 @@ export class Results {
         return { outcome, layer: await lease.stack(below, { blob, diffId, origins }, signal), isCached: true };
       } catch (error) {
         if (signal.aborted || !isSwarmError(error)) throw error;
-        shown.warn(`ignoring cached layer: ${error.message}`);
+        shown.warn(asWarning("build-cache", `ignoring cached layer: ${error.message}`));
       }
     }
     return undefined;

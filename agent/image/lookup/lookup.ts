@@ -3,6 +3,7 @@
 // resolved by its registry. If that fails, a service never switches to a copy that may be older than the image it runs.
 
 import { errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning, reworded } from "../../../proto/base/warning.ts";
 import type { TagOnNode } from "../../../proto/gen/blobs.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../../proto/gen/local.ts";
 import type { LocalImage } from "../../../proto/gen/specs.ts";
@@ -73,7 +74,8 @@ export class ImageLookup {
     } catch (error) {
       signal.throwIfAborted();
       const failure = errorText(error);
-      if (named !== undefined) return { ...UNPINNED, digest: named, warning: failure };
+      if (named !== undefined)
+        return { ...UNPINNED, digest: named, warning: asWarning("image-lookup-failed", failure) };
       return { ...(await this.#withoutRegistry(request, { held, failure })), failure };
     }
   }
@@ -127,7 +129,10 @@ export class ImageLookup {
    * Returns a warning if a service keeps its image name but switches to a local image, which may be a leftover on this
    * manager.
    */
-  async #surpriseOf(found: ResolveImageResponse, { current, reference: name }: LookupRequest): Promise<string> {
+  async #surpriseOf(
+    found: ResolveImageResponse,
+    { current, reference: name }: LookupRequest,
+  ): Promise<WarningText | ""> {
     if (current === undefined || !isSameTag(current.image, name) || ["", found.digest].includes(current.digest))
       return "";
     if (mayBeEarlierBuild(found, current)) return say.leavesOtherBuild(current);
@@ -135,7 +140,7 @@ export class ImageLookup {
   }
 
   /** An admin gets this manager's image, even if a deployer has since built the name on another. */
-  async #newerElsewhere(name: string, { local }: ResolveImageResponse, signal: AbortSignal): Promise<string> {
+  async #newerElsewhere(name: string, { local }: ResolveImageResponse, signal: AbortSignal): Promise<WarningText | ""> {
     const wanted = tagOfImage(name);
     if (wanted === undefined || local === undefined || this.#options.assignments !== undefined) return "";
     const newer = (await this.#options.findTag(wanted, signal)).find(
@@ -214,7 +219,7 @@ function unconfirmed(
   // Docker Hub denies access to unknown names, and offline clusters never reach it. Neither may fail a deploy.
   if (isOwn && registryOfImage(name) !== "docker.io")
     return { ...answer, warning: say.keptDigestWarning(image, failure), kept: true };
-  return { ...answer, warning: `${failure}\n${say.localElsewhere(image)}` };
+  return { ...answer, warning: reworded(say.localElsewhere(image), (text) => `${failure}\n${text}`) };
 }
 
 function answerWith({ digest, local, platforms }: PinnedImage): ResolveImageResponse {

@@ -2,6 +2,7 @@
 
 import { childSignal } from "../../../proto/base/abort.ts";
 import { SwarmError, invalid, notFound } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { ImageProgress, type PullImageRequest, type PushImageRequest } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { normalizeArchitecture } from "../../../proto/model/image/architecture.ts";
@@ -41,7 +42,7 @@ export class Transfers {
       ? (await registries.tags(reference, own, signal)).map((tag) => ({ ...reference, tag, digest: undefined }))
       : [reference];
     let isNewer = false;
-    const warnings: string[] = [];
+    const warnings: WarningText[] = [];
     for (const one of wanted) {
       const root = await registries.resolve(one, own, signal);
       const name = familiarReference(one);
@@ -102,12 +103,15 @@ export class Transfers {
   }
 
   /** An image without a multi-platform index is pulled whatever platform was requested. Docker warns about this too. */
-  async #otherPlatform(name: string, wanted: Platform): Promise<readonly string[]> {
+  async #otherPlatform(name: string, wanted: Platform): Promise<readonly WarningText[]> {
     const { architecture, os } = await this.#options.images.inspect(name);
     if (architecture === "" || (normalizeArchitecture(architecture) === wanted.architecture && os === wanted.os))
       return [];
     return [
-      `WARNING: image with reference ${name} was found but its platform (${os}/${architecture}) does not match the specified platform (${platformText(wanted)})`,
+      asWarning(
+        "other-platform",
+        `WARNING: image with reference ${name} was found but its platform (${os}/${architecture}) does not match the specified platform (${platformText(wanted)})`,
+      ),
     ];
   }
 

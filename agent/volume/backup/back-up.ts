@@ -7,6 +7,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { containerIdOf } from "../../../proto/base/container-id.ts";
 import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { TaskCommand } from "../../../proto/gen/volume-jobs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { sizedOptions } from "../../../proto/model/volume/sized.ts";
@@ -115,7 +116,7 @@ async function backUp(
     },
     signal,
   );
-  const warnings = entries === 0 ? [`volume ${name} is empty`] : losses;
+  const warnings = entries === 0 ? [asWarning("backup-empty", `volume ${name} is empty`)] : losses;
   return { snapshotId, doneBytes: sizeBytes, totalBytes: sizeBytes, warnings };
 }
 

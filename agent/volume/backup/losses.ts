@@ -5,6 +5,7 @@ import type { BigIntStats } from "node:fs";
 import { readlink } from "node:fs/promises";
 import { xattrsAt } from "../../../native/index.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type Contents, countContents } from "./contents.ts";
 
 const NAME_CHARS_MAX = 100;
@@ -44,9 +45,9 @@ export async function survey(
   dir: string,
   resticMinor: number,
   signal: AbortSignal,
-): Promise<Contents & { readonly warnings: readonly string[] }> {
+): Promise<Contents & { readonly warnings: readonly WarningText[] }> {
   const unseen = new Set(LOSSES.filter(({ fixedIn }) => fixedIn === undefined || resticMinor < fixedIn));
-  const warnings: string[] = [];
+  const warnings: WarningText[] = [];
   const contents = await countContents(dir, signal, async (path, stat) => {
     for (const loss of unseen) {
       if (!(await loss.affects(path, stat))) continue;
@@ -58,7 +59,7 @@ export async function survey(
           .slice(-NAME_CHARS_MAX),
       );
       const fix = loss.fixedIn === undefined ? "" : `: install restic 0.${loss.fixedIn} or later`;
-      warnings.push(`${loss.text}, such as "${name}"${fix}`);
+      warnings.push(asWarning("backup-lacks-metadata", `${loss.text}, such as "${name}"${fix}`));
     }
   });
   return { ...contents, warnings };

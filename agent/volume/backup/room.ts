@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { removeLargeTree, syncFileSystem } from "../../../native/index.ts";
 import { type SwarmError, exhausted, isSwarmError } from "../../../proto/base/errors.ts";
 import { printBytes } from "../../../proto/base/units.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { sizeOption, sizedOptions } from "../../../proto/model/volume/sized.ts";
 import { RESIZED_BYTES_MIN } from "../btrfs/image.ts";
 import type { SizedVolumes } from "../btrfs/sized-volumes.ts";
@@ -36,7 +37,7 @@ interface Filling {
 
 interface Filled {
   readonly dir: string;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 /** Discards what an interrupted attempt left. Throws ResourceExhausted if the node's disk is too small. */
@@ -92,7 +93,10 @@ async function fillSized(
       sizeBytes = triedBytes;
     }
     await stage(sizeBytes);
-    const grown = `volume ${template.name} now has size ${printBytes(sizeBytes)}, because the restored files do not fit into ${printBytes(capacityBytes)}`;
+    const grown = asWarning(
+      "volume-grown",
+      `volume ${template.name} now has size ${printBytes(sizeBytes)}, because the restored files do not fit into ${printBytes(capacityBytes)}`,
+    );
     return { dir, warnings: sizeBytes > capacityBytes ? [grown] : [] };
   }
   throw nodeIsFull(template);

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { parseBytes, printDecimalBytes } from "../../../proto/base/units.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { printList } from "../format/list.ts";
@@ -30,7 +31,10 @@ export function addBuilder(command: Command, context: Context): void {
     .option("-f, --force", "Do not prompt for confirmation")
     .option("--keep-storage <bytes>", "Amount of disk space to keep for cache", parseBytes)
     .action(async (options: CachePruning & { force?: boolean }) => {
-      const warning = `WARNING! This will remove all ${options.all === true ? "" : "dangling "}build cache.`;
+      const warning = asWarning(
+        "deletion-requested",
+        `WARNING! This will remove all ${options.all === true ? "" : "dangling "}build cache.`,
+      );
       if (options.force !== true && !(await confirmed(context, warning))) return;
       const { sizeBytes } = await pruneCache(context, options);
       print(context, `Total reclaimed space: ${printDecimalBytes(sizeBytes, 4)}`);

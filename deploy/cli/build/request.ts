@@ -1,6 +1,7 @@
 // Converts a build job to a BuildKit request, adding settings from the environment and Docker's configuration.
 
 import { errorText, invalid } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { SolveRequest, type TypedOption } from "../../../proto/gen/buildkit.ts";
 import { type BuildJob, splitCommas, PREVIEW } from "../../../proto/model/image/build-job.ts";
 import { parseImageReference } from "../../../proto/model/image/reference.ts";
@@ -76,7 +77,10 @@ async function proxies(context: Context): Promise<Texts> {
       if (typeof value === "string") found[`${kind}_proxy`] = found[`${kind.toUpperCase()}_PROXY`] = value;
     }
   } catch (error) {
-    warn(context, `WARNING: ignoring the proxies in Docker's configuration: ${errorText(error)}`);
+    warn(
+      context,
+      asWarning("build-proxy-ignored", `WARNING: ignoring the proxies in Docker's configuration: ${errorText(error)}`),
+    );
   }
   return found;
 }

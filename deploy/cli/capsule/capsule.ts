@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { invalid, notFound } from "../../../proto/base/errors.ts";
 import { ago } from "../../../proto/base/units.ts";
+import { labeled } from "../../../proto/base/warning.ts";
 import type { CapsulesRequest, NodeCapsule } from "../../../proto/gen/control.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
@@ -78,7 +79,7 @@ async function readCapsules(context: Context, request: CapsulesRequest): Promise
   const control = await context.control();
   const found: NodeCapsule[] = [];
   for await (const message of control.capsules(request, { signal: context.signal })) {
-    if (message.warning !== "") warn(context, `warning: ${message.warning}`);
+    if (message.warning !== "") warn(context, labeled(message.warning, "warning"));
     found.push(...message.capsules);
   }
   return found.sort((a, b) => (b.capsule?.endedAtMs ?? 0) - (a.capsule?.endedAtMs ?? 0));

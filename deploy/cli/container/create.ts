@@ -3,7 +3,7 @@
 import { rm, writeFile } from "node:fs/promises";
 import type { Command } from "commander";
 import { errorText, hasErrno, hasReason, invalid } from "../../../proto/base/errors.ts";
-import { type Context, print, warn, warnAll } from "../context.ts";
+import { type Context, inform, print, warnAll } from "../context.ts";
 import { pullImage } from "../image/pull.ts";
 import { parseImageArgument } from "../image/transfer.ts";
 import { type CreateFlags, type CreateArguments, addCreateFlags, createRequest } from "./flags/request.ts";
@@ -46,7 +46,7 @@ async function create(context: Context, wanted: CreateArguments): Promise<string
   const { Id, Warnings } = await request().catch(async (error: unknown) => {
     if (flags.pull !== "missing" || !hasReason(error, "no-such-image")) throw error;
     const name = /[:@][^/]*$/.test(image) ? image : `${image}:latest`;
-    if (flags.quiet !== true) warn(context, `Unable to find image '${name}' locally`);
+    if (flags.quiet !== true) inform(context, `Unable to find image '${name}' locally`);
     await pull(context, wanted);
     return request();
   });

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { type PruneOptions, collectFilter, filtersOf } from "../options.ts";
@@ -11,7 +12,14 @@ export function addPrune(command: Command, context: Context): void {
     .option("--filter <filter>", "Provide filter values (label, label!, until)", collectFilter)
     .option("-f, --force", "Do not prompt for confirmation")
     .action(async ({ filter, force }: PruneOptions) => {
-      if (force !== true && !(await confirmed(context, "WARNING! This will remove all stopped containers."))) return;
+      if (
+        force !== true &&
+        !(await confirmed(
+          context,
+          asWarning("deletion-requested", "WARNING! This will remove all stopped containers."),
+        ))
+      )
+        return;
       print(context, `Total reclaimed space: ${printDecimalBytes(await pruneContainers(context, filter), 4)}`);
     });
 }

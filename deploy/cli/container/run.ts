@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { reasonFields } from "../../../proto/base/reason.ts";
-import { type Context, failureText, print, warn } from "../context.ts";
+import { type Context, failureText, inform, print } from "../context.ts";
 import { checkTerminal } from "../terminal.ts";
 import { type AttachFlags, addAttachFlags, addDetachKeys, attachmentTo, attachAndWait } from "./attach.ts";
 import { createContainer } from "./create.ts";
@@ -24,7 +24,7 @@ export function addRun(command: Command, context: Context): void {
         await run(context, { image, words, flags });
       } catch (error) {
         if (!isSwarmError(error) || error.code === "Cancelled") throw error;
-        warn(context, `tsswarm: ${failureText(error)}\n\nRun 'tsswarm run --help' for more information`);
+        inform(context, `tsswarm: ${failureText(error)}\n\nRun 'tsswarm run --help' for more information`);
         context.exit(EXEC_EXIT_CODES.get(reasonFields(error.reason, "exec-failed")?.errno) ?? 125);
       }
     });

@@ -2,8 +2,9 @@
 
 import type { Command } from "commander";
 import { errorText, invalid, isSwarmError, notFound, preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { Json } from "../../docker/json/value.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print, warn } from "../context.ts";
 import { type ListOptions, type Row, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
@@ -41,7 +42,7 @@ export function addContext(command: Command, context: Context): void {
       readContext(env, name);
       await useContext(env, name);
       print(context, name);
-      warn(context, `Current context is now "${name}"`);
+      inform(context, `Current context is now "${name}"`);
       warnOfOverride(context);
     });
 
@@ -99,7 +100,7 @@ export function addContext(command: Command, context: Context): void {
           print(context, name);
         } catch (error) {
           if (!isSwarmError(error)) throw error;
-          warn(context, error.message);
+          inform(context, error.message);
           context.exit(1);
         }
     });
@@ -145,6 +146,9 @@ function warnOfOverride(context: Context): void {
   if (name !== undefined)
     warn(
       context,
-      `Warning: ${name} environment variable overrides the active context. To use a context, either set the global --context flag, or unset ${name} environment variable.`,
+      asWarning(
+        "environment-overrides",
+        `Warning: ${name} environment variable overrides the active context. To use a context, either set the global --context flag, or unset ${name} environment variable.`,
+      ),
     );
 }

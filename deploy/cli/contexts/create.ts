@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { SwarmError, invalid } from "../../../proto/base/errors.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { collect } from "../options.ts";
 import { readBounded, readInput } from "../../client/small-files.ts";
 import { type StoredContext, checkContext, expiryOf, parseContext } from "../../client/contexts/parse.ts";
@@ -33,7 +33,7 @@ export function addCreate(command: Command, context: Context): void {
       const base = from === undefined ? endpointOf(docker ?? []) : readContext(context.env, from);
       await writeContext(context.env, name, checkContext({ ...base, description }, "--docker"));
       print(context, name);
-      warn(context, `Successfully created context "${name}"`);
+      inform(context, `Successfully created context "${name}"`);
     });
 }
 
@@ -50,7 +50,7 @@ export function addImport(command: Command, context: Context): void {
       checkExpiry(context, imported);
       await writeContext(context.env, name, imported);
       print(context, name);
-      warn(context, `Successfully imported context "${name}"`);
+      inform(context, `Successfully imported context "${name}"`);
     });
 }
 

@@ -5,8 +5,9 @@ import { Readable } from "node:stream";
 import type { Command } from "commander";
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { TAR_END, memberBlocks } from "../../../proto/base/tar-blocks.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { saveArchive } from "../archive-file.ts";
-import { type Context, warn } from "../context.ts";
+import { type Context, inform, warn } from "../context.ts";
 import { parseEndpoint } from "../../client/contexts/endpoint.ts";
 import type { StoredContext } from "../../client/contexts/parse.ts";
 import { contextText, readContext } from "../../client/contexts/store.ts";
@@ -24,9 +25,12 @@ export function addExport(command: Command, context: Context): void {
       if (path !== "-" && existsSync(path))
         throw new SwarmError("AlreadyExists", `${path} already exists: remove it or name another file`);
       await saveArchive(context, { path: path === "-" ? "" : path, doing: "export context" }, Readable.from([content]));
-      if (path !== "-") warn(context, `Written file "${path}"`);
+      if (path !== "-") inform(context, `Written file "${path}"`);
       if (docker && stored.endpoints.length > 1)
-        warn(context, `Docker does not fail over: it will use only ${stored.endpoints[0] ?? ""}`);
+        warn(
+          context,
+          asWarning("export-one-manager", `Docker does not fail over: it will use only ${stored.endpoints[0] ?? ""}`),
+        );
     });
 }
 

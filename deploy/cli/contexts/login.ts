@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import { savedContext } from "../../client/contexts/selection.ts";
 import { type LoginRequest, loginContext } from "../../client/operations/user/login.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
 
 const OPENERS: Partial<Record<NodeJS.Platform, readonly string[]>> = {
@@ -26,19 +26,19 @@ export function addLogin(command: Command, context: Context): void {
     )
     .action(async (url: string, options: Pick<LoginRequest, "name" | "port"> & { readonly open: boolean }) => {
       const { certificate, name } = await loginContext(context, { ...options, url, env }, (link) => {
-        warn(context, `Open this link in a browser on this computer within 5 minutes:\n${link.url}`);
+        inform(context, `Open this link in a browser on this computer within 5 minutes:\n${link.url}`);
         if (env["SSH_CONNECTION"] !== undefined)
-          warn(context, "Over SSH, use --port PORT and forward it with: ssh -L PORT:127.0.0.1:PORT");
+          inform(context, "Over SSH, use --port PORT and forward it with: ssh -L PORT:127.0.0.1:PORT");
         else if (options.open && context.stderr.isTTY === true) openBrowser(context, link.url);
       });
       const { endpoints, expiresAtMs } = certificate;
       print(context, name);
-      warn(context, `Logged in to ${endpoints.join(", ")}: ${certificate.name}`);
-      warn(
+      inform(context, `Logged in to ${endpoints.join(", ")}: ${certificate.name}`);
+      inform(
         context,
         `The context expires at ${printUtc(expiresAtMs - (expiresAtMs % 1_000))}. To renew it, run this command again.`,
       );
-      if (savedContext(env) !== name) warn(context, `To select it, run "tsswarm context use ${name}".`);
+      if (savedContext(env) !== name) inform(context, `To select it, run "tsswarm context use ${name}".`);
     });
 }
 

@@ -3,9 +3,10 @@
 import { createInterface } from "node:readline";
 import { aborted, childSignal } from "../../../proto/base/abort.ts";
 import { SwarmError, errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { Access } from "../../dashboard/server/access.ts";
 import { type Dashboard, openDashboard } from "../../dashboard/server/dashboard.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print, warn } from "../context.ts";
 import { enclosingLab } from "./lab.ts";
 import type { Source } from "./source.ts";
 
@@ -20,7 +21,7 @@ export async function serveOnLoopback(context: Context, source: Source, ports: r
   try {
     const link = dashboard.link(access);
     await printHints(context, new URL(link).port);
-    warn(context, "Open this link to sign in. It works once: press Enter for another, or Ctrl-C to stop.");
+    inform(context, "Open this link to sign in. It works once: press Enter for another, or Ctrl-C to stop.");
     print(context, link);
     lines.on("line", () => print(context, dashboard.link(access)));
     await aborted(context.signal);
@@ -65,10 +66,16 @@ async function printHints(context: Context, port: string): Promise<void> {
   if (lab !== undefined)
     warn(
       context,
-      `WARNING: browsers on the host cannot reach a lab node's loopback address. Run "tsswarm dashboard --lab ${lab}" on the host.`,
+      asWarning(
+        "lab-address",
+        `WARNING: browsers on the host cannot reach a lab node's loopback address. Run "tsswarm dashboard --lab ${lab}" on the host.`,
+      ),
     );
   else if (server !== undefined) {
     const destination = `${sshPort === "22" ? "" : `-p ${sshPort} `}${env["SUDO_USER"] ?? env["USER"] ?? "USER"}@${server}`;
-    warn(context, `To reach it from your own computer, run there: ssh -N -L ${port}:127.0.0.1:${port} ${destination}`);
+    inform(
+      context,
+      `To reach it from your own computer, run there: ssh -N -L ${port}:127.0.0.1:${port} ${destination}`,
+    );
   }
 }

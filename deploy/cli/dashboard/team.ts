@@ -5,7 +5,7 @@ import { errorText, invalid, isSwarmError, preconditionError } from "../../../pr
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { CreateDashboardLinkResponse } from "../../../proto/gen/local.ts";
 import { isFromDaemon } from "../../client/errors.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import type { StoredContext } from "../../client/contexts/parse.ts";
 import { resolveSelection } from "../../client/contexts/resolve.ts";
 import { DATA_VARIABLE, type Target, select } from "../../client/contexts/selection.ts";
@@ -14,9 +14,9 @@ import { connectUntil } from "./source.ts";
 
 export async function printLink(context: Context, target: Target): Promise<void> {
   const { url, usesUserCa } = await requestLink(context, target);
-  warn(context, "Open this link within 5 minutes to sign in. It works once.");
+  inform(context, "Open this link within 5 minutes to sign in. It works once.");
   if (usesUserCa)
-    warn(context, `The certificate is from the cluster's user CA, which "tsswarm dashboard --ca" prints.`);
+    inform(context, `The certificate is from the cluster's user CA, which "tsswarm dashboard --ca" prints.`);
   print(context, sanitizeLine(url));
 }
 

@@ -4,7 +4,8 @@ import { inChunks } from "../../../proto/base/bytes.ts";
 import type { ExecOpen, StreamFrame } from "../../../proto/gen/streams.ts";
 import { invalid, unavailable } from "../../../proto/base/errors.ts";
 import { Queue } from "../../../proto/base/queue.ts";
-import { type Context, warn, writeAll } from "../context.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
+import { type Context, inform, warn, writeAll } from "../context.ts";
 import { variablesOf } from "../options.ts";
 import { makeRaw, releaseInput, terminalSize } from "../terminal.ts";
 import type { ExecRequest } from "./request.ts";
@@ -96,14 +97,20 @@ async function showOutput(context: Context, answers: AsyncIterable<StreamFrame>)
         await writeAll(context.stderr, frame.value);
         break;
       case "dropped":
-        warn(context, `tsswarm: ${frame.value.bytes} bytes of output were lost: it was read too slowly`);
+        warn(
+          context,
+          asWarning(
+            "records-missing",
+            `tsswarm: ${frame.value.bytes} bytes of output were lost: it was read too slowly`,
+          ),
+        );
         break;
       case "exit":
         context.exit(frame.value.code);
         return;
       case "error":
         context.exit(EXIT_STATUS[frame.value.code] ?? 1);
-        warn(context, `Error response from daemon: ${frame.value.message}`);
+        inform(context, `Error response from daemon: ${frame.value.message}`);
         return;
       default:
         break;

@@ -5,6 +5,7 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { TIMESTAMP_EXAMPLES, printEarliestTimestamp, printTimestamp } from "../../../proto/base/timestamp.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { ObjectDiff, ObjectEdit } from "../../../proto/gen/past.ts";
 import { tasksText } from "../../client/describe/service/summary.ts";
 import { showChangedFiles } from "../container/logs-diff.ts";
@@ -45,9 +46,19 @@ async function showChanges(context: Context, since: string, { format, until }: F
       const { fromMs = 0, gaps = [] } = source.reach ?? {};
       const period = `from ${sinceMs < fromMs ? printEarliestTimestamp(fromMs) : printTimestamp(sinceMs)} to ${printTimestamp(endMs)}`;
       printHistoryNotice(context, source, `${objects.length === 0 ? "No changes" : "Changes"} ${period}`);
-      if (sinceMs < fromMs) warn(context, `WARNING: history does not reach back to ${printTimestamp(sinceMs)}`);
+      if (sinceMs < fromMs)
+        warn(
+          context,
+          asWarning("records-missing", `WARNING: history does not reach back to ${printTimestamp(sinceMs)}`),
+        );
       for (const gap of gaps.filter((each) => each.toMs > sinceMs && each.fromMs < endMs))
-        warn(context, `WARNING: history has a gap from ${gapText(gap)}: edits made in that period are not listed`);
+        warn(
+          context,
+          asWarning(
+            "records-missing",
+            `WARNING: history has a gap from ${gapText(gap)}: edits made in that period are not listed`,
+          ),
+        );
     }
     await writeAll(context.stdout, printable(context, objects.map((object) => `${show(object)}\n`).join(""), format));
   }

@@ -2,8 +2,9 @@
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { parseTimestamp, printTimestamp, printEarliestTimestamp } from "../../../proto/base/timestamp.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { PastSource } from "../../../proto/gen/past.ts";
-import { type Context, warn } from "../context.ts";
+import { type Context, inform, warn } from "../context.ts";
 
 /** Throws InvalidArgument for a malformed or future time. */
 export function parsePastTime(text: string, flag: { readonly name: string; readonly nowMs: number }): number {
@@ -15,7 +16,13 @@ export function parsePastTime(text: string, flag: { readonly name: string; reado
 }
 
 export function printHistoryNotice(context: Context, { isCutOff, reach }: PastSource, shown: string): void {
-  warn(context, `${shown} (history reaches back to ${printEarliestTimestamp(reach?.fromMs ?? 0)})`);
+  inform(context, `${shown} (history reaches back to ${printEarliestTimestamp(reach?.fromMs ?? 0)})`);
   if (isCutOff)
-    warn(context, "WARNING: this manager cannot reach a leader, so its history may lack the latest changes");
+    warn(
+      context,
+      asWarning(
+        "records-missing",
+        "WARNING: this manager cannot reach a leader, so its history may lack the latest changes",
+      ),
+    );
 }

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { ago, printDecimalBytes } from "../../../proto/base/units.ts";
 import type { Image } from "../../../proto/gen/local.ts";
 import { selectImages } from "../../../proto/model/image/filter.ts";
-import { type Context, warn } from "../context.ts";
+import { type Context, inform } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { FORMAT_HELP, addUnsupportedFlags, filterOption, filtersOf } from "../options.ts";
 
@@ -65,7 +65,7 @@ async function listImages(context: Context, name: string | undefined, options: L
   const digests: Columns = options.digests === true ? [["DIGEST", "Digest"]] : [];
   printList(context, { rows, columns: [...REPOSITORY_AND_TAG, ...digests, ...OTHERS], id: "ID" }, options);
   if (rows.length === 0 && name !== undefined && IMAGE_SUBCOMMANDS.has(name))
-    warn(context, `No images found matching "${name}": did you mean "tsswarm image ${name}"?`);
+    inform(context, `No images found matching "${name}": did you mean "tsswarm image ${name}"?`);
 }
 
 interface View {

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Image } from "../../../proto/gen/local.ts";
 import { noSuchImage } from "../../../proto/model/image/no-such-image.ts";
-import { type Context, failureText, print, warn } from "../context.ts";
+import { type Context, failureText, inform, print } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, addUnsupportedFlags } from "../options.ts";
 import { forEachRef } from "../refs.ts";
@@ -58,7 +58,7 @@ export function addRm(command: Command, context: Context): void {
         } catch (error) {
           // With --force, a missing image is only a warning.
           if (!force || !isSwarmError(error, "NotFound")) throw error;
-          warn(context, failureText(error));
+          inform(context, failureText(error));
         }
       });
     });

@@ -2,15 +2,19 @@
 
 import type { Command } from "commander";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { pruneRequest } from "../../docker/json/image-requests.ts";
 import { confirmed } from "../confirm.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { type PruneOptions, collectFilter, filtersOf } from "../options.ts";
 
 /** Removing many layers can take minutes. */
 const PRUNE_MS = 600_000;
-const ALL = "WARNING! This will remove all images without at least one container associated to them.";
-const DANGLING = "WARNING! This will remove all dangling images.";
+const ALL = asWarning(
+  "deletion-requested",
+  "WARNING! This will remove all images without at least one container associated to them.",
+);
+const DANGLING = asWarning("deletion-requested", "WARNING! This will remove all dangling images.");
 
 export function addPrune(command: Command, context: Context): void {
   command
@@ -35,6 +39,6 @@ export async function pruneImages(context: Context, { all, filter }: PruneOption
   });
   const lines = [...untagged.map((name) => `untagged: ${name}`), ...deleted.map((digest) => `deleted: ${digest}`)];
   if (lines.length > 0) print(context, `Deleted Images:\n${lines.join("\n")}\n\n`);
-  for (const message of kept) warn(context, message);
+  for (const message of kept) inform(context, message);
   return reclaimedBytes;
 }

@@ -3,7 +3,7 @@
 import { notFound, preconditionError } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
 import type { SendImageMessage } from "../../../proto/gen/control.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { Screen } from "../screen.ts";
 
 export interface ToNodesOptions {
@@ -37,7 +37,7 @@ export async function pushToNodes(context: Context, ref: string, { nodes, quiet 
   const failed = [...latest.values()].filter(({ ended, error }) => !ended || error !== "");
   if (failed.length > 0) {
     context.exit(1);
-    if (quiet) for (const message of failed) warn(context, lineOf(message));
+    if (quiet) for (const message of failed) inform(context, lineOf(message));
   }
   if (!quiet) print(context, `${name}: on ${latest.size - failed.length} of ${latest.size} nodes`);
 }

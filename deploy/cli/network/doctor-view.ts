@@ -1,6 +1,7 @@
 // Formats the result of `network doctor` as a node table with numbered findings, or as JSON. Pure.
 
 import { capitalize } from "../../../proto/base/text.ts";
+import { asWarning, labeled } from "../../../proto/base/warning.ts";
 import {
   DoctorFinding_Severity,
   type DoctorNode,
@@ -25,7 +26,7 @@ export function doctorText(found: NetworkDoctorResponse, options: { readonly ver
     found.networkMtu === 0 ? "" : `${requirementsText(found)}\n`,
     `${verdictText(found)}\n`,
     ...problems.map(({ text }, at) => `\n${at + 1}. ${capitalize(text)}\n`),
-    ...notes.map(({ text }) => `\nNote: ${capitalize(text)}\n`),
+    ...notes.map(({ text }) => `\n${labeled(asWarning("network-trouble", capitalize(text)), "Note")}\n`),
   ].join("");
 }
 

@@ -1,11 +1,15 @@
 // `tsswarm network prune`.
 
+import { asWarning } from "../../../proto/base/warning.ts";
 import { checkPruneFilters } from "../../../proto/model/prune-filters.ts";
 import { confirmed } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { type PruneOptions, filtersOf } from "../options.ts";
 
-const WARNING = "WARNING! This will remove all custom networks not used by at least one service or container.";
+const WARNING = asWarning(
+  "deletion-requested",
+  "WARNING! This will remove all custom networks not used by at least one service or container.",
+);
 
 export async function pruneNetworks(context: Context, options: PruneOptions): Promise<void> {
   const filters = filtersOf(options.filter);

@@ -1,6 +1,7 @@
 // `tsswarm node ls`.
 
 import { capitalize, shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { unlockAdvice } from "../../../proto/model/autolock/locked.ts";
 import { isDegraded } from "../../../proto/model/network/path-check.ts";
 import { type NormalizedNode, normalizeNode } from "../../../proto/model/objects.ts";
@@ -46,16 +47,19 @@ export async function listNodes(context: Context, options: ListOptions): Promise
   const locked = nodes
     .map(normalizeNode)
     .filter(({ status }) => status.locked === true)
-    .map(({ description }) => `a manager is locked: ${unlockAdvice(description.hostname)}`);
+    .map(({ description }) => asWarning("node-trouble", `a manager is locked: ${unlockAdvice(description.hostname)}`));
   warnAll(context, [...warnings, ...locked, ...fullDisks(nodes.map(normalizeNode))]);
   for (const port of programPorts) warn(context, portConflictWarning(port));
 }
 
-function fullDisks(nodes: readonly NormalizedNode[]): readonly string[] {
+function fullDisks(nodes: readonly NormalizedNode[]): readonly WarningText[] {
   const full = nodes.filter(({ description }) => description.diskNearlyFull).map((node) => node.description.hostname);
   if (full.length === 0) return [];
   return [
-    `disk nearly full on ${shortList(full, NAMES_MAX)}: run "tsswarm system df" there to see usage and "tsswarm system prune" to free space`,
+    asWarning(
+      "node-trouble",
+      `disk nearly full on ${shortList(full, NAMES_MAX)}: run "tsswarm system df" there to see usage and "tsswarm system prune" to free space`,
+    ),
   ];
 }
 

@@ -1,6 +1,7 @@
 // `tsswarm node update`, `promote` and `demote`.
 
 import { invalid } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { HELD_KEY_ADVICE } from "../../../proto/model/ca-rotation.ts";
 import { type NodeUpdate, setNodeRole, updateNode } from "../../client/operations/node/update.ts";
@@ -32,7 +33,7 @@ export function changeRoles(context: Context, refs: readonly string[], role: "ma
     else if (role === "manager") print(context, `Node ${ref} promoted to a manager in the swarm.`);
     else {
       print(context, `Manager ${ref} demoted in the swarm.`);
-      warn(context, `Node ${ref} ${HELD_KEY_ADVICE}`);
+      warn(context, asWarning("node-held-ca-key", `Node ${ref} ${HELD_KEY_ADVICE}`));
     }
   });
 }

@@ -6,7 +6,7 @@ import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { expiryWarning } from "../../../proto/model/image/credential-expiry.ts";
 import { normalizeRegistryCredential } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, warn } from "../context.ts";
+import { type Context, inform, warn } from "../context.ts";
 import { type Columns, printList } from "../format/list.ts";
 
 const COLUMNS: Columns = [
@@ -28,7 +28,7 @@ export async function removeClusterCredentials(context: Context, registry: strin
     await control.removeRegistryLogin({ ref: registry }, { signal: context.signal });
   } catch (error) {
     if (!isSwarmError(error, "NotFound")) throw error;
-    warn(context, `The cluster has no credentials for ${registry}`);
+    inform(context, `The cluster has no credentials for ${registry}`);
   }
 }
 

@@ -2,11 +2,12 @@
 
 import type { Command } from "commander";
 import { errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { configPath } from "../../docker/credentials/config-file.ts";
 import { storeCredentials } from "../../docker/credentials/credentials.ts";
 import { registryOf } from "../../docker/credentials/registry-name.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print, warn } from "../context.ts";
 import { storeClusterCredentials, listClusterCredentials } from "./cluster-credentials.ts";
 import { promptLine } from "./prompt.ts";
 import { credentialStoreOptions, storedCredentials, warnOfEnvironment } from "./stored-credentials.ts";
@@ -41,7 +42,10 @@ export function addLogin(command: Command, context: Context): void {
 async function logIn(context: Context, registry: string, options: LoginOptions): Promise<void> {
   checkOptions(options);
   if (options.password !== undefined)
-    warn(context, "WARNING! Using --password via the CLI is insecure. Use --password-stdin.");
+    warn(
+      context,
+      asWarning("password-exposed", "WARNING! Using --password via the CLI is insecure. Use --password-stdin."),
+    );
   const password = options.passwordStdin === true ? await piped(context) : options.password;
   warnOfEnvironment(context);
   const isBare = options.username === undefined && password === undefined;
@@ -87,13 +91,13 @@ async function piped({ stdin }: Context): Promise<string> {
 /** Tries the stored credentials. Returns false if the registry rejects them, so that the user is prompted. */
 async function tryStoredCredentials(context: Context, login: RegistryLogin, whose: LoginScope): Promise<boolean> {
   const who = login.username === "" ? "" : ` [Username: ${login.username}]`;
-  warn(context, `Authenticating with existing credentials...${who}`);
+  inform(context, `Authenticating with existing credentials...${who}`);
   try {
     await verifyAndStore(context, login, whose);
     return true;
   } catch (error) {
     if (!isSwarmError(error, "Unauthenticated", "PermissionDenied")) throw error;
-    warn(context, `Login did not succeed, error: ${errorText(error)}`);
+    inform(context, `Login did not succeed, error: ${errorText(error)}`);
     return false;
   }
 }
@@ -138,6 +142,9 @@ async function verifyAndStore(context: Context, login: RegistryLogin, { forClust
   if (kept.kind === "file" && lasting.password !== "")
     warn(
       context,
-      `\nWARNING! Your credentials are stored unencrypted in '${configPath(context.env)}'.\nConfigure a credential helper to remove this warning. See\nhttps://docs.docker.com/go/credential-store/\n`,
+      asWarning(
+        "password-exposed",
+        `\nWARNING! Your credentials are stored unencrypted in '${configPath(context.env)}'.\nConfigure a credential helper to remove this warning. See\nhttps://docs.docker.com/go/credential-store/\n`,
+      ),
     );
 }

@@ -1,5 +1,6 @@
 // Looks up the user's stored credentials for commands that contact registries.
 
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { CredentialContext } from "../../docker/credentials/credentials.ts";
 import { HELPER_MS, findCredentials } from "../../client/operations/registry/credentials.ts";
@@ -16,5 +17,11 @@ export function storedCredentials(context: Context, registry: string): Promise<R
 /** GitLab sets the variable for every job, so it gets no warning. */
 export function warnOfEnvironment(context: Context): void {
   if ((context.env["DOCKER_AUTH_CONFIG"] ?? "") !== "" && context.env["GITLAB_CI"] !== "true")
-    warn(context, "WARNING: DOCKER_AUTH_CONFIG is set and takes precedence. Unset it to use the stored credentials.");
+    warn(
+      context,
+      asWarning(
+        "environment-overrides",
+        "WARNING: DOCKER_AUTH_CONFIG is set and takes precedence. Unset it to use the stored credentials.",
+      ),
+    );
 }

@@ -1,5 +1,6 @@
 // `tsswarm route ls`: one row for each host of each route.
 
+import { asWarning } from "../../../proto/base/warning.ts";
 import { type FilterTable, compileFilters, oneOf } from "../../../proto/model/filters.ts";
 import { isoTime } from "../../docker/json/value.ts";
 import { type Context, warn } from "../context.ts";
@@ -58,8 +59,10 @@ export async function listRoutes(context: Context, options: ListOptions): Promis
       .filter((certificate) => certificate.message !== "" && stateName(certificate) !== "none")
       .map(({ host, message }) => `certificate for ${host}: ${message}`),
   ]);
-  for (const problem of [...problems].slice(0, WARNINGS_MAX)) warn(context, `WARNING: ${problem}`);
-  if (problems.size > WARNINGS_MAX) warn(context, `WARNING: ${problems.size - WARNINGS_MAX} more: see route inspect`);
+  for (const problem of [...problems].slice(0, WARNINGS_MAX))
+    warn(context, asWarning("route-not-served", `WARNING: ${problem}`));
+  if (problems.size > WARNINGS_MAX)
+    warn(context, asWarning("list-truncated", `WARNING: ${problems.size - WARNINGS_MAX} more: see route inspect`));
 }
 
 function rowOf(site: Site, routers: Routing["routers"]): Row {

@@ -4,7 +4,7 @@ import type { SetFileRequest } from "../../../proto/gen/files.ts";
 import { type FileUserResult, type FileUsers, waitForFileUsers } from "../../client/operations/file-users.ts";
 import { convergeService } from "../../client/operations/service/converge.ts";
 import { type FileStored, setFile, storedText } from "../../client/operations/set-file.ts";
-import { type Context, failureText, print, warn } from "../context.ts";
+import { type Context, failureText, inform, print } from "../context.ts";
 import { printing } from "../progress.ts";
 import { showProgress } from "../service/progress.ts";
 
@@ -27,7 +27,7 @@ export async function setContent(context: Context, request: SetFileRequest, opti
   };
   const report = printing<FileUserResult>(context, (result) => {
     if (result.kind === "failed") {
-      warn(context, `${result.name}: ${failureText(result.error)}`);
+      inform(context, `${result.name}: ${failureText(result.error)}`);
       context.exit(1);
     } else if (!quiet) print(context, `${result.name}: ${result.outcome}`);
   });

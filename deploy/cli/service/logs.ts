@@ -4,6 +4,7 @@ import { parseTimestamp } from "../../../proto/base/timestamp.ts";
 import { printLogTimestamp } from "../../../proto/base/log-timestamp.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
+import { asWarning, labeled } from "../../../proto/base/warning.ts";
 import type { LogsMessage, TaskLogAttributes, TaskLogLine } from "../../../proto/gen/control.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
@@ -53,7 +54,7 @@ export async function showLogs(context: Context, ref: string, flags: LogsFlags):
     write(context, { line, flags, label: await labels(line.first), details: details.get(line.first.taskId) ?? "" });
   try {
     for await (const message of messages) {
-      if (message.warning !== "") warn(context, `warning: ${message.warning}`);
+      if (message.warning !== "") warn(context, labeled(message.warning, "warning"));
       if (flags.details === true && message.attributes !== undefined)
         details.set(message.attributes.taskId, detailsOf(message.attributes));
       for (const part of message.lines) {
@@ -78,7 +79,10 @@ async function* search(context: Context, query: LogQuery, tail = Infinity): Asyn
   const until = new Date(moreUntilMs).toISOString();
   yield {
     lines: [],
-    warning: `only the newest ${lines.length} lines are shown: for earlier ones, pass --until ${until}`,
+    warning: asWarning(
+      "list-truncated",
+      `only the newest ${lines.length} lines are shown: for earlier ones, pass --until ${until}`,
+    ),
   };
 }
 

@@ -3,7 +3,7 @@
 import { ImageStatus_State } from "../../../proto/gen/alerts.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { SHORT_ID } from "../../client/describe/table.ts";
-import { type Context, warn } from "../context.ts";
+import { type Context, inform } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 import { serviceRow } from "./ls.ts";
@@ -34,9 +34,9 @@ export async function listOutdated(context: Context, options: ListOptions): Prom
         Pinned: pinnedDigest,
         Latest: latestDigest,
       });
-    else if (state === ImageStatus_State.SKIPPED) warn(context, `skipped ${subject}: ${reason}`);
+    else if (state === ImageStatus_State.SKIPPED) inform(context, `skipped ${subject}: ${reason}`);
     else {
-      warn(context, `could not check ${subject}: ${reason}`);
+      inform(context, `could not check ${subject}: ${reason}`);
       context.exit(1);
     }
   }

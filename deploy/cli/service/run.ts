@@ -6,7 +6,7 @@ import { RUN_FAILED } from "../../../proto/model/service/one-off.ts";
 import { splitWords } from "../../../proto/parse/words.ts";
 import { ResumableStream } from "../../../proto/rpc/resumable-stream.ts";
 import { type RunRequest, runCommand } from "../../client/operations/service/run.ts";
-import { type Context, failureText, warn, writeAll } from "../context.ts";
+import { type Context, failureText, inform, warn, writeAll } from "../context.ts";
 import { feedInput } from "../exec/in-task.ts";
 import type { ExecFlags } from "../exec/request.ts";
 import { variablesOf } from "../options.ts";
@@ -58,7 +58,7 @@ export async function runInService(context: Context, given: RunArguments): Promi
     context.exit(await exited);
   } catch (error) {
     if (!isSwarmError(error)) throw error;
-    if (!cancel.signal.aborted) warn(context, `tsswarm: ${failureText(error)}`);
+    if (!cancel.signal.aborted) inform(context, `tsswarm: ${failureText(error)}`);
   }
 }
 

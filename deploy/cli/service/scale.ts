@@ -2,11 +2,12 @@
 
 import { invalid } from "../../../proto/base/errors.ts";
 import { UINT32_MAX } from "../../../proto/base/integer.ts";
+import { labeled } from "../../../proto/base/warning.ts";
 import type { ConvergeRequest } from "../../client/operations/service/progress/tracker.ts";
 import { type ScaleRequest, scaleService } from "../../client/operations/service/scale.ts";
 import { convergeService } from "../../client/operations/service/converge.ts";
 import { convergeTarget } from "../../client/operations/service/change.ts";
-import { type Context, failureText, print, warn } from "../context.ts";
+import { type Context, failureText, inform, print, warn } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
 import { endsCommand } from "../refs.ts";
 import { showProgress } from "./progress.ts";
@@ -30,13 +31,13 @@ export async function scaleServices(
   for (const { ref, replicas } of pairs.map(parseScale)) {
     try {
       const service = await scaleService(context, { ref, replicas, detach: true }, (event) => {
-        if (event.kind === "warning") warn(context, `${ref}: ${event.message}`);
+        if (event.kind === "warning") warn(context, labeled(event.message, ref));
       });
       print(context, `${ref} scaled to ${replicas}`);
       scaled.push(convergeTarget(service));
     } catch (error) {
       if (endsCommand(error)) throw error;
-      warn(context, `${ref}: ${failureText(error)}`);
+      inform(context, `${ref}: ${failureText(error)}`);
       context.exit(1);
     }
   }

@@ -12,7 +12,7 @@ import { clusterSettings } from "../../client/queries/cluster-settings.ts";
 import { networkNameResolver } from "../../client/queries/network-names.ts";
 import { prettyService } from "../../client/describe/service/pretty.ts";
 import { removeService } from "../../client/operations/service/control.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, filterOption, filtersOf } from "../options.ts";
 import { forEachRef } from "../refs.ts";
@@ -102,7 +102,8 @@ export function addService(command: Command, context: Context, words?: readonly 
         const { id, updateStatus } = await control.getService({ ref }, { signal });
         services.push(id);
         const canary = canarySummary(updateStatus);
-        if (canary !== "" && options.quiet !== true && options.format === undefined) warn(context, `${ref}: ${canary}`);
+        if (canary !== "" && options.quiet !== true && options.format === undefined)
+          inform(context, `${ref}: ${canary}`);
       });
       if (services.length === 0) return;
       const filters: Filter[] = [{ key: "service", values: services }];

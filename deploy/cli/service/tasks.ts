@@ -2,6 +2,7 @@
 
 import { capitalize } from "../../../proto/base/text.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
+import { labeled, reworded } from "../../../proto/base/warning.ts";
 import { type Task, NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { disconnectDeadline } from "../../../proto/model/service/disconnect.ts";
 import {
@@ -70,7 +71,7 @@ export async function printTasks(context: Context, tasks: readonly Task[], optio
   printList(context, { rows, columns: COLUMNS, id: "ID" }, options);
   if (options.quiet !== true && options.trunc !== false)
     for (const note of volumeNotes(sorted, (task) => volumeErrorOf(task) ?? volumeWarningOf(task)))
-      warn(context, `WARNING: ${withBackupAges(note, context.now())}`);
+      warn(context, labeled(reworded(note, (text) => withBackupAges(text, context.now()))));
   const services = new Set(tasks.map(({ serviceId }) => serviceId));
   if (options.quiet !== true)
     for (const port of programPorts.filter(({ serviceId }) => services.has(serviceId)))

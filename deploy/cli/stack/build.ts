@@ -9,7 +9,7 @@ import type { ServiceBuild } from "../../docker/compose/stack/builds.ts";
 import { progressMode } from "../build/progress/display.ts";
 import { solve } from "../build/solve.ts";
 import { IMAGE, type Output } from "../build/values.ts";
-import { type Context, warn } from "../context.ts";
+import { type Context, inform } from "../context.ts";
 import { pushToNodes } from "../image/to-nodes.ts";
 import type { Pinned } from "../../client/operations/service/images.ts";
 import { postponeExpiry } from "../../client/operations/stack/expiry.ts";
@@ -30,7 +30,7 @@ export async function buildImages(
   const output: Output = plan ? { kind: "preview", planId: newId(systemRandom) } : IMAGE;
   for (const { service, image: name, job } of builds) {
     if (!plan) await postponeExpiry(context, stack);
-    if (!quiet) warn(context, `Building ${name} for service ${service}`);
+    if (!quiet) inform(context, `Building ${name} for service ${service}`);
     const { exported, imageId } = await solve(context, withOwnCacheMounts(job, stack), { mode, output }).catch(
       (error: unknown) => {
         signal.throwIfAborted();

@@ -6,7 +6,7 @@ import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
 import { type StackDeployRequest, deployStack, planStack } from "../../client/operations/stack/deploy.ts";
 import { planLines, planSummary } from "../../client/operations/stack/report.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import type { FileOptions } from "./files.ts";
 import { showDeployment } from "./progress.ts";
 
@@ -53,7 +53,7 @@ function requestOf(context: Context, source: StackDeployRequest, flags: DeployFl
   return {
     ...flags,
     ...source,
-    confirm: async (question) => (flags.yes === true ? warn(context, question) : ask(context, question)),
+    confirm: async (question) => (flags.yes === true ? inform(context, question) : ask(context, question)),
     timeoutMs: flags.timeout,
     expiresMs: flags.expires,
     credentialEnv: context.env,

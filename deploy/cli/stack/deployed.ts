@@ -2,9 +2,10 @@
 
 import { invalid, notFound } from "../../../proto/base/errors.ts";
 import { printTimestamp } from "../../../proto/base/timestamp.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { StoredSource } from "../../../proto/gen/stack-versions.ts";
 import { type DeployedVersion, differenceLines, stackVersions } from "../../client/operations/stack/versions.ts";
-import { type Context, print, warn, warnAll } from "../context.ts";
+import { type Context, inform, print, warnAll } from "../context.ts";
 import { type Columns, printList } from "../format/list.ts";
 
 export interface DeployedFlags {
@@ -42,12 +43,16 @@ export async function showDeployed(context: Context, name: string, flags: Deploy
   if (context.stdout.isTTY === true) print(context, Buffer.from(data).toString());
   else context.stdout.write(data);
   const variables = source.variables.filter(({ isSet }) => isSet).map((each) => each.name);
-  warn(context, `Version ${shown.number}, deployed by ${shown.author} with "${commandOf(source)}"`);
-  if (variables.length > 0) warn(context, `Variables that were set: ${variables.join(", ")}`);
-  if (versions[0]?.outcome === "deploying") warnAll(context, [`a deploy of stack ${name} is in progress`]);
+  inform(context, `Version ${shown.number}, deployed by ${shown.author} with "${commandOf(source)}"`);
+  if (variables.length > 0) inform(context, `Variables that were set: ${variables.join(", ")}`);
+  if (versions[0]?.outcome === "deploying")
+    warnAll(context, [asWarning("stack-drift", `a deploy of stack ${name} is in progress`)]);
   if (shown.isCurrent && differences.length > 0)
     warnAll(context, [
-      ["the running stack differs from this file:", ...differences.flatMap(differenceLines)].join("\n  "),
+      asWarning(
+        "stack-drift",
+        ["the running stack differs from this file:", ...differences.flatMap(differenceLines)].join("\n  "),
+      ),
     ]);
 }
 

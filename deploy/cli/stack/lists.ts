@@ -5,7 +5,7 @@ import type { ServiceWithCounts } from "../../../proto/gen/control.ts";
 import type { Task } from "../../../proto/gen/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, warn } from "../context.ts";
+import { type Context, inform } from "../context.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
 import { printServices } from "../service/ls.ts";
@@ -44,7 +44,7 @@ function expiryRow(expiry: StackExpiry): Readonly<Record<"Expires" | "Lifetime" 
 
 export async function listStackServices(context: Context, stack: string, options: TaskListOptions): Promise<void> {
   const services = await labelled(context, `${STACK_LABEL}=${stack}`, options.filter);
-  if (services.length === 0) warn(context, `Nothing found in stack: ${stack}`);
+  if (services.length === 0) inform(context, `Nothing found in stack: ${stack}`);
   else printServices(context, services, options);
 }
 

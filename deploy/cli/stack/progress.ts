@@ -2,6 +2,7 @@
 
 import { errorText, hasReason } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import type { OnProgress } from "../../client/operation.ts";
 import type { ImageKept } from "../../client/operations/service/images.ts";
@@ -9,7 +10,7 @@ import { progressLines } from "../../client/operations/stack/report.ts";
 import { cancelDeploy, removeStack, type StackRemoval } from "../../client/operations/stack/stop.ts";
 import { type StackEvent, waitForStack } from "../../client/operations/stack/wait.ts";
 import type { StackSource } from "../../client/operations/stack/load.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { showProgress } from "../service/progress.ts";
 
@@ -30,7 +31,7 @@ export async function showDeployment(
     );
   } catch (error) {
     if (!hasReason(error, "deployment-failed")) throw error;
-    warn(context, errorText(error));
+    inform(context, errorText(error));
     context.exit(1);
   }
 }
@@ -66,7 +67,10 @@ export async function removeWithVolumes(
     for (const name of kept)
       warn(
         context,
-        `volume ${name} stays, because it is a bound directory, external or not used by the file: "tsswarm volume rm --cluster ${name}" deletes it`,
+        asWarning(
+          "volume-stays",
+          `volume ${name} stays, because it is a bound directory, external or not used by the file: "tsswarm volume rm --cluster ${name}" deletes it`,
+        ),
       );
   });
 }

@@ -1,5 +1,6 @@
 // Polls live stats. After the first response, polling continues even while the cluster has no leader.
 
+import { asWarning } from "../../../proto/base/warning.ts";
 import { isTransient } from "../../client/follow.ts";
 import type { StatsRequest } from "../../../proto/gen/figures.ts";
 import type { Context } from "../context.ts";
@@ -18,7 +19,14 @@ export async function* pollStats(
     requestedMs = context.clock.monotonicMs();
     yield await fetchStats(context, request).catch((error: unknown) => {
       if (context.signal.aborted || !isTransient(error)) throw error;
-      return { nodes: [], services: [], tasks: [], unknown: [], warnings: [error.message], oldestMs: Infinity };
+      return {
+        nodes: [],
+        services: [],
+        tasks: [],
+        unknown: [],
+        warnings: [asWarning("records-missing", error.message)],
+        oldestMs: Infinity,
+      };
     });
   }
 }

@@ -2,8 +2,9 @@
 
 import { notFound } from "../../../proto/base/errors.ts";
 import { printTimestamp } from "../../../proto/base/timestamp.ts";
+import { asWarning, labeled } from "../../../proto/base/warning.ts";
 import { OTHER_SERVICES } from "../../../proto/model/monitoring/stats.ts";
-import { type Context, printable, warn, writeAll } from "../context.ts";
+import { type Context, inform, printable, warn, writeAll } from "../context.ts";
 import { type Columns, formatList } from "../format/list.ts";
 import { nodeRef } from "../../client/operations/node/ref.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
@@ -40,14 +41,14 @@ export async function showStats(context: Context, query: StatsQuery): Promise<vo
       clear + printable(context, tableOf(found, query, context.now()), query.flags.format),
     );
     for (const warning of found.warnings)
-      if (clear !== "" || !reported.includes(warning)) warn(context, `warning: ${warning}`);
+      if (clear !== "" || !reported.includes(warning)) warn(context, labeled(warning, "warning"));
     reported = found.warnings;
     if (!flags.stream) return;
   }
 }
 
 async function showHistory(context: Context, found: ClusterStats, query: StatsQuery): Promise<void> {
-  for (const warning of found.warnings) warn(context, `warning: ${warning}`);
+  for (const warning of found.warnings) warn(context, labeled(warning, "warning"));
   const reach = Number.isFinite(found.oldestMs)
     ? `Stats are available from ${printTimestamp(found.oldestMs)}.`
     : "Nodes record stats at the end of each minute.";
@@ -57,11 +58,14 @@ async function showHistory(context: Context, found: ClusterStats, query: StatsQu
   if (services.length < found.services.length)
     warn(
       context,
-      `warning: a node had too many services to record individually: usage recorded as ${OTHER_SERVICES} is not shown`,
+      asWarning(
+        "list-truncated",
+        `warning: a node had too many services to record individually: usage recorded as ${OTHER_SERVICES} is not shown`,
+      ),
     );
   if (found.unknown.length > 0) throw notFound(`no such service, now or at that time: ${found.unknown.join(", ")}`);
   await writeAll(context.stdout, printable(context, tableOf({ ...found, services }, query), query.flags.format));
-  warn(context, reach);
+  inform(context, reach);
 }
 
 /** `nowMs` is omitted for past usage. */

@@ -2,6 +2,7 @@
 
 import { printTimestamp } from "../../../proto/base/timestamp.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
+import { labeled } from "../../../proto/base/warning.ts";
 import { totalUsage } from "../../../proto/model/monitoring/stats.ts";
 import { ellipsis } from "../format/ellipsis.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
@@ -27,7 +28,7 @@ export function topLines(
     entries.toSorted((a, b) => SORT_VALUES[sort](b.usage) - SORT_VALUES[sort](a.usage));
   const { tasks } = totalUsage(found.nodes.map(({ usage }) => usage));
   const warnings = cut(
-    found.warnings.map((each) => `warning: ${sanitizeLine(each)}`),
+    found.warnings.map((each) => sanitizeLine(labeled(each, "warning"))),
     WARNINGS_MAX,
   );
   const withTraffic = showsTraffic(found.services);

@@ -2,6 +2,7 @@
 
 import { childSignal } from "../../../proto/base/abort.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { labeled } from "../../../proto/base/warning.ts";
 import { type Context, print, warn } from "../context.ts";
 import { CLEAR_SCREEN } from "../screen.ts";
 import { releaseInput, terminalSize } from "../terminal.ts";
@@ -32,7 +33,7 @@ export async function showTop(context: Context, { sort = "cpu", stream }: TopFla
   if (stream && context.stdout.isTTY === true) return showScreen(context, sort);
   const found = await fetchStats(context, REQUEST);
   print(context, topLines(found, { sort, nowMs: context.now() }).join("\n"));
-  for (const warning of found.warnings) warn(context, `warning: ${warning}`);
+  for (const warning of found.warnings) warn(context, labeled(warning, "warning"));
 }
 
 /** The last screen remains visible after exit, as with top(1). */

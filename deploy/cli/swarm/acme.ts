@@ -3,6 +3,7 @@
 import { type Command, Option } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { asUtf8 } from "../../../proto/base/text-file.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { AcmeConfig, AcmeDns } from "../../../proto/gen/route-specs.ts";
 import { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { checkAcmeDns } from "../../../proto/model/routes/acme-dns.ts";
@@ -108,5 +109,8 @@ export async function changeAcme(context: Context, change: AcmeChange | undefine
     return { spec: { ...spec, acme }, acmeEabKey: change.eabKey };
   });
   if (after.spec?.acme?.agreeTos === false)
-    warn(context, "ACME stays off until you agree to the CA's terms of service with --acme-agree-tos.");
+    warn(
+      context,
+      asWarning("acme-terms", "ACME stays off until you agree to the CA's terms of service with --acme-agree-tos."),
+    );
 }

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { asUtf8 } from "../../../proto/base/text-file.ts";
+import { asWarning, labeled } from "../../../proto/base/warning.ts";
 import type { GetUnlockKeyResponse } from "../../../proto/gen/autolock.ts";
 import { InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
 import { retry } from "../../client/follow.ts";
@@ -73,12 +74,18 @@ async function readStatus(context: Context): Promise<GetUnlockKeyResponse> {
 /** The managers switch to a new key whether or not anyone has seen it. */
 function readAfterChange(context: Context): Promise<GetUnlockKeyResponse> {
   return retry(context, () => readStatus(context)).catch((error: unknown) => {
-    warn(context, "WARNING: the change is stored. Run `tsswarm swarm unlock-key` before any manager restarts.");
+    warn(
+      context,
+      asWarning(
+        "autolock-pending",
+        "WARNING: the change is stored. Run `tsswarm swarm unlock-key` before any manager restarts.",
+      ),
+    );
     throw error;
   });
 }
 
 function warnOfPending(context: Context, status: GetUnlockKeyResponse): void {
   const warning = pendingWarning(status);
-  if (warning !== undefined) warn(context, `WARNING: ${warning}`);
+  if (warning !== undefined) warn(context, labeled(warning));
 }

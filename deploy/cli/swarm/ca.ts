@@ -12,7 +12,7 @@ import { nodeName } from "../../../proto/model/node.ts";
 import { type NormalizedNode, normalizeCluster } from "../../../proto/model/objects.ts";
 import { rotateCa } from "../../client/operations/swarm/ca.ts";
 import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { addUnsupportedFlags, validatedBy } from "../options.ts";
 import { Screen } from "../screen.ts";
 import { readContent } from "../secrets/content.ts";
@@ -72,7 +72,7 @@ async function show(context: Context): Promise<void> {
   const cluster = await (await context.control()).getCluster({}, { signal: context.signal });
   print(context, rootPem(cluster));
   if (cluster.rootCa?.rotation !== undefined)
-    warn(context, "A rotation is in progress. `tsswarm swarm ca --rotate` shows its state and waits for it.");
+    inform(context, "A rotation is in progress. `tsswarm swarm ca --rotate` shows its state and waits for it.");
 }
 
 async function rotate(context: Context, options: CaOptions): Promise<void> {
@@ -88,14 +88,15 @@ async function rotate(context: Context, options: CaOptions): Promise<void> {
   const edit = certExpiry === undefined ? undefined : (spec: ClusterSpec) => changedCluster(spec, { certExpiry });
   const screen = new Screen(context);
   const { cluster, isChanged } = await rotateCa(context, { caCertPem, caKeyPem, edit, detach }, (event) => {
-    if (event.kind === "resumed") warn(context, "A rotation is already in progress; no other is started.");
+    if (event.kind === "resumed") inform(context, "A rotation is already in progress; no other is started.");
     else if (event.kind === "rotation" && !quiet) screen.show(progressLines(event.rootCa, event.nodes));
   });
-  if (!isChanged) warn(context, "This certificate is already the root CA.");
+  if (!isChanged) inform(context, "This certificate is already the root CA.");
   if (!quiet && !detach) print(context, rootPem(cluster));
   if (!isChanged) return;
-  if (detach) warn(context, "When the rotation has finished, make a new backup with `tsswarm system backup`.");
-  else warn(context, "The root CA and the join tokens were replaced. Make a new backup with `tsswarm system backup`.");
+  if (detach) inform(context, "When the rotation has finished, make a new backup with `tsswarm system backup`.");
+  else
+    inform(context, "The root CA and the join tokens were replaced. Make a new backup with `tsswarm system backup`.");
 }
 
 async function rotateUserCa(context: Context): Promise<void> {

@@ -1,6 +1,7 @@
 // Docker's flags for Raft snapshots. They are stored, so that scripts read back what they set, but have no effect.
 
 import type { Command } from "commander";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { RaftSettings } from "../../../proto/gen/specs.ts";
 import { type Context, warn } from "../context.ts";
 import { parseIntegerFlag, validatedBy } from "../options.ts";
@@ -37,6 +38,9 @@ export function warnOfRaftFlags(context: Context, options: RaftOptions): void {
   if (changedRaft(undefined, options) === undefined) return;
   warn(
     context,
-    "WARNING: --max-snapshots and --snapshot-interval have no effect: managers take snapshots automatically and keep two.",
+    asWarning(
+      "setting-has-no-meaning",
+      "WARNING: --max-snapshots and --snapshot-interval have no effect: managers take snapshots automatically and keep two.",
+    ),
   );
 }

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { equalValues } from "../../../proto/base/equal.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { type RouteConfig, RouterConfig } from "../../../proto/gen/route-specs.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
 import { redirectsOf, routeName } from "../../../proto/model/routes/routes.ts";
@@ -116,7 +117,11 @@ export function changedRouter(stored: RouterConfig | undefined, options: RouterO
 export async function untilRouterFlagsApplied(context: Context, options: RouterOptions): Promise<void> {
   if (routerFlagsOf(options) === undefined) return;
   const { routers, sites } = await retry(context, () => fetchRouting(context, []));
-  if (routers.length === 0) warn(context, "WARNING: no node matches the router constraints, so no route is served");
+  if (routers.length === 0)
+    warn(
+      context,
+      asWarning("route-not-served", "WARNING: no node matches the router constraints, so no route is served"),
+    );
   else if (sites[0] !== undefined)
     await untilApplied(context, { serviceIds: [sites[0].route.serviceId] }, printing(context));
 }

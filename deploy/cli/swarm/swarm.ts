@@ -3,10 +3,11 @@
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { parseBytes, parseDuration } from "../../../proto/base/units.ts";
+import { labeled, reworded } from "../../../proto/base/warning.ts";
 import { ClusterSpec, NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { warnAfterForcedInit } from "../user/unconfirmed.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print, warn } from "../context.ts";
 import { helpText, terminalWidth } from "../help.ts";
 import { addSwitch, collect, validatedBy } from "../options.ts";
 import { addAcmeUpdateFlags, changeAcme, readAcme } from "./acme.ts";
@@ -97,8 +98,8 @@ export function addSwarm(command: Command, context: Context): void {
       const { addressNote = "", unlockKey = "" } = made;
       const changesLock = forceNewCluster && options.autolock !== undefined;
       if (unlockKey !== "" && !changesLock) print(context, unlockKeyText(unlockKey));
-      if (addressNote !== "") warn(context, addressNote);
-      if (made.kernelWarning !== undefined) warn(context, `WARNING: ${made.kernelWarning}`);
+      if (addressNote !== "") inform(context, addressNote);
+      if (made.kernelWarning !== undefined) warn(context, labeled(made.kernelWarning));
       // A cluster created from existing state retains its settings, so these are applied separately.
       const { networkIsolation, onVolumeUnavailable } = options;
       if (forceNewCluster && onVolumeUnavailable !== undefined) await changeSettings(context, { onVolumeUnavailable });
@@ -141,7 +142,7 @@ export function addSwarm(command: Command, context: Context): void {
       const request = { remoteAddrs: [remote], token, listenAddr, advertiseAddr, dataPathAddr, availability };
       const joined = await local.swarmJoin(request, { signal });
       print(context, `This node joined a swarm as a ${joined.role === NodeRole.MANAGER ? "manager" : "worker"}.`);
-      if (joined.kernelWarning !== undefined) warn(context, `WARNING: ${joined.kernelWarning}`);
+      if (joined.kernelWarning !== undefined) warn(context, labeled(joined.kernelWarning));
     });
 
   addJoinToken(command, context);
@@ -194,10 +195,11 @@ export function addSwarm(command: Command, context: Context): void {
       const { warnings } = await local
         .swarmLeave({ force: options.force === true }, { signal, timeoutMs: LONG_TIMEOUT_MS })
         .catch((error: unknown) => {
-          if (signal.aborted) warn(context, 'The node continues to leave. Run "tsswarm swarm leave" to wait for it.');
+          if (signal.aborted) inform(context, 'The node continues to leave. Run "tsswarm swarm leave" to wait for it.');
           throw error;
         });
       print(context, "Node left the swarm.");
-      for (const warning of warnings) warn(context, `WARNING: ${withBackupAges(warning, context.now())}`);
+      for (const warning of warnings)
+        warn(context, labeled(reworded(warning, (text) => withBackupAges(text, context.now()))));
     });
 }

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { NodeTunnel } from "../../../proto/gen/tunnel-control.ts";
 import { implementationName } from "../../../proto/model/network/encryption.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
@@ -33,7 +34,7 @@ async function listKeys(context: Context): Promise<void> {
   ]);
   print(context, table([["NODE", "WIREGUARD", "PUBLIC KEY", "STATUS"], ...rows]));
   for (const problem of nodes.map((node) => node.problem || failureOf(node)))
-    if (problem !== "") warn(context, `WARNING: ${problem}`);
+    if (problem !== "") warn(context, asWarning("node-trouble", `WARNING: ${problem}`));
 }
 
 function statusOf({ applied, down, entry, error, problem }: NodeTunnel): string {

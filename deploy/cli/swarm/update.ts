@@ -8,7 +8,7 @@ import { changedPools, printPools } from "../../../proto/model/network/pools.ts"
 import { untilServed } from "../../client/operations/route/wait.ts";
 import { changeCluster } from "../../client/operations/swarm/change.ts";
 import { NO_CA } from "../../docker/json/swarm/unsupported.ts";
-import { type Context, print, warn, warnAll } from "../context.ts";
+import { type Context, inform, print, warnAll } from "../context.ts";
 import { addSwitch, addUnsupportedFlags, parseIntegerFlag, validatedBy } from "../options.ts";
 import { showProgress } from "../service/progress.ts";
 import { CLUSTER_POLICIES, VOLUME_POLICY_FLAG, parseVolumePolicy } from "../volume-policy.ts";
@@ -148,7 +148,7 @@ export async function updateSwarm(context: Context, options: SwarmUpdateOptions)
     // Webhook changes print their own results.
     await changeWebhooks(context, webhooks);
   } catch (error) {
-    if (applied.length > 0) warn(context, `Swarm updated in part: ${applied.join(", ")} took effect.`);
+    if (applied.length > 0) inform(context, `Swarm updated in part: ${applied.join(", ")} took effect.`);
     if (options.autolock === true && applied.includes("--autolock")) await reportAutolock(context);
     throw error;
   }

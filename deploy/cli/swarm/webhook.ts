@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { notFound } from "../../../proto/base/errors.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP } from "../options.ts";
 import { forEachRef } from "../refs.ts";
@@ -57,7 +57,7 @@ async function test(context: Context, given: readonly string[]): Promise<void> {
     const name = URL.parse(ref)?.origin ?? ref;
     if (error === "") print(context, `${name}: delivered`);
     else {
-      warn(context, `${name}: ${error}`);
+      inform(context, `${name}: ${error}`);
       context.exit(1);
     }
   });

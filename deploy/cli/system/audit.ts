@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { TIMESTAMP_EXAMPLES, parseTimestamp, printTimestamp } from "../../../proto/base/timestamp.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { type NodeAuditEntry, readAudit } from "../../client/queries/audit.ts";
 import { type Context, failureText, warn, writeAll } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
@@ -34,7 +35,7 @@ export function addAudit(command: Command, context: Context): void {
       const request = { sinceMs: timeOf("since"), untilMs: timeOf("until"), filters: filtersOf(flags.filter) };
       const { entries, missing } = await readAudit(context, request);
       for (const { error, source } of missing)
-        warn(context, `The entries of ${source} are missing: ${failureText(error)}`);
+        warn(context, asWarning("records-missing", `The entries of ${source} are missing: ${failureText(error)}`));
       if (missing.length > 0) context.exit(1);
       const rows = entries.map(rowOf);
       await writeAll(context.stdout, formatList({ rows, columns: COLUMNS, id: "Time" }, flags));

@@ -9,8 +9,9 @@ import { type FileDetails, FileKind } from "../../../proto/gen/files.ts";
 import type { BackupChunk } from "../../../proto/gen/local.ts";
 import { RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import { type SizeLimit, withinLimit } from "../../../proto/base/size-limits.ts";
+import { asWarning, labeled, reworded } from "../../../proto/base/warning.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, warn } from "../context.ts";
+import { type Context, inform, warn } from "../context.ts";
 import { readContent } from "../secrets/content.ts";
 import { linesOf } from "../../client/small-files.ts";
 
@@ -32,44 +33,82 @@ export async function readPassphrase(context: Context, path: string | undefined,
 export async function* takeBackup(context: Context, passphrase: string): AsyncGenerator<BackupChunk> {
   for await (const piece of (await context.local()).backup({ passphrase }, { signal: context.signal })) {
     if (piece.warning === undefined) yield piece;
-    else warn(context, `WARNING: ${piece.warning}.`);
+    else warn(context, labeled(reworded(piece.warning, (text) => `${text}.`)));
   }
   if (passphrase === "" && (await (await context.local()).info({}, { signal: context.signal })).redis !== undefined)
-    warn(context, "WARNING: the swarm's Redis setting is NOT in this backup: use --passphrase-file to include it.");
+    warn(
+      context,
+      asWarning(
+        "backup-lacks-secrets",
+        "WARNING: the swarm's Redis setting is NOT in this backup: use --passphrase-file to include it.",
+      ),
+    );
   if (passphrase === "" && (await webhooksOf(context)).length > 0)
     warn(
       context,
-      "WARNING: the URLs of the swarm's webhooks are NOT in this backup: use --passphrase-file to include them.",
+      asWarning(
+        "backup-lacks-secrets",
+        "WARNING: the URLs of the swarm's webhooks are NOT in this backup: use --passphrase-file to include them.",
+      ),
     );
   if (passphrase === "" && (await heartbeatsOf(context)).length > 0)
-    warn(context, "WARNING: the heartbeat URL is NOT in this backup: use --passphrase-file to include it.");
+    warn(
+      context,
+      asWarning(
+        "backup-lacks-secrets",
+        "WARNING: the heartbeat URL is NOT in this backup: use --passphrase-file to include it.",
+      ),
+    );
   if (passphrase === "" && (await destinationsOf(context)).length > 0)
     warn(
       context,
-      "WARNING: the secrets of the backup destinations are NOT in this backup: use --passphrase-file to include them.",
+      asWarning(
+        "backup-lacks-secrets",
+        "WARNING: the secrets of the backup destinations are NOT in this backup: use --passphrase-file to include them.",
+      ),
     );
   if (passphrase === "" && (await hasIssuedCertificates(context)))
     warn(
       context,
-      "WARNING: the routes' certificates and the keys that issue them are NOT in this backup: use --passphrase-file to include them.",
+      asWarning(
+        "backup-lacks-secrets",
+        "WARNING: the routes' certificates and the keys that issue them are NOT in this backup: use --passphrase-file to include them.",
+      ),
     );
   if (passphrase === "" && (await ssoOf(context)).length > 0)
-    warn(context, "WARNING: the single sign-on provider is NOT in this backup: use --passphrase-file to include it.");
+    warn(
+      context,
+      asWarning(
+        "backup-lacks-secrets",
+        "WARNING: the single sign-on provider is NOT in this backup: use --passphrase-file to include it.",
+      ),
+    );
   if (passphrase === "" && (await secretsOf(context)).length > 0)
     warn(
       context,
-      "WARNING: the contents of the swarm's secrets are NOT in this backup: use --passphrase-file to include them.",
+      asWarning(
+        "backup-lacks-secrets",
+        "WARNING: the contents of the swarm's secrets are NOT in this backup: use --passphrase-file to include them.",
+      ),
     );
 }
 
 export async function warnOfEmptySecrets(context: Context): Promise<void> {
   for (const { error, origin, why } of await webhooksOf(context))
-    if (isReason(why, "url-lost")) warn(context, `WARNING: webhook ${origin} gets no alerts; ${error}.`);
-  for (const { error } of await destinationsOf(context)) if (error !== "") warn(context, `WARNING: ${error}.`);
+    if (isReason(why, "url-lost"))
+      warn(context, asWarning("restore-lacks", `WARNING: webhook ${origin} gets no alerts; ${error}.`));
+  for (const { error } of await destinationsOf(context))
+    if (error !== "") warn(context, asWarning("restore-lacks", `WARNING: ${error}.`));
   const names = (await secretsOf(context)).filter(({ isEmpty }) => isEmpty).map(({ file }) => file?.spec?.name);
   if (names.length === 0) return;
-  warn(context, `WARNING: the backup did not include the contents of these secrets: ${names.join(", ")}.`);
-  warn(context, "New tasks that need them cannot start until you run 'tsswarm secret set NAME FILE'.");
+  warn(
+    context,
+    asWarning(
+      "restore-lacks",
+      `WARNING: the backup did not include the contents of these secrets: ${names.join(", ")}.`,
+    ),
+  );
+  inform(context, "New tasks that need them cannot start until you run 'tsswarm secret set NAME FILE'.");
 }
 
 async function secretsOf(context: Context): Promise<readonly FileDetails[]> {

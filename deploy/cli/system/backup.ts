@@ -2,12 +2,15 @@
 
 import { type Command, Option } from "commander";
 import { printBytes } from "../../../proto/base/units.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { type Context, print, warn } from "../context.ts";
 import { pipeBackup, writeBackup } from "./backup-file.ts";
 import { readPassphrase, takeBackup } from "./backup-secrets.ts";
 
-const UNENCRYPTED =
-  "WARNING: this backup is not encrypted, and has the CA's key and any stored registry passwords and project files: use --passphrase-file, or --unencrypted to accept that.";
+const UNENCRYPTED = asWarning(
+  "backup-unencrypted",
+  "WARNING: this backup is not encrypted, and has the CA's key and any stored registry passwords and project files: use --passphrase-file, or --unencrypted to accept that.",
+);
 
 interface BackupFlags {
   readonly output: string;

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { TIMESTAMP_EXAMPLES, printTimestamp } from "../../../proto/base/timestamp.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
+import { labeled, reworded } from "../../../proto/base/warning.ts";
 import type { EventMessage } from "../../docker/json/responses.ts";
 import { type Context, printable, warn, writeAll } from "../context.ts";
 import { type Period, periodQuery } from "../period.ts";
@@ -28,7 +29,7 @@ export function addEvents(command: Command, context: Context): void {
       const show = formOf(flags.format);
       const period = periodQuery(flags, context.now());
       for await (const message of (await context.system()).events(period, filtersOf(flags.filter))) {
-        if ("Warning" in message) warn(context, `WARNING: ${sanitizeLine(message.Warning)}`);
+        if ("Warning" in message) warn(context, labeled(reworded(message.Warning, sanitizeLine)));
         else await writeAll(context.stdout, printable(context, `${show(message)}\n`, flags.format));
       }
     });

@@ -6,7 +6,7 @@ import { printBytes, printCpus } from "../../../proto/base/units.ts";
 import { type InfoResponse, InfoResponse_LocalNodeState } from "../../../proto/gen/local.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { driverStatus, hostInfoJson, localNodeState, membershipJson } from "../../docker/json/info.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { type Section, pretty } from "../../client/describe/pretty.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 import { redisJson, redisSection } from "./redis.ts";
@@ -32,7 +32,7 @@ export function addInfo(command: Command, context: Context): void {
       const json = (): object => infoJson(info, docker, cluster?.spec);
       if (format === undefined) print(context, pretty(sections(info, settings)));
       else print(context, format === "json" ? JSON.stringify(json()) : compileTemplate(format)(json()), format);
-      if (info.error !== "") warn(context, `ERROR: ${info.error}`);
+      if (info.error !== "") inform(context, `ERROR: ${info.error}`);
     });
 }
 

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { checkPruneFilters } from "../../../proto/model/prune-filters.ts";
 import { cacheRecords, pruneCache } from "../build/cache.ts";
 import { confirmed } from "../confirm.ts";
@@ -44,7 +45,10 @@ async function prune(context: Context, options: Options): Promise<void> {
     all ? "all images without at least one container associated to them" : "all dangling images",
     ...(takesCache ? [all ? "all build cache" : "unused build cache"] : []),
   ];
-  const warning = `WARNING! This will remove:\n${what.map((each) => `  - ${each}\n`).join("")}`;
+  const warning = asWarning(
+    "deletion-requested",
+    `WARNING! This will remove:\n${what.map((each) => `  - ${each}\n`).join("")}`,
+  );
   if (options.force !== true && !(await confirmed(context, warning))) return;
   const filters = filter === undefined ? {} : { filter };
   const containerBytes = await pruneContainers(context, filter);

@@ -1,5 +1,6 @@
 // Loads the images that a backup of the cluster's state includes.
 
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { RepositoryRequest } from "../../../proto/gen/local.ts";
 import { type Context, print, warn } from "../context.ts";
 
@@ -12,7 +13,13 @@ export async function loadBackupImages(context: Context, request: RepositoryRequ
     if (error === "") print(context, `Loaded image ${name}`);
     else {
       failed.push(name);
-      warn(context, `WARNING: cannot load ${name}: ${error}. Build or load what is missing on this manager.`);
+      warn(
+        context,
+        asWarning(
+          "restore-lacks",
+          `WARNING: cannot load ${name}: ${error}. Build or load what is missing on this manager.`,
+        ),
+      );
     }
   }
   return failed;

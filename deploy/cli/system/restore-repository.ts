@@ -3,6 +3,7 @@
 import { invalid } from "../../../proto/base/errors.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
+import { labeled, reworded } from "../../../proto/base/warning.ts";
 import type { RepositoryRequest, RestoreHeader, RestoreUpload } from "../../../proto/gen/local.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -48,7 +49,7 @@ export async function listRepository(context: Context, request: RepositoryReques
     clusterId,
   ]);
   print(context, table([["ID", "CREATED", "VOLUME", "SIZE", "NODE", "CLUSTER"], ...rows]));
-  for (const warning of warnings) warn(context, `WARNING: ${warning}.`);
+  for (const warning of warnings) warn(context, labeled(reworded(warning, (text) => `${text}.`)));
 }
 
 /** Loads the backup's images, and returns the upload messages for its state, which has been authenticated. */

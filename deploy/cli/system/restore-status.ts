@@ -1,5 +1,6 @@
 // Prints what differs between a restored backup and the nodes, and what the operator can do about it.
 
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { RestoreStatus } from "../../../proto/gen/restore.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -34,6 +35,9 @@ export function warnOfLostSecrets(context: Context, { servicesWithoutSecrets }: 
   for (const { secrets, service } of servicesWithoutSecrets)
     warn(
       context,
-      `WARNING: tasks of service ${service} that are stopped will not come back until 'tsswarm secret set' fills ${secrets.join(", ")}.`,
+      asWarning(
+        "restore-lacks",
+        `WARNING: tasks of service ${service} that are stopped will not come back until 'tsswarm secret set' fills ${secrets.join(", ")}.`,
+      ),
     );
 }

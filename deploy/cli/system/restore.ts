@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
 import { normalizeNetwork } from "../../../proto/model/objects.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
@@ -125,7 +126,10 @@ async function apply(context: Context): Promise<void> {
     if (silent.length > 0)
       warn(
         context,
-        `WARNING: tasks may still run on nodes that have not reported: ${silent.join(", ")}. Stop those nodes if they use shared storage.`,
+        asWarning(
+          "restore-silent-nodes",
+          `WARNING: tasks may still run on nodes that have not reported: ${silent.join(", ")}. Stop those nodes if they use shared storage.`,
+        ),
       );
     return;
   }
@@ -150,6 +154,9 @@ async function warnOfLostEncryption(context: Context, { isHeld }: { readonly isH
   const first = direct.length === 0 ? "" : `remove the direct networks (${direct.join(", ")}) and `;
   warn(
     context,
-    `WARNING: --encrypt-data-path is off, as in the backup. If you turned it on later, ${first}run 'tsswarm swarm update --encrypt-data-path' again.`,
+    asWarning(
+      "restore-encryption-off",
+      `WARNING: --encrypt-data-path is off, as in the backup. If you turned it on later, ${first}run 'tsswarm swarm update --encrypt-data-path' again.`,
+    ),
   );
 }

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { isStillRunning } from "../../../proto/base/daemon-arguments.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { runDaemon } from "./run-daemon.ts";
 
 /** Longer than the daemon's own limits. */
@@ -32,7 +32,7 @@ async function stopContainers(context: Context): Promise<void> {
       const saved = isSwarmError(error, "Unavailable") ? await context.daemonArguments() : undefined;
       if (saved === undefined || waitedMs >= STARTUP_MS_MAX) throw error;
       if (!isStillRunning(saved)) {
-        warn(context, "The daemon is not running; starting it to stop the containers.");
+        inform(context, "The daemon is not running; starting it to stop the containers.");
         return runDaemon(context, saved, TIMEOUT_MS);
       }
     }

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { VersionResponse } from "../../../proto/gen/local.ts";
 import { VERSION } from "../../version.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { type Section, pretty } from "../../client/describe/pretty.ts";
 import { compileTemplate } from "../../../proto/base/template.ts";
 
@@ -43,7 +43,7 @@ export function addVersion(command: Command, context: Context): void {
         print(context, pretty(sections));
       }
       if (missing !== undefined) {
-        warn(context, missing);
+        inform(context, missing);
         context.exit(1);
       }
     });

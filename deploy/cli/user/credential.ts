@@ -3,7 +3,8 @@
 import { errorText, invalid, unavailable } from "../../../proto/base/errors.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";
 import { NS_PER_MS, durationNs } from "../../../proto/base/units.ts";
-import { type Context, warn } from "../context.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
+import { type Context, inform, warn } from "../context.ts";
 import { type Credential, rotateHint } from "../../client/operations/user/credential.ts";
 
 /** Parses a positive duration that may include days and weeks. Throws InvalidArgument. */
@@ -21,15 +22,24 @@ export async function printCredential(context: Context, ref: string, { file, use
       `the credential of user ${ref} was issued but cannot be written (${errorText(failure)}); ${rotateHint(ref)}`,
     );
   const [newest, ...earlier] = user?.credentials ?? [];
-  warn(context, `The credential of user ${ref} expires at ${printUtc(newest?.expiresAtMs ?? 0)}.`);
-  warn(
+  inform(context, `The credential of user ${ref} expires at ${printUtc(newest?.expiresAtMs ?? 0)}.`);
+  inform(
     context,
     "The context file holds its only private key. Keep it secret, and add it with `tsswarm context import`.",
   );
   if (earlier.length > 0)
-    warn(context, `Earlier credentials work until ${printUtc(Math.max(...earlier.map((each) => each.expiresAtMs)))}.`);
+    inform(
+      context,
+      `Earlier credentials work until ${printUtc(Math.max(...earlier.map((each) => each.expiresAtMs)))}.`,
+    );
   if (user?.suspended === true)
-    warn(context, `WARNING: user ${ref} is suspended until you run \`tsswarm user update --resume ${ref}\`.`);
+    warn(
+      context,
+      asWarning(
+        "user-suspended",
+        `WARNING: user ${ref} is suspended until you run \`tsswarm user update --resume ${ref}\`.`,
+      ),
+    );
 }
 
 /** Returns the error if the text cannot be written. */

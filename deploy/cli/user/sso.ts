@@ -3,11 +3,12 @@
 import type { Command } from "commander";
 import { invalid, notFound } from "../../../proto/base/errors.ts";
 import { printDuration } from "../../../proto/base/units.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { SsoStatus } from "../../../proto/gen/sso.ts";
 import { SSO_DEFAULTS } from "../../../proto/model/users/sso.ts";
 import { readBounded } from "../../client/small-files.ts";
 import type { Json } from "../../docker/json/value.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect } from "../options.ts";
 import { readContent } from "../secrets/content.ts";
@@ -86,12 +87,18 @@ async function set(context: Context, options: SetOptions): Promise<void> {
   await (await context.control()).setSso({ spec, clientSecret }, { signal: context.signal });
   print(context, spec.issuer);
   if (clientSecret === "")
-    warn(context, "WARNING: no client secret is stored. Unless the client is public, add --client-secret-file.");
-  warn(
+    warn(
+      context,
+      asWarning(
+        "sso-incomplete",
+        "WARNING: no client secret is stored. Unless the client is public, add --client-secret-file.",
+      ),
+    );
+  inform(
     context,
     "At the provider, allow the redirect URI https://DASHBOARD/sso/callback, with your dashboard's address.",
   );
-  warn(context, "To give access, run `tsswarm user create --role ROLE --sso group=GROUP NAME`.");
+  inform(context, "To give access, run `tsswarm user create --role ROLE --sso group=GROUP NAME`.");
 }
 
 async function readSecret(context: Context, path: string): Promise<string> {

@@ -1,15 +1,19 @@
 // Warns of users who wait for an admin's confirmation after a restore or a forced new cluster.
 
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { RestoreStatus } from "../../../proto/gen/restore.ts";
-import { type Context, warn } from "../context.ts";
+import { type Context, inform, warn } from "../context.ts";
 
 export function warnOfUnconfirmedUsers(context: Context, { unconfirmedUsers }: RestoreStatus): void {
   if (unconfirmedUsers.length === 0) return;
   warn(
     context,
-    `WARNING: these users are suspended, because the recovered state may include access that was later revoked: ${unconfirmedUsers.join(", ")}.`,
+    asWarning(
+      "user-suspended",
+      `WARNING: these users are suspended, because the recovered state may include access that was later revoked: ${unconfirmedUsers.join(", ")}.`,
+    ),
   );
-  warn(
+  inform(
     context,
     "Review each with 'tsswarm user inspect NAME', and confirm it with 'tsswarm user update --resume NAME'.",
   );

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { DEFAULT_LIFETIME_DAYS, SELF, normalizeUser } from "../../../proto/model/users/user.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { type Context, print, warn, warnAll } from "../context.ts";
+import { type Context, inform, print, warn, warnAll } from "../context.ts";
 import { type ListOptions, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP } from "../options.ts";
@@ -44,7 +44,7 @@ function addCredentialCommands(command: Command, context: Context): void {
       const lifetimeMs = options.expires ?? (options.sso === undefined ? 0 : undefined);
       const credential = await createUser(context, { name, change: options, lifetimeMs }, onProgress);
       if (credential === undefined)
-        warn(context, `Created user ${name}, who uses single sign-on and needs no context file.`);
+        inform(context, `Created user ${name}, who uses single sign-on and needs no context file.`);
       else await printCredential(context, name, credential);
       warnAll(context, warnings);
     });
@@ -121,6 +121,6 @@ async function update(context: Context, refs: readonly string[], options: Update
     await updateUser(context, { ref, change: options, suspended }, ({ message }) => warn(context, message));
     print(context, ref);
     if ((options.endpointAdd ?? options.endpointRm) !== undefined)
-      warn(context, `Existing context files keep their endpoints. \`tsswarm user rotate ${ref}\` prints a new one.`);
+      inform(context, `Existing context files keep their endpoints. \`tsswarm user rotate ${ref}\` prints a new one.`);
   });
 }

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { printDecimalBytes, printDuration } from "../../../proto/base/units.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { ClusterVolume, ListClusterVolumesResponse } from "../../../proto/gen/volumes.ts";
 import { VOLUME_DRIVER } from "../../../proto/model/volume/volume.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -87,7 +88,10 @@ export function addHomeCommands(command: Command, context: Context): void {
       const request = { name, nodeRef: await nodeRef(context, options.node ?? ""), dryRun: true };
       const { alternatives, hostname, nodeId, services } = await control.forgetVolume(request, { signal });
       const instead = alternatives === undefined ? "" : `\nInstead, you can ${alternatives}.`;
-      const question = `WARNING! ${services.join(", ")} will start on a new, empty volume instead of ${name} on node ${hostname}. No files are deleted.${instead}`;
+      const question = asWarning(
+        "deletion-requested",
+        `WARNING! ${services.join(", ")} will start on a new, empty volume instead of ${name} on node ${hostname}. No files are deleted.${instead}`,
+      );
       if (options.force !== true && !(await confirmed(context, question))) {
         context.exit(1);
         return;

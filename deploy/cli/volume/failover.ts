@@ -7,7 +7,7 @@ import {
   type FailoverRequest,
   failoverVolume,
 } from "../../client/operations/volume/failover.ts";
-import { type Context, print, warn } from "../context.ts";
+import { type Context, inform, print } from "../context.ts";
 import { printing } from "../progress.ts";
 
 export function addFailover(command: Command, context: Context): void {
@@ -35,7 +35,7 @@ export function addFailover(command: Command, context: Context): void {
 async function failover(context: Context, request: FailoverRequest): Promise<void> {
   const show = printing<FailoverProgress>(context, (event) => {
     if (event.kind === "waiting") {
-      warn(context, `Waiting for ${event.waitingFor}...`);
+      inform(context, `Waiting for ${event.waitingFor}...`);
       return;
     }
     const [verb, loss] = event.kind === "planned" ? ["Would promote", "would be"] : ["Promoting", "are"];

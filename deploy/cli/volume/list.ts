@@ -3,6 +3,7 @@
 
 import { type Command, Option } from "commander";
 import { errorText, hasReason, isSwarmError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { Volume } from "../../../proto/gen/local.ts";
 import { ClusterVolume } from "../../../proto/gen/volumes.ts";
 import { ANONYMOUS_LABEL } from "../../../proto/model/volume/volume.ts";
@@ -48,7 +49,7 @@ async function printTable(context: Context, options: ListOptions): Promise<void>
   if (!isManager) return printLocal(context, options);
   const listed = await clusterVolumes(context, options).catch((error: unknown) => {
     if (!isSwarmError(error, "Unavailable")) throw error;
-    warnAll(context, [`only this node's volumes are listed: ${errorText(error)}`]);
+    warnAll(context, [asWarning("node-not-listed", `only this node's volumes are listed: ${errorText(error)}`)]);
     return undefined;
   });
   if (listed === undefined) return printLocal(context, options);

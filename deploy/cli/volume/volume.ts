@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { invalid, notFound } from "../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../proto/base/units.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { Volume } from "../../../proto/gen/local.ts";
 import { volumeJson } from "../../docker/json/volume.ts";
 import { confirmed } from "../confirm.ts";
@@ -98,7 +99,10 @@ async function createVolume(context: Context, name: string | undefined, options:
 
 async function pruneVolumes(context: Context, options: PruneOptions): Promise<void> {
   const which = volumePruneRequest(options).all ? "all" : "anonymous";
-  const warning = `WARNING! This will remove ${which} local volumes not used by at least one container.`;
+  const warning = asWarning(
+    "deletion-requested",
+    `WARNING! This will remove ${which} local volumes not used by at least one container.`,
+  );
   if (options.force !== true && !(await confirmed(context, warning))) return;
   print(context, `Total reclaimed space: ${printDecimalBytes(await removeUnusedVolumes(context, options), 4)}`);
 }

@@ -1,6 +1,7 @@
 // Calls for the containers of the daemon's node and their execs. `ref` is a container's name, ID or ID prefix.
 
 import { unavailable } from "../../../proto/base/errors.ts";
+import type { WarningText } from "../../../proto/base/warning.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import { END_FRAME_HEADER } from "../../docker/json/end-frame.ts";
 import type {
@@ -68,7 +69,7 @@ export class ContainerClient {
   }
 
   /** Changes resource limits or the restart policy. Returns warnings. */
-  async update(ref: string, body: object): Promise<readonly string[]> {
+  async update(ref: string, body: object): Promise<readonly WarningText[]> {
     return (await this.#http.call("POST /containers/{ref}/update", { ...on(ref), body })).Warnings ?? [];
   }
 

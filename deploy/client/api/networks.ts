@@ -2,6 +2,7 @@
 // the tasks of all nodes, warnings, and the user's name in the cluster's history.
 
 import { unlessCode } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network/driver.ts";
@@ -37,13 +38,14 @@ export class NetworkClient {
   async inspect(
     ref: string,
     options: { readonly verbose: boolean },
-  ): Promise<{ readonly json: Json; readonly warnings: readonly string[] }> {
+  ): Promise<{ readonly json: Json; readonly warnings: readonly WarningText[] }> {
     const { control, http, signal } = this.#transports;
     const clusterRef = await this.#clusterRef(ref);
     if (clusterRef === undefined)
       return { json: await (await http()).call("GET /networks/{ref}", { ...on(ref), query: OWN_FORM }), warnings: [] };
     const details = await (await control()).getNetwork({ ref: clusterRef }, { signal });
-    const omitted = details.tasksOmitted > 0 ? [`${details.tasksOmitted} more tasks are not shown`] : [];
+    const omitted =
+      details.tasksOmitted > 0 ? [asWarning("list-truncated", `${details.tasksOmitted} more tasks are not shown`)] : [];
     return { json: networkJson(details, options), warnings: [...details.warnings, ...omitted] };
   }
 
@@ -51,13 +53,13 @@ export class NetworkClient {
   async create(
     spec: NetworkSpec,
     { auxiliary, scope }: { readonly auxiliary: Readonly<Record<string, string>>; readonly scope: string | undefined },
-  ): Promise<{ readonly id: string; readonly warnings: readonly string[] }> {
+  ): Promise<{ readonly id: string; readonly warnings: readonly WarningText[] }> {
     const { control, http, signal } = this.#transports;
     if (scope === "local" || !(await isManager(this.#transports))) {
       const { Id, Warning = "" } = await (
         await http()
       ).call("POST /networks/create", { body: requestJson(spec, auxiliary, scope) });
-      return { id: Id, warnings: Warning === "" ? [] : Warning.split("\n") };
+      return { id: Id, warnings: Warning === "" ? [] : (Warning.split("\n") as WarningText[]) };
     }
     const { network, warnings } = await (await control()).createNetwork({ spec }, { signal });
     return { id: network?.id ?? "", warnings: [...auxiliaryWarnings(auxiliary), ...warnings] };

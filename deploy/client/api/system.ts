@@ -2,6 +2,7 @@
 
 import type { ImageUploadHeader } from "../../../proto/gen/local.ts";
 import { invalid } from "../../../proto/base/errors.ts";
+import type { WarningText } from "../../../proto/base/warning.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import type { JsonObject } from "../../docker/json/value.ts";
 import type { EventMessage } from "../../docker/json/responses.ts";
@@ -48,7 +49,7 @@ export class SystemClient {
   async *events(
     range: TimeRange,
     filters: readonly Filter[],
-  ): AsyncGenerator<EventMessage | { readonly Warning: string; readonly Reason?: string | undefined }> {
+  ): AsyncGenerator<EventMessage | { readonly Warning: WarningText; readonly Reason?: string | undefined }> {
     const query = { ...range, filters: filtersQuery(filters), extended: true };
     for await (const message of await (await this.#transports.http()).lines("GET /events", { query })) {
       if ("Error" in message) throw daemonError("Unavailable", message.Error);

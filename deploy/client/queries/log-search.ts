@@ -2,6 +2,7 @@
 
 import { isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import { shortList, truncateLines } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { LogsRequest, TaskLogLine } from "../../../proto/gen/control.ts";
 import type { LogSearch } from "../../../proto/gen/streams.ts";
 import {
@@ -29,7 +30,7 @@ export interface FoundLogs {
   /** Set if there are more matches. A search that ends at this time returns the next ones. */
   readonly moreUntilMs: number | undefined;
   /** What was not searched, and why. */
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 export async function searchLogs(
@@ -40,7 +41,7 @@ export async function searchLogs(
   const control = await client.control();
   const endMs = clock.monotonicMs() + SEARCH_MS;
   const queue = [...targets];
-  const warnings = new Set<string>();
+  const warnings = new Set<WarningText>();
   let matches = NO_MATCHES;
   const query = async (target: LogsTarget): Promise<void> => {
     const selection = {
@@ -65,18 +66,26 @@ export async function searchLogs(
       await query(target).catch((error: unknown) => {
         // One service that was just removed does not fail the search of the others.
         if (targets.length < 2 || !isSwarmError(error, "NotFound")) throw error;
-        warnings.add(error.message);
+        warnings.add(asWarning("records-missing", error.message));
       });
     }
   };
   await Promise.all(Array.from({ length: CONCURRENCY_MAX }, lane));
   const left = queue.map(({ serviceRef, taskRefs }) => serviceRef || taskRefs.join(", "));
   if (left.length > 0)
-    warnings.add(`logs of ${shortList(left, 3)} were not searched within the time limit: select one service`);
-  return resultOf(matches, truncateLines([...warnings], WARNINGS_MAX));
+    warnings.add(
+      asWarning(
+        "list-truncated",
+        `logs of ${shortList(left, 3)} were not searched within the time limit: select one service`,
+      ),
+    );
+  return resultOf(
+    matches,
+    truncateLines([...warnings], WARNINGS_MAX).map((text) => asWarning("records-missing", text)),
+  );
 }
 
-function resultOf(matches: Matches, warnings: readonly string[]): FoundLogs {
+function resultOf(matches: Matches, warnings: readonly WarningText[]): FoundLogs {
   const lines = matches.lines.toReversed();
   if (!matches.hasMore) return { lines, warnings, moreUntilMs: undefined };
   const [nextMs = 0, newestMs] = [lines.shift(), lines.at(-1)].map((each) =>
@@ -84,6 +93,9 @@ function resultOf(matches: Matches, warnings: readonly string[]): FoundLogs {
   );
   if (nextMs !== newestMs) return { lines, warnings, moreUntilMs: nextMs };
   // A search that ends at this time would return the same lines again.
-  const skipped = "more lines of the same millisecond match than can be shown: search for more specific text";
+  const skipped = asWarning(
+    "list-truncated",
+    "more lines of the same millisecond match than can be shown: search for more specific text",
+  );
   return { lines, warnings: [...warnings, skipped], moreUntilMs: nextMs - 1 };
 }

@@ -1,6 +1,7 @@
 // Finds what a new stack pattern gives a deployer beyond the stacks that they will create.
 
 import { shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { ListRequest } from "../../../proto/gen/control.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { matchesStack, patternPrefix } from "../../../proto/model/users/stacks.ts";
@@ -14,7 +15,7 @@ export async function patternWarnings(
   client: Pick<Transports, "control" | "signal">,
   user: string,
   stacks: readonly string[] = [],
-): Promise<readonly string[]> {
+): Promise<readonly WarningText[]> {
   const patterns = stacks.filter((stack) => patternPrefix(stack) !== undefined);
   if (patterns.length === 0) return [];
   const { signal } = client;
@@ -26,9 +27,9 @@ export async function patternWarnings(
   );
   for (const { name, stacks: granted } of users.flatMap(({ spec }) => spec ?? []))
     if (name !== user) for (const stack of granted) titles.set(stack, `${stack} (user ${name})`);
-  const warning = (text: string, selects: (stack: string) => boolean): readonly string[] => {
+  const warning = (text: string, selects: (stack: string) => boolean): readonly WarningText[] => {
     const found = [...titles].flatMap(([stack, title]) => (selects(stack) ? title : []));
-    return found.length === 0 ? [] : [`${text}: ${shortList(found, NAMES_SHOWN_MAX)}`];
+    return found.length === 0 ? [] : [asWarning("access-granted", `${text}: ${shortList(found, NAMES_SHOWN_MAX)}`)];
   };
   return patterns.flatMap((pattern) => [
     ...warning(

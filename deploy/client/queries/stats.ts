@@ -1,5 +1,6 @@
 // Fetches the nodes' stats and aggregates them for the cluster. A service's usage is the sum over all nodes.
 
+import type { WarningText } from "../../../proto/base/warning.ts";
 import { type Figures, StatsRequest, type StatsMessage, Usage } from "../../../proto/gen/figures.ts";
 import { UsageSums, totalUsage, sumsByName } from "../../../proto/model/monitoring/stats.ts";
 import type { OperationClient } from "../operation.ts";
@@ -17,7 +18,7 @@ export interface StatsEntry {
 export interface ClusterStats extends Readonly<Record<"nodes" | "services" | "tasks", readonly StatsEntry[]>> {
   /** Requested services that no node knows. */
   readonly unknown: readonly string[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
   /** Infinity if nothing is recorded. */
   readonly oldestMs: number;
 }

@@ -5,6 +5,7 @@ import { hostname, release } from "node:os";
 import type { AgentComponents } from "../../../agent/index.ts";
 import { invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../../proto/base/host-architecture.ts";
+import type { WarningText } from "../../../proto/base/warning.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import {
   type CreateDashboardLinkResponse,
@@ -97,7 +98,7 @@ export function localHandlers(
     async *backup({ passphrase }, { signal }) {
       if (passphrase === "" && strict.has("backup-encryption"))
         throw strictError("backup-encryption", "this daemon writes only encrypted backups: use --passphrase-file");
-      const warnings: string[] = [];
+      const warnings: WarningText[] = [];
       for await (const chunk of node.manager().backup(signal, passphrase, (text) => warnings.push(text)))
         yield { chunk };
       for (const warning of warnings) yield { chunk: new Uint8Array(), warning };

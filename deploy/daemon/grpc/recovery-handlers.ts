@@ -2,6 +2,7 @@
 
 import type { AgentComponents } from "../../../agent/index.ts";
 import { errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import type { BackupRepository } from "../../../proto/gen/backup-specs.ts";
 import type { LocalService, RepositoryRequest } from "../../../proto/gen/local.ts";
@@ -21,7 +22,9 @@ export function recoveryHandlers(
       const all = listing.backups.map(({ clusterId, createdAtMs, entries, id, node, sizeBytes, volume }) =>
         ListedBackup.create({ id, volume, node, clusterId, createdAtMs, sizeBytes, isEmpty: entries === 0 }),
       );
-      const warnings = listing.isTruncated ? [`only the newest ${all.length} backups are listed`] : [];
+      const warnings = listing.isTruncated
+        ? [asWarning("list-truncated", `only the newest ${all.length} backups are listed`)]
+        : [];
       yield { backups: [], warnings, errors: [] };
       for (const backups of paginate(all, ListedBackup)) yield { backups, warnings: [], errors: [] };
     },

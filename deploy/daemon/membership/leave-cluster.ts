@@ -10,6 +10,7 @@ import { AssertionError } from "../../../proto/base/assert.ts";
 import { writeAtomic } from "../../../proto/base/durable.ts";
 import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { because } from "../../../proto/base/reason.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { removeClusterState } from "../addresses/config.ts";
 import type { NodeLock } from "../autolock/node-lock.ts";
 import type { NodeAgentOptions } from "./node-agent.ts";
@@ -51,7 +52,7 @@ export async function leaveCluster(
   context: LeaveContext,
   { agent, close, manager }: Leaving,
   signal: AbortSignal,
-): Promise<readonly string[]> {
+): Promise<readonly WarningText[]> {
   const { components, logger } = context;
   // A node with a full disk must still be able to leave.
   await writeAtomic(markOf(context), "", { sync: true }).catch((error: unknown) =>
@@ -83,14 +84,20 @@ function networkSteps({ components }: LeaveContext): Steps {
 }
 
 /** Deletes the state even if steps fail, and returns their errors. */
-async function forgetCluster(context: LeaveContext, steps: Steps, parent: AbortSignal): Promise<readonly string[]> {
+async function forgetCluster(
+  context: LeaveContext,
+  steps: Steps,
+  parent: AbortSignal,
+): Promise<readonly WarningText[]> {
   const { clock, components, lock, logger, options } = context;
-  const failures: string[] = [];
+  const failures: WarningText[] = [];
   for (const [what, step] of Object.entries(steps))
     await withDeadline({ clock, ms: CLEANUP_MS, what, parent }, step).catch((error: unknown) => {
       if (parent.aborted || error instanceof AssertionError) throw error;
       logger.error(`${what} failed`, { error: errorText(error) });
-      failures.push(`${what} failed: ${errorText(error)}; reboot the host to remove what is left`);
+      failures.push(
+        asWarning("leave-leftovers", `${what} failed: ${errorText(error)}; reboot the host to remove what is left`),
+      );
     });
   components.redis.use(undefined);
   await removeClusterState(options.stateDir);

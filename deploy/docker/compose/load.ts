@@ -3,6 +3,7 @@
 
 import { basename, dirname, resolve } from "node:path";
 import { exhausted, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import type { WarningText } from "../../../proto/base/warning.ts";
 import { checkStackSize } from "../../../proto/model/service/stack-size.ts";
 import { Losses } from "./losses.ts";
 import { Notes } from "./notes.ts";
@@ -64,7 +65,10 @@ export function loadProject(request: LoadRequest): Project {
 }
 
 /** The variables for interpolation. It reads no Compose file. */
-export function loadVariables(request: LoadRequest): { readonly env: Variables; readonly warnings: readonly string[] } {
+export function loadVariables(request: LoadRequest): {
+  readonly env: Variables;
+  readonly warnings: readonly WarningText[];
+} {
   const { env, hints, warnings } = begin(request, new Sources(request.files, request.cwd), "compose").reading;
   return { env, warnings: [...warnings.lines(), ...hints.lines()] };
 }

@@ -2,6 +2,7 @@
 // says. The deploy is rejected unless `--ignore` names each of them.
 
 import { rewrap } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type SourceLocation, errorAt } from "./location.ts";
 import { Notes } from "./notes.ts";
 
@@ -21,7 +22,7 @@ export class Losses {
 
   add(at: SourceLocation | undefined, { message, setting }: Loss): void {
     const first = this.#settings.get(setting) ?? { notes: new Notes(), message, ...(at && { at }) };
-    first.notes.add(at, message);
+    first.notes.add(at, asWarning("setting-dropped", message));
     this.#settings.set(setting, first);
   }
 
@@ -29,7 +30,7 @@ export class Losses {
     return [...this.#settings.keys()].sort();
   }
 
-  lines(settings: readonly string[] = this.settings()): readonly string[] {
+  lines(settings: readonly string[] = this.settings()): readonly WarningText[] {
     return [...this.#settings].flatMap(([setting, { notes }]) => (settings.includes(setting) ? notes.lines() : []));
   }
 

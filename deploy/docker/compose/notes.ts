@@ -1,27 +1,31 @@
 // Collects warnings or errors about a file. Each message appears once, with all its locations. It prints nothing.
 
 import { type SwarmError, errorText, invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import type { WarningText } from "../../../proto/base/warning.ts";
 import { type SourceLocation, errorAt, withLocation } from "./location.ts";
 
 const LOCATIONS_MAX = 8;
 
-export class Notes {
-  readonly #locations = new Map<string, Map<string, SourceLocation>>();
+export class Notes<Text extends string = WarningText> {
+  readonly #locations = new Map<Text, Map<string, SourceLocation>>();
 
-  add(at: SourceLocation | undefined, message: string): void {
+  add(at: SourceLocation | undefined, message: Text): void {
     const locations = this.#locations.get(message) ?? new Map<string, SourceLocation>();
     if (at !== undefined) locations.set(`${at.file}:${at.line}`, at);
     this.#locations.set(message, locations);
   }
 
-  lines(): readonly string[] {
+  lines(): readonly Text[] {
     return [...this.#locations].map(([message, locations]) => {
       const [first, ...others] = [...locations.values()].sort((a, b) => (a.file === b.file ? a.line - b.line : 0));
       const shown = others
         .slice(0, LOCATIONS_MAX)
         .map(({ file, line }) => (file === first?.file ? `line ${line}` : `${file}:${line}`));
       const rest = others.length > LOCATIONS_MAX ? ` and ${others.length - LOCATIONS_MAX} more` : "";
-      return withLocation(first, others.length === 0 ? message : `${message} (also ${shown.join(", ")}${rest})`);
+      return withLocation(
+        first,
+        others.length === 0 ? message : `${message} (also ${shown.join(", ")}${rest})`,
+      ) as Text;
     });
   }
 }
@@ -29,7 +33,7 @@ export class Notes {
 const OBSTACLES_MAX = 200;
 
 /** The reasons why a file cannot be deployed, which one run reports together. */
-export class Obstacles extends Notes {
+export class Obstacles extends Notes<string> {
   #first: SwarmError | undefined;
   #located: SwarmError | undefined;
 

@@ -1,6 +1,7 @@
 // The responses of Docker's Engine API that the CLI reads, with the fields that it depends on. The daemon's routes and the CLI's client
 // are both checked against these types, so a route cannot drop or change such a field unnoticed.
 
+import type { WarningText } from "../../../proto/base/warning.ts";
 import type { JsonObject } from "./value.ts";
 import type { ListedNetwork } from "./network.ts";
 
@@ -27,7 +28,7 @@ export interface CheckedResponses {
   "GET /exec/{ref}/json": { readonly ExitCode: number | null };
   "GET /networks": readonly ListedNetwork[];
   "GET /networks/{ref}": ListedNetwork & JsonObject;
-  "POST /networks/create": Created & { readonly Warning?: string };
+  "POST /networks/create": Created & { readonly Warning?: WarningText | "" };
   "POST /networks/prune": { readonly NetworksDeleted: readonly string[] | null };
 }
 
@@ -35,7 +36,10 @@ export interface CheckedResponses {
 export interface Responses extends CheckedResponses {
   "GET /containers/json": readonly ContainerSummary[];
   "GET /containers/{ref}/changes": readonly ChangedPath[] | null;
-  "GET /events": EventMessage | { readonly Warning: string; readonly Reason?: string } | { readonly Error: string };
+  "GET /events":
+    | EventMessage
+    | { readonly Warning: WarningText; readonly Reason?: string }
+    | { readonly Error: string };
   "POST /images/create": ProgressMessage;
 }
 
@@ -44,7 +48,7 @@ interface Created {
 }
 
 interface Warned {
-  readonly Warnings: readonly string[] | null;
+  readonly Warnings: readonly WarningText[] | null;
 }
 
 export interface ContainerSummary {

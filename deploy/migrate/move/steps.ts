@@ -2,6 +2,7 @@
 // one that depends on the last, so a command can continue or turn around from wherever another was interrupted.
 
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { CopyDockerVolumeRequest_Step as Step } from "../../../proto/gen/migrate.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { volumeNames } from "../plan/copies.ts";
@@ -45,7 +46,7 @@ export async function advance(move: Move, from: Migration): Promise<Migration> {
 function trySharing(move: Move, migration: Migration): Promise<void> {
   return sharePorts(move, migration).catch((error: unknown) => {
     if (!isSwarmError(error) || move.client.signal.aborted) throw error;
-    move.onProgress({ kind: "warning", message: `WARNING: ${errorText(error)}` });
+    move.onProgress({ kind: "warning", message: asWarning("migrate-ports", `WARNING: ${errorText(error)}`) });
   });
 }
 

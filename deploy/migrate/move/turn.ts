@@ -2,6 +2,7 @@
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { systemRandom } from "../../../proto/base/random.ts";
+import { type WarningText, asWarning, labeled } from "../../../proto/base/warning.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { imageWithDigest } from "../../../proto/model/image/service-image.ts";
 import { isDown } from "../../../proto/model/node.ts";
@@ -67,13 +68,18 @@ export async function checkReturn(move: Move, migration: Migration, swarm: Swarm
       );
   }
   const deleted = copies.flatMap(({ isDeleted, name }) =>
-    isDeleted === true ? `tsswarm no longer has volume ${name}, so Docker uses its own` : [],
+    isDeleted === true
+      ? asWarning("migrate-return", `tsswarm no longer has volume ${name}, so Docker uses its own`)
+      : [],
   );
-  for (const warning of [...warnings, ...deleted]) onProgress({ kind: "warning", message: `WARNING: ${warning}` });
+  for (const warning of [...warnings, ...deleted]) onProgress({ kind: "warning", message: labeled(warning) });
 }
 
 /** Returns a warning if one of the group's services was updated. */
-function checkService({ services, stacks }: Migration, { previousSpec, spec }: NormalizedService): string | undefined {
+function checkService(
+  { services, stacks }: Migration,
+  { previousSpec, spec }: NormalizedService,
+): WarningText | undefined {
   const moved = services.find(({ name }) => name === spec.name);
   if (moved === undefined) {
     const sharesVolume = spec.task.container.mounts.some(({ source }) => volumeNames(services).includes(source));
@@ -86,7 +92,10 @@ function checkService({ services, stacks }: Migration, { previousSpec, spec }: N
     );
   if (previousSpec === undefined) return undefined;
   const isSameImage = imageWithDigest(spec.task.container) === imageWithDigest(moved.spec.task.container);
-  return `${spec.name} was updated in tsswarm, and returns to its earlier ${isSameImage ? "" : "image and "}settings`;
+  return asWarning(
+    "migrate-return",
+    `${spec.name} was updated in tsswarm, and returns to its earlier ${isSameImage ? "" : "image and "}settings`,
+  );
 }
 
 function volumesOf({ task }: NormalizedServiceSpec): string {

@@ -1,11 +1,12 @@
 // Collects what a plan has to say about a group of stacks.
 
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import type { WarningText } from "../../../proto/base/warning.ts";
 
 export class Findings {
   /** Why it cannot move, each with the fix. */
   readonly obstacles: Set<string> = new Set();
-  readonly differences: Set<string> = new Set();
+  readonly differences: Set<WarningText> = new Set();
   /** The settings that it can move only without, by their names for `--ignore`. */
   readonly losses: Set<string> = new Set();
 

@@ -1,5 +1,6 @@
 // Checks the hosts that a group of stacks needs.
 
+import { asWarning } from "../../../proto/base/warning.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import type { OperationClient } from "../../client/operation.ts";
@@ -48,12 +49,17 @@ export async function checkHosts(
       obstacles.add(`host ${name}: its dockerd shifts the owners of volumes' files: copy them by hand`);
     if (dockerNode.Spec.Availability !== "active" && node.spec.availability === NodeSpec_Availability.ACTIVE)
       differences.add(
-        `host ${name}: tsswarm places tasks on it, unless you set --availability ${dockerNode.Spec.Availability}`,
+        asWarning(
+          "migrate-difference",
+          `host ${name}: tsswarm places tasks on it, unless you set --availability ${dockerNode.Spec.Availability}`,
+        ),
       );
     const firewall = await onHost(client, host, (local) => local.inspectDockerFirewall({}, { signal: client.signal }));
     if (firewall.dropsForwarded)
       obstacles.add(`host ${name}: iptables-legacy drops the traffic of tsswarm's containers: switch to iptables-nft`);
     for (const rule of ports.length > 0 ? firewall.dockerOnlyRules : [])
-      differences.add(`host ${name}: this rule may not match tsswarm's containers: ${rule}`);
+      differences.add(
+        asWarning("migrate-firewall", `host ${name}: this rule may not match tsswarm's containers: ${rule}`),
+      );
   });
 }

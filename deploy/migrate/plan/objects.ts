@@ -1,5 +1,6 @@
 // The networks, secrets and configs that a group's services use, and the managers' verdict on the whole group.
 
+import { asWarning, reworded } from "../../../proto/base/warning.ts";
 import { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { type DeployStackResponse, StackSpec } from "../../../proto/gen/stacks.ts";
 import { PREDEFINED_NETWORKS } from "../../../proto/model/network/driver.ts";
@@ -48,9 +49,13 @@ export async function planObjects(
           !(Labels && SERVICE_ID_LABEL in Labels) && NetworkSettings?.Networks?.[found.Name],
       );
     for (const { Names } of attached)
-      findings.differences.add(`${title}: container ${Names[0]?.slice(1)} stays in Docker's`);
+      findings.differences.add(
+        asWarning("migrate-difference", `${title}: container ${Names[0]?.slice(1)} stays in Docker's`),
+      );
     if (cluster.names.network.has(found.Name)) {
-      findings.differences.add(`${title}: tsswarm's existing network of that name is used`);
+      findings.differences.add(
+        asWarning("migrate-difference", `${title}: tsswarm's existing network of that name is used`),
+      );
       continue;
     }
     const [read] = await findings.attempt(title, () => [readNetwork(Fields.of(found)).spec]);
@@ -58,7 +63,7 @@ export async function planObjects(
     const { [VNI_OPTION]: _, ...options } = read.options;
     const spec = NetworkSpec.create({ ...read, options });
     const fits = (await dryRun(client, { name: "migrate", networks: [spec] })).obstacles.length === 0;
-    if (!fits) findings.differences.add(`${title}: it gets another subnet`);
+    if (!fits) findings.differences.add(asWarning("migrate-difference", `${title}: it gets another subnet`));
     networks.push(fits ? spec : { ...spec, ipam: [] });
   }
   const files = (kind: FileKindName): StackSpec["secrets"] =>
@@ -82,7 +87,7 @@ export async function planObjects(
   });
   for (const { message, subject: what } of obstacles)
     findings.obstacles.add(`${what.replace(/^service /, "")}: ${message}`);
-  for (const warning of warnings) findings.differences.add(warning.replace(/^service /, ""));
+  for (const warning of warnings) findings.differences.add(reworded(warning, (text) => text.replace(/^service /, "")));
   return networks;
 }
 

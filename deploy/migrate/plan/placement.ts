@@ -1,6 +1,7 @@
 // Compares where a service may run in the two clusters. Pure.
 
 import { invalid } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { isIngressPort } from "../../../proto/model/network/port.ts";
 import type { NormalizedNode, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
@@ -54,13 +55,23 @@ export function checkPlacement({ hosts }: Swarm, { after, before, hasData, tasks
       `${name}: it runs on ${names(lost)}, where tsswarm would not place it (constraints: ${constraints}): give the node the same availability, role and labels in both clusters`,
     );
   else if (lost.length > 0 || allowed.some((host) => !inDocker.includes(host)))
-    findings.differences.add(`${name}: its constraints allow ${names(allowed)}, and in Docker ${names(inDocker)}`);
+    findings.differences.add(
+      asWarning(
+        "migrate-difference",
+        `${name}: its constraints allow ${names(allowed)}, and in Docker ${names(inDocker)}`,
+      ),
+    );
   const closed =
     hasData && !isGlobal(after) ? used.filter(({ dockerNode }) => dockerNode.Spec.Availability !== "active") : [];
   if (closed.length > 0)
     findings.obstacles.add(`${name}: Docker could not start it again on ${names(closed)}: make the node active there`);
   if (hasHostPort && !hasData && used.length > 0 && allowed.length > used.length && replicasOf(after) !== undefined)
-    findings.differences.add(`${name}: its host ports may move from ${names(used)} to other nodes: add a constraint`);
+    findings.differences.add(
+      asWarning(
+        "migrate-difference",
+        `${name}: its host ports may move from ${names(used)} to other nodes: add a constraint`,
+      ),
+    );
 }
 
 /**

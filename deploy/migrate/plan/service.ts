@@ -1,6 +1,7 @@
 // Converts one of Docker's services, and decides how it moves. Pure.
 
 import { invalid } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { type PortConfig, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { HOST_DRIVER } from "../../../proto/model/network/driver.ts";
 import { isIngressPort, protocolName } from "../../../proto/model/network/port.ts";
@@ -25,7 +26,8 @@ const SOCKET = /^(\/var)?\/run\/docker\.sock$/;
 /** Throws InvalidArgument if tsswarm cannot express the service. */
 export function planService({ cluster, swarm }: Clusters, service: DockerService, findings: Findings): MovedService {
   const { Name: name, Labels = {} } = service.Spec;
-  const note = (text: string): void => void findings.differences.add(`${name}: ${text}`);
+  const note = (text: string): void =>
+    void findings.differences.add(asWarning("migrate-difference", `${name}: ${text}`));
   if (PARKED_LABEL in Labels)
     throw invalid(`a migration without a record has stopped it: "docker service rollback ${name}" starts it again`);
   const json = Fields.of(service.Spec);

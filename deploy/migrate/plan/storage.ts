@@ -2,6 +2,7 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { invalid } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { completionsOf, isJob, replicasOf } from "../../../proto/model/service/mode.ts";
@@ -26,7 +27,8 @@ export function planStorage(
   { service, spec }: { readonly service: DockerService; readonly spec: NormalizedServiceSpec },
   findings: Findings,
 ): Storage {
-  const note = (text: string): void => void findings.differences.add(`${spec.name}: ${text}`);
+  const note = (text: string): void =>
+    void findings.differences.add(asWarning("migrate-difference", `${spec.name}: ${text}`));
   const running = swarm.tasks.filter((task) => task.ServiceID === service.ID && isRunning(task));
   const used = swarm.hosts.filter(({ dockerNode }) => running.some(({ NodeID }) => NodeID === dockerNode.ID));
   const isSingle = replicasOf(spec) === 1;

@@ -1,6 +1,7 @@
 // Translates the Traefik labels of a swarm into routes, and lists what has no equivalent. Routers are compared with each
 // other, because a route also gets the requests of every longer path that has no route.
 
+import { type WarningText, asWarning, reworded } from "../../../proto/base/warning.ts";
 import { type RouteConfig, RouteConfig_Http, RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import { quoted } from "../../../proto/model/routes/hosts.ts";
 import { hasLogin, routeName } from "../../../proto/model/routes/routes.ts";
@@ -14,7 +15,7 @@ export interface TraefikRoutes {
   /** Values for `service update --route-add`, unquoted. */
   readonly routes: readonly string[];
   /** One line each: the label or setting that has no equivalent or needs a manual step, and why or what to do. */
-  readonly unmatched: readonly string[];
+  readonly unmatched: readonly WarningText[];
 }
 
 type Routed = Omit<Candidate, "route"> & { readonly route: RouteConfig };
@@ -25,9 +26,12 @@ export function traefikRoutes(services: readonly TraefikService[]): readonly Tra
   const swarm = { all, services: services.map(({ name }) => name) };
   const found = all.flatMap((each) => (each.kind === "routers" ? candidatesOf(each, swarm) : []));
   const candidates = withoutExposure(found.filter(({ isRedirect }) => !isRedirect));
-  const lines: { readonly owner: string; readonly text: string }[] = [];
+  const lines: { readonly owner: string; readonly text: WarningText }[] = [];
   const report = ({ router }: Candidate, text: string): void =>
-    void lines.push({ owner: router.owner, text: `router ${quoted(router.name)}: ${text}` });
+    void lines.push({
+      owner: router.owner,
+      text: asWarning("migrate-route", `router ${quoted(router.name)}: ${text}`),
+    });
 
   for (const each of found.filter(({ isRedirect, site }) => isRedirect && site.host !== undefined))
     if (!candidates.some(({ site }) => site.host === each.site.host))
@@ -74,19 +78,27 @@ export function traefikRoutes(services: readonly TraefikService[]): readonly Tra
 
   for (const { owner, kind, name } of all) {
     const isUnused = kind === "services" && !found.some((each) => each.target === owner || each.router.owner === owner);
-    if (isUnused) lines.push({ owner, text: `service ${quoted(name)}: no router label uses it; write its route` });
+    if (isUnused)
+      lines.push({
+        owner,
+        text: asWarning("migrate-route", `service ${quoted(name)}: no router label uses it; write its route`),
+      });
     if (kind !== "other") continue;
     const why = /\.(?:tcp|udp)$/.test(name)
       ? "publish a port instead"
       : "only Traefik v2 and v3 HTTP labels are translated";
-    lines.push({ owner, text: `labels ${quoted(name)}: ${why}` });
+    lines.push({ owner, text: asWarning("migrate-route", `labels ${quoted(name)}: ${why}`) });
   }
   return services
     .map(({ name }) => ({
       service: name,
       routes: routes.flatMap(({ target, route }) => (target === name ? printRoute(route) : [])).sort(),
       unmatched: [
-        ...new Set(lines.flatMap(({ owner, text }) => (owner === name ? text.replace(/\p{Cc}/gu, " ") : []))),
+        ...new Set(
+          lines.flatMap(({ owner, text }) =>
+            owner === name ? reworded(text, (each) => each.replace(/\p{Cc}/gu, " ")) : [],
+          ),
+        ),
       ],
     }))
     .filter((each) => each.routes.length + each.unmatched.length > 0);

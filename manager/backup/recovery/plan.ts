@@ -14,6 +14,7 @@ import type { Repositories } from "../../../proto/model/volume/repository.ts";
 import { dataMountsOf } from "../../../proto/model/volume/storage.ts";
 import type { ListBackupsResponse } from "../../../proto/gen/backup-control.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { findBackups } from "../../control/backups/list.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -47,7 +48,7 @@ export interface RecoveryRequest extends StateRequest {
 export interface PlannedRecovery extends RecoveryStart {
   /** As in SourceDestination. */
   readonly needsKey: boolean;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 export async function openFetchedState(clock: Clock, { chunks }: FetchedState, passphrase: string): Promise<Store> {
@@ -93,18 +94,25 @@ export async function planRecovery(
     warnings: [
       ...(before === repository.url
         ? []
-        : [`destination ${destination.name} moves from ${before} to ${repository.url}`]),
-      ...(needsKey && rehearse ? ["the repository lacks the nodes' key, so the nodes get the passphrase instead"] : []),
-      ...listing.errors.map((error) => `newer backups may be missing from this plan: ${error}`),
+        : [asWarning("recovery-plan", `destination ${destination.name} moves from ${before} to ${repository.url}`)]),
+      ...(needsKey && rehearse
+        ? [asWarning("recovery-plan", "the repository lacks the nodes' key, so the nodes get the passphrase instead")]
+        : []),
+      ...listing.errors.map((error) =>
+        asWarning("recovery-lacks", `newer backups may be missing from this plan: ${error}`),
+      ),
       ...listing.warnings,
       ...warnings,
       ...(lacked.length === 0
         ? []
         : [
-            `the backup lacks these images, so build or load those that no earlier backup provides: ${shortList(lacked, NAMES_MAX)}`,
+            asWarning(
+              "recovery-lacks",
+              `the backup lacks these images, so build or load those that no earlier backup provides: ${shortList(lacked, NAMES_MAX)}`,
+            ),
           ]),
       ...serviceWarnings(view),
-      ...(rehearse || volumes.length === 0 ? [] : [SURVIVORS]),
+      ...(rehearse || volumes.length === 0 ? [] : [asWarning("recovery-plan", SURVIVORS)]),
     ],
   };
 }
@@ -137,10 +145,10 @@ function lostNodesOf(view: ReadTx): readonly LostNode[] {
   return [...byName.values()].sort((a, b) => a.hostname.localeCompare(b.hostname));
 }
 
-function serviceWarnings(view: ReadTx): readonly string[] {
-  const about = (text: string, applies: (task: NormalizedServiceSpec["task"]) => boolean): readonly string[] => {
+function serviceWarnings(view: ReadTx): readonly WarningText[] {
+  const about = (text: string, applies: (task: NormalizedServiceSpec["task"]) => boolean): readonly WarningText[] => {
     const names = view.services.all().flatMap(({ spec }) => (applies(spec.task) ? [spec.name] : []));
-    return names.length === 0 ? [] : [`${text}: ${shortList(names.sort(), NAMES_MAX)}`];
+    return names.length === 0 ? [] : [asWarning("recovery-lacks", `${text}: ${shortList(names.sort(), NAMES_MAX)}`)];
   };
   return [
     ...about("new nodes have new IDs, so change the node.id constraints of these services", ({ placement }) =>

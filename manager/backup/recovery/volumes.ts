@@ -2,6 +2,7 @@
 
 import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import { RecoveredVolume, RecoveredVolume_State as State, RecoveryBackup } from "../../../proto/gen/recovery.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
@@ -40,11 +41,11 @@ interface LostVolume {
 export function volumesToRecover(
   view: ReadTx,
   { backups, state }: Found,
-): { readonly volumes: readonly RecoveredVolume[]; readonly warnings: readonly string[] } {
+): { readonly volumes: readonly RecoveredVolume[]; readonly warnings: readonly WarningText[] } {
   const own = backups.filter(({ clusterId, volume }) => clusterId === state.clusterId && volume !== "");
   const byName = Map.groupBy(own, ({ volume }) => volume);
   const volumes: RecoveredVolume[] = [];
-  const warnings: string[] = [];
+  const warnings: WarningText[] = [];
   const [unsaved, removed]: [string[], string[]] = [[], []];
   for (const name of [...new Set([...view.volumes.all().map((copy) => copy.name), ...byName.keys()])].sort())
     for (const lost of lostVolumesOf(view, name, byName.get(name) ?? [])) {
@@ -65,10 +66,18 @@ export function volumesToRecover(
       `a recovery restores at most ${VOLUMES_MAX} volumes, and the backup has ${volumes.length}: use "tsswarm system restore --from"`,
     );
   if (unsaved.length > 0)
-    warnings.push(`these volumes have no backup, and no task will wait for them: ${shortList(unsaved, NAMES_MAX)}`);
+    warnings.push(
+      asWarning(
+        "recovery-lacks",
+        `these volumes have no backup, and no task will wait for them: ${shortList(unsaved, NAMES_MAX)}`,
+      ),
+    );
   if (removed.length > 0)
     warnings.push(
-      `these volumes had been removed, so their backups are not restored: ${shortList(removed, NAMES_MAX)}`,
+      asWarning(
+        "recovery-plan",
+        `these volumes had been removed, so their backups are not restored: ${shortList(removed, NAMES_MAX)}`,
+      ),
     );
   return { volumes, warnings };
 }
@@ -108,7 +117,7 @@ function isNeeded(view: ReadTx, { hostname, name }: RecoveredVolume): boolean {
 function withBackup(
   view: ReadTx,
   volume: RecoveredVolume,
-  { backups, warnings }: { readonly backups: readonly ListedBackup[]; readonly warnings: string[] },
+  { backups, warnings }: { readonly backups: readonly ListedBackup[]; readonly warnings: WarningText[] },
 ): RecoveredVolume {
   try {
     const query = { volume: volume.name, followsState: true };

@@ -1,6 +1,7 @@
 // Chooses the backup that a restore uses. It never guesses between the series of different data.
 
 import { invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { ListedBackup, RestoreVolumeRequest } from "../../../proto/gen/backup-control.ts";
 import { describeBackup, shortBackupId } from "../../../proto/model/volume/backup-health.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -20,7 +21,7 @@ export interface BackupQuery extends Pick<RestoreVolumeRequest, "backupRef" | "d
 export interface ChosenBackup {
   readonly kind: "chosen";
   readonly backup: ListedBackup;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 /** `choices` has the newest backup of each series, newest first. */
@@ -83,7 +84,9 @@ export function newestBackup(
     if (isDamaged) return "damaged";
     return isEmpty ? "of an empty volume" : "of another series";
   });
-  const warnings = [...new Set(reasons)].map((reason) => `newer backups are ${reason} and were skipped: ${list}`);
+  const warnings = [...new Set(reasons)].map((reason) =>
+    asWarning("backup-damaged", `newer backups are ${reason} and were skipped: ${list}`),
+  );
   return { kind: "chosen", backup, warnings };
 }
 
@@ -110,6 +113,8 @@ function named(all: readonly ListedBackup[], { backupRef, volume }: BackupQuery)
   if (backup === undefined)
     throw notFound(`volume ${volume} has no backup ${ref}: "tsswarm volume backups ${volume}" lists them`);
   if (others.some(({ id }) => id !== backup.id)) throw invalid(`backup ${ref} is ambiguous: give more of its ID`);
-  const warnings = backup.isDamaged ? [`backup ${ref} is damaged, so the restore may fail`] : [];
+  const warnings = backup.isDamaged
+    ? [asWarning("backup-damaged", `backup ${ref} is damaged, so the restore may fail`)]
+    : [];
   return { kind: "chosen", backup, warnings };
 }

@@ -2,6 +2,7 @@
 
 import { SwarmError, errorText, exhausted, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/text.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import {
   type BackupDestinationRequest,
   type BackupDestinationResponse,
@@ -118,7 +119,12 @@ export async function removeDestination(
   } catch (error) {
     if (!isSwarmError(error)) throw error;
     const why = whyLocked(removed) === undefined ? errorText(error) : "the cluster does not have its secrets";
-    return { destination, warnings: [`the nodes' key stays in the repository (see "restic key list"): ${why}`] };
+    return {
+      destination,
+      warnings: [
+        asWarning("repository-key-stays", `the nodes' key stays in the repository (see "restic key list"): ${why}`),
+      ],
+    };
   }
 }
 
@@ -172,10 +178,20 @@ function responseOf(
   const url = destination.repository?.url ?? "";
   const warnings = [
     ...(url.startsWith("s3:http://")
-      ? ["the endpoint uses plain HTTP: the backups are encrypted, but anyone on the path can tamper with requests"]
+      ? [
+          asWarning(
+            "destination-plain-http",
+            "the endpoint uses plain HTTP: the backups are encrypted, but anyone on the path can tamper with requests",
+          ),
+        ]
       : []),
     ...(url.startsWith("/") && view.nodes.count() > 1
-      ? [`every manager, and every node that backs up or restores a volume, must mount the same storage at ${url}`]
+      ? [
+          asWarning(
+            "destination-directory",
+            `every manager, and every node that backs up or restores a volume, must mount the same storage at ${url}`,
+          ),
+        ]
       : []),
   ];
   return { destination: redactFor(context, "backupDestination", destination), warnings };

@@ -2,6 +2,7 @@
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { exhausted, invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type {
   DismissBackupAlertsRequest,
   DismissBackupAlertsResponse,
@@ -142,7 +143,12 @@ async function startBackup(
     else tx.backupStates.update(state);
     const warnings =
       source?.kind === "ready" && !currentCopies(tx, volume).includes(source.copy)
-        ? [`the copy on ${hostOf(tx, source.copy)} is not the current one, but its backup becomes the newest`]
+        ? [
+            asWarning(
+              "backup-of-stale-copy",
+              `the copy on ${hostOf(tx, source.copy)} is not the current one, but its backup becomes the newest`,
+            ),
+          ]
         : [];
     return { state: isAdmin ? state : forDeployer(state), started: true, warnings };
   });

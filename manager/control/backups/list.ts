@@ -1,6 +1,7 @@
 // Lists the backups in the destinations' repositories, and the state of the schedules.
 
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import {
   type ListBackupStatesResponse,
   type ListBackupsRequest,
@@ -78,7 +79,9 @@ async function read(
     const { backups, isTruncated } = await repositoriesOf(deps).list(repository, volume, signal);
     return {
       backups: backups.filter(selects).map((backup) => listed(deps.store.view(), backup, destination)),
-      warnings: isTruncated ? [`only the newest ${backups.length} backups in ${name} are listed`] : [],
+      warnings: isTruncated
+        ? [asWarning("list-truncated", `only the newest ${backups.length} backups in ${name} are listed`)]
+        : [],
       errors: [],
     };
   } catch (error) {

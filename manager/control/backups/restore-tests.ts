@@ -2,6 +2,7 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { exhausted, invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning, reworded } from "../../../proto/base/warning.ts";
 import type { SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
 import { RestoreTestSpec } from "../../../proto/gen/backup-specs.ts";
 import type { RestoreTestRequest, StartRestoreTestResponse } from "../../../proto/gen/restore-tests.ts";
@@ -75,12 +76,19 @@ export function scheduleRestoreTest(
   const destination = findDestination(tx, request.destination, "--from").name;
   const test = recordOf(deps, tx, { volume, destinationName: destination });
   const other = serviceScheduleOf(tx, test)?.spec.service;
-  const ofService = other === undefined ? [] : [`service ${other} has its own schedule of tests in its stack file`];
+  const ofService =
+    other === undefined
+      ? []
+      : [asWarning("other-schedule", `service ${other} has its own schedule of tests in its stack file`)];
   if (spec.cron === "") {
     if (!hasAdminSchedule(test))
       throw notFound(ofService[0] ?? `volume ${volume} has no schedule of tests for ${destination}`);
     putTest(tx, withSchedule(test, { schedule: undefined, scheduledBy: "" }, tx.atMs));
-    return { destination, nextAtMs: 0, warnings: ofService.map((text) => `${text}, which applies again`) };
+    return {
+      destination,
+      nextAtMs: 0,
+      warnings: ofService.map((text) => reworded(text, (each) => `${each}, which applies again`)),
+    };
   }
   checkTestSchedule({ path: "test", value: spec });
   if (backupStateOf(tx, test) === undefined)
@@ -93,7 +101,7 @@ export function scheduleRestoreTest(
   return {
     destination,
     nextAtMs: scheduled.dueAtMs,
-    warnings: ofService.map((text) => `${text}, which this one overrides`),
+    warnings: ofService.map((text) => reworded(text, (each) => `${each}, which this one overrides`)),
   };
 }
 

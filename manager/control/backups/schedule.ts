@@ -2,6 +2,7 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { exhausted, notFound } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning, labeled, reworded } from "../../../proto/base/warning.ts";
 import type { SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
 import { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
@@ -37,8 +38,8 @@ export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupSche
   const others = destination.schedules.filter((schedule) => schedule.volume !== volume);
   const before = destination.schedules.filter((schedule) => schedule.volume === volume);
   const services = tx.backupStates.byVolume(volume).find((state) => state.destinationName === name)?.services ?? [];
-  const ofServices = services.map(
-    (service) => `service ${service} has its own schedule, which only its stack file changes`,
+  const ofServices = services.map((service) =>
+    asWarning("other-schedule", `service ${service} has its own schedule, which only its stack file changes`),
   );
   if (cron === "") {
     if (before.length === 0) throw notFound(ofServices[0] ?? `${backupSubject(request)} has no schedule for ${name}`);
@@ -58,7 +59,9 @@ export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupSche
   const warnings = [
     ...scheduleWarnings({ before, after: [schedule] }),
     ...ofServices,
-    ...(source?.kind === "impossible" ? [`a backup would fail now: ${source.reason}`] : []),
+    ...(source?.kind === "impossible"
+      ? [asWarning("backup-will-fail", `a backup would fail now: ${source.reason}`)]
+      : []),
   ];
   return { destination: name, nextAtMs: nextBackupAtMs(schedule, tx.atMs), warnings };
 }
@@ -89,23 +92,25 @@ export function checkedBackups(
 export function backupWarnings(
   before: NormalizedServiceSpec | undefined,
   after: NormalizedServiceSpec,
-): readonly string[] {
+): readonly WarningText[] {
   const volumes = new Set(backupSchedulesOf(after).map(({ volume }) => volume));
   const broken = [...volumes].flatMap((volume) => {
     const reason = unschedulableReason(after, volume);
-    return reason === undefined ? [] : [`scheduled backups of volume ${volume} may now fail: ${reason}`];
+    return reason === undefined
+      ? []
+      : [asWarning("backup-will-fail", `scheduled backups of volume ${volume} may now fail: ${reason}`)];
   });
   return [...scheduleWarnings({ before: backupSchedulesOf(before ?? {}), after: backupSchedulesOf(after) }), ...broken];
 }
 
 /** An automatic rollback has no command to warn at, so the update that may lead to it warns. */
-export function rollbackWarnings(service: NormalizedService): readonly string[] {
+export function rollbackWarnings(service: NormalizedService): readonly WarningText[] {
   const { spec, updateStatus: status } = service;
   const isAutomatic =
     spec.update.failureAction === UpdateConfig_FailureAction.ROLLBACK || pendingCanary(status) !== undefined;
   if (!isAutomatic || isRollback(status)) return [];
   const change = { before: backupSchedulesOf(spec), after: backupSchedulesOf(workingSpecOf(service) ?? spec) };
-  return scheduleWarnings(change).map((text) => `if this update is rolled back, ${text}`);
+  return scheduleWarnings(change).map((text) => reworded(text, (each) => `if this update is rolled back, ${each}`));
 }
 
 /** Makes the end of the service's schedules raise alerts, in place of a warning. */
@@ -115,8 +120,8 @@ export function markSilentRemoval(tx: WriteTx, service: string): void {
       tx.backupStates.update({ ...state, endedSilently: true });
 }
 
-export function removalWarnings(spec: NormalizedServiceSpec): readonly string[] {
-  return scheduleWarnings({ before: backupSchedulesOf(spec), after: [] }).map(
-    (text) => `service ${spec.name}: ${text}`,
+export function removalWarnings(spec: NormalizedServiceSpec): readonly WarningText[] {
+  return scheduleWarnings({ before: backupSchedulesOf(spec), after: [] }).map((text) =>
+    labeled(text, `service ${spec.name}`),
   );
 }

@@ -9,6 +9,7 @@ import { DoctorFinding_Severity, type DoctorNode, type NetworkDoctorResponse } f
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { HeardNode, HostProbe, PathProbe, ProbeReady, ProbedPeer } from "../../../proto/gen/streams.ts";
 import { humanDuration } from "../../../proto/base/units.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { isBehindNat } from "../../../proto/model/network/nat.ts";
 import { DOCTOR_PATHS_MAX } from "../../../proto/model/network/path-check.ts";
@@ -74,13 +75,18 @@ export class NetworkDoctor {
   }
 
   /** Returns a warning for node listings if a recent run found problems. */
-  warnings(): readonly string[] {
+  warnings(): readonly WarningText[] {
     if (this.#latest === undefined) return [];
     const { atMs, problems } = this.#latest;
     const ageMs = this.#deps.clock.now() - atMs;
     if (problems === 0 || ageMs > WARNING_TTL_MS) return [];
     const count = problems === 1 ? "a problem" : `${problems} problems`;
-    return [`"tsswarm network doctor" found ${count} between the nodes ${humanDuration(ageMs).toLowerCase()} ago`];
+    return [
+      asWarning(
+        "network-trouble",
+        `"tsswarm network doctor" found ${count} between the nodes ${humanDuration(ageMs).toLowerCase()} ago`,
+      ),
+    ];
   }
 
   async examine(signal: AbortSignal): Promise<NetworkDoctorResponse> {

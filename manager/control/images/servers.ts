@@ -1,5 +1,6 @@
 // Reports on the servers through which nodes share images, for node listings and `network doctor`.
 
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type DoctorFinding, DoctorFinding_Severity } from "../../../proto/gen/control.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
@@ -21,13 +22,15 @@ const WARNINGS_MAX = 5;
 export function imageServerWarnings(
   nodes: readonly NormalizedNode[],
   gates: ImageServers | undefined,
-): readonly string[] {
+): readonly WarningText[] {
   const problems = gates?.problems();
   if (problems === undefined || problems.size === 0) return [];
   return nodes
     .flatMap((node) => {
       const problem = problems.get(node.id);
-      return problem === undefined ? [] : [`node ${nodeName(node)} is not serving images to other nodes: ${problem}`];
+      return problem === undefined
+        ? []
+        : [asWarning("node-trouble", `node ${nodeName(node)} is not serving images to other nodes: ${problem}`)];
     })
     .sort(compareText)
     .slice(0, WARNINGS_MAX);

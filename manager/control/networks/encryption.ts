@@ -2,6 +2,7 @@
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { shortList, truncateLines } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { ClusterSpec, NetworkSpec } from "../../../proto/gen/specs.ts";
 import { isDirect } from "../../../proto/model/network/driver.ts";
 import { hasEncryptedOption, tunnelPortOf } from "../../../proto/model/network/encryption.ts";
@@ -40,11 +41,13 @@ export function checkEncryptionSettings(view: ReadTx, before: ClusterSpec, deps:
 }
 
 /** Names the nodes that will get no tasks of the new network. */
-export function encryptionWarnings(view: ReadTx, spec: NetworkSpec): readonly string[] {
+export function encryptionWarnings(view: ReadTx, spec: NetworkSpec): readonly WarningText[] {
   if (!hasEncryptedOption(spec)) return [];
   const unfit = view.nodes.all().filter((node) => hasRegistered(node) && cannotEncrypt(node));
   const problems = unfit.flatMap((node) => tunnelProblem(node) ?? []).sort();
-  return problems.length === 0 ? [] : [`not every node can use this encrypted network; ${listed(problems)}`];
+  return problems.length === 0
+    ? []
+    : [asWarning("tasks-wait", `not every node can use this encrypted network; ${listed(problems)}`)];
 }
 
 /** Throws FailedPrecondition while nodes get no tunnel entries, which carry the request. */

@@ -1,6 +1,7 @@
 // Finds the users of a network and counts its allocated addresses.
 
 import { type Reason, because } from "../../../proto/base/reason.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { NetworkTask, SubnetUse } from "../../../proto/gen/control.ts";
 import { addressesOn, usesNetwork } from "../../../proto/model/network/users.ts";
 import type { NormalizedNetwork, NormalizedService } from "../../../proto/model/objects.ts";
@@ -81,7 +82,7 @@ export function usageOf(view: ReadTx, network: NormalizedNetwork): SubnetUse[] {
 }
 
 /** Returns a warning for each nearly full subnet. Skips counting if all possible holders would fit. */
-export function usageWarnings(view: ReadTx, network: NormalizedNetwork): string[] {
+export function usageWarnings(view: ReadTx, network: NormalizedNetwork): WarningText[] {
   const holders =
     view.tasks.byNetwork(network.id).length + view.services.count() + view.nodes.count() + view.attachments.count();
   if (network.ipam.every((config) => holders * 100 < spanOf(config).total * NEARLY_FULL)) return [];
@@ -89,8 +90,11 @@ export function usageWarnings(view: ReadTx, network: NormalizedNetwork): string[
     if (used * 100 < total * NEARLY_FULL) return [];
     const share = total === 0 ? 100 : Math.floor((used * 100) / total);
     return [
-      `network ${network.spec.name} is ${share}% full: ${used} of the ${total} addresses of ${subnet} are in use; ` +
-        "new tasks will stay pending when none is left",
+      asWarning(
+        "network-full",
+        `network ${network.spec.name} is ${share}% full: ${used} of the ${total} addresses of ${subnet} are in use; ` +
+          "new tasks will stay pending when none is left",
+      ),
     ];
   });
 }

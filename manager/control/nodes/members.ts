@@ -2,6 +2,7 @@
 // its current one.
 
 import { plural } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type Node, ManagerStatus_Reachability } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { nodeName } from "../../../proto/model/node.ts";
@@ -55,14 +56,16 @@ export function demotionProblem(
 export function promotionWarnings(
   node: NormalizedNode,
   group: { readonly nodes: readonly NormalizedNode[]; readonly members: readonly MemberInfo[] },
-): readonly string[] {
+): readonly WarningText[] {
   if (node.spec.role !== NodeRole.MANAGER || node.role === NodeRole.MANAGER) return [];
   const silentIds = group.members.filter((each) => !each.isLearner && !each.isReachable).map(({ nodeId }) => nodeId);
   return group.nodes
     .filter(({ id, spec }) => silentIds.includes(id) && spec.role === NodeRole.MANAGER)
-    .map(
-      (silent) =>
+    .map((silent) =>
+      asWarning(
+        "quorum",
         `manager ${nodeName(silent)} cannot be reached, so ${nodeName(node)} may not count toward the quorum until you start or demote it`,
+      ),
     );
 }
 

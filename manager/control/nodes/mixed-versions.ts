@@ -1,6 +1,7 @@
 // Warns when nodes run different versions of tsswarm, and lists the managers that hold back features or are excluded.
 
 import { plural, shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning, reworded } from "../../../proto/base/warning.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { levelOfVersion, firstReleaseOfLevel, OLDEST_LEVEL } from "../../../proto/model/levels.ts";
 import { nodeName } from "../../../proto/model/node.ts";
@@ -10,7 +11,7 @@ import type { NormalizedNode } from "../../../proto/model/objects.ts";
 const NAMES_MAX = 5;
 
 /** Returns no warning if all reported versions are equal. `needsLevel` is the format level of the stored state. */
-export function mixedVersionWarnings(nodes: readonly NormalizedNode[], needsLevel: number): readonly string[] {
+export function mixedVersionWarnings(nodes: readonly NormalizedNode[], needsLevel: number): readonly WarningText[] {
   const known = nodes.filter(({ description }) => description.engineVersion !== "");
   const byVersion = Map.groupBy(known, ({ description }) => description.engineVersion);
   if (byVersion.size < 2) return [];
@@ -21,19 +22,31 @@ export function mixedVersionWarnings(nodes: readonly NormalizedNode[], needsLeve
   const newest = Math.max(...managers.map(levelOf));
   const older = managers.filter((node) => levelOf(node) < newest);
   const out = managers.filter((node) => levelOf(node) < needsLevel);
-  const message = `the nodes run different versions of tsswarm: ${parts.join(", ")}`;
+  const message = asWarning("mixed-versions", `the nodes run different versions of tsswarm: ${parts.join(", ")}`);
   const unsupported = known.filter((node) => levelOf(node) < OLDEST_LEVEL);
   if (unsupported.length > 0)
     return [
-      `${message}; nodes before ${firstReleaseOfLevel(OLDEST_LEVEL)} cannot connect until they are upgraded: ${named(unsupported)}`,
+      reworded(
+        message,
+        (text) =>
+          `${text}; nodes before ${firstReleaseOfLevel(OLDEST_LEVEL)} cannot connect until they are upgraded: ${named(unsupported)}`,
+      ),
     ];
   if (out.length > 0)
     return [
-      `${message}; the cluster state requires ${firstReleaseOfLevel(needsLevel)}, so older managers cannot participate until they are upgraded: ${named(out)}`,
+      reworded(
+        message,
+        (text) =>
+          `${text}; the cluster state requires ${firstReleaseOfLevel(needsLevel)}, so older managers cannot participate until they are upgraded: ${named(out)}`,
+      ),
     ];
   if (older.length > 0)
     return [
-      `${message}; the new features of ${firstReleaseOfLevel(newest)} can be used once ${named(older)} ${plural(older.length, "is", "are")} upgraded`,
+      reworded(
+        message,
+        (text) =>
+          `${text}; the new features of ${firstReleaseOfLevel(newest)} can be used once ${named(older)} ${plural(older.length, "is", "are")} upgraded`,
+      ),
     ];
   return [message];
 }

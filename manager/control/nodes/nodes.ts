@@ -3,6 +3,7 @@
 import type { Clock } from "../../../proto/base/clock.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import { type WarningText, asWarning, reworded } from "../../../proto/base/warning.ts";
 import type {
   ListNodesResponse,
   ListRequest,
@@ -58,7 +59,7 @@ type ReadDeps = Omit<NodeDeps, "store"> & { readonly store: Pick<Store, "needsLe
 export function* listNodes(
   deps: ReadDeps,
   { filters }: ListRequest,
-  warnings: readonly string[],
+  warnings: readonly WarningText[],
 ): Generator<ListNodesResponse> {
   const { imageGates, members, programPorts: reported, store } = deps;
   const nodes = [...store.view().nodes.all()].filter(compileFilters(filters, FILTERS));
@@ -191,8 +192,14 @@ export async function removeNode(
     const heldKey = roots.some(({ caDigest }) => caDigest === node.heldRootDigest);
     const stranded = strandedWarnings(tx, new Map([[id, undefined]]), tx.atMs);
     tx.nodes.remove(id);
-    const homes = lostHomes(tx, tx.volumes.byNode(id)).map((text) => withBackupAges(text, tx.atMs));
-    const warnings = [...homes, ...stranded, ...(heldKey ? [`node ${request.ref} ${HELD_KEY_ADVICE}`] : [])];
+    const homes = lostHomes(tx, tx.volumes.byNode(id)).map((home) =>
+      reworded(home, (text) => withBackupAges(text, tx.atMs)),
+    );
+    const warnings = [
+      ...homes,
+      ...stranded,
+      ...(heldKey ? [asWarning("node-held-ca-key", `node ${request.ref} ${HELD_KEY_ADVICE}`)] : []),
+    ];
     return { id, warnings };
   });
 }

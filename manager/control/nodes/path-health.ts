@@ -2,6 +2,7 @@
 // a node is blamed only if it has no working path at all. Pure.
 
 import { shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { PathReport } from "../../../proto/gen/dispatcher.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
@@ -12,7 +13,7 @@ import type { NormalizedNode } from "../../../proto/model/objects.ts";
 export interface PathHealth {
   /** The reason by node ID, for each node that is cut off. */
   readonly cutOff: ReadonlyMap<string, string>;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 type Pair = readonly [NormalizedNode, NormalizedNode];
@@ -67,8 +68,12 @@ export function pathHealth(
   const others = pairs.filter((pair) => !pair.some(({ id }) => cutOff.has(id)));
   const between = others.map((pair) => pair.map(nodeName).join(" and "));
   const warnings = [
-    ...(names.length === 0 ? [] : [`no overlay traffic gets through to or from ${listed(names)}: ${advice}`]),
-    ...(between.length === 0 ? [] : [`no overlay traffic gets through between ${listed(between)}: ${advice}`]),
+    ...(names.length === 0
+      ? []
+      : [asWarning("network-trouble", `no overlay traffic gets through to or from ${listed(names)}: ${advice}`)]),
+    ...(between.length === 0
+      ? []
+      : [asWarning("network-trouble", `no overlay traffic gets through between ${listed(between)}: ${advice}`)]),
   ];
   return { cutOff, warnings };
 }

@@ -1,6 +1,7 @@
 // Warns about the services whose next tasks could start nowhere after a change to nodes. Writes nothing.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
@@ -24,13 +25,13 @@ const { ACTIVE, DRAIN } = NodeSpec_Availability;
 /** The nodes as they would be, keyed by ID. A removed one is undefined. */
 export type NodeChanges = ReadonlyMap<string, NormalizedNode | undefined>;
 
-export function strandedWarnings(view: ReadTx, changes: NodeChanges, now: UnixMs): readonly string[] {
+export function strandedWarnings(view: ReadTx, changes: NodeChanges, now: UnixMs): readonly WarningText[] {
   const [before, after] = [withNodes(view, new Map()), withNodes(view, changes)];
-  const warnings: string[] = [];
+  const warnings: WarningText[] = [];
   let book: LoadBook | undefined;
   for (const service of view.services.all().toSorted(inPlacementOrder)) {
     if (warnings.length >= WARNINGS_MAX)
-      return [...warnings, 'more services may be affected: see "tsswarm service ls"'];
+      return [...warnings, asWarning("list-truncated", 'more services may be affected: see "tsswarm service ls"')];
     const lost = [...changes.keys()].filter((id) => rankOf(after, service, id) < rankOf(before, service, id));
     if (service.pendingDelete || lost.length === 0) continue;
     const found = displacedTasks(after, service, lost).flatMap((task) => {
@@ -98,7 +99,7 @@ function displacedTasks(after: ReadTx, service: NormalizedService, lost: readonl
 function place(
   after: ReadTx,
   { book, task, now }: { readonly book: LoadBook; readonly task: NormalizedTask; readonly now: UnixMs },
-): readonly string[] {
+): readonly WarningText[] {
   const request = { ...placementRequestOf(after, task), isPlanned: true };
   const result = choosePlacement(book, request, now);
   if (result.kind === "node") {
@@ -108,6 +109,9 @@ function place(
   }
   const { remedies } = verdictsOf(book, filtersFor(request), 0);
   return [
-    `new tasks of service ${task.serviceName} will wait, because there is ${result.reason}: ${remedies.join("; or ")}`,
+    asWarning(
+      "tasks-wait",
+      `new tasks of service ${task.serviceName} will wait, because there is ${result.reason}: ${remedies.join("; or ")}`,
+    ),
   ];
 }

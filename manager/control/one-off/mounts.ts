@@ -2,6 +2,7 @@
 // Invariant: where the service keeps data, the command writes to that data or cannot write at all.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
@@ -24,7 +25,7 @@ export interface RunMounts {
   readonly mounts: readonly Mount[];
   /** See OneOff.claims. */
   readonly claims: readonly string[];
-  readonly notes: readonly string[];
+  readonly notes: readonly WarningText[];
 }
 
 /** Throws FailedPrecondition if a task writes to a mount that `withVolumes` adds. */
@@ -66,9 +67,11 @@ export function runMounts(view: ReadTx, service: NormalizedService, withVolumes:
       return { ...mount, source: sourceOf(mount), readOnly, volumeLabels, volumeSingleCopy: undefined };
     }),
     claims,
-    notes: [...guarded].map(
-      ([mount, isMounted]) =>
+    notes: [...guarded].map(([mount, isMounted]) =>
+      asWarning(
+        "one-off-mount",
         `${titleOf(mount)} is ${isMounted ? "read-only" : "left out"}, because only one task may write to it: to write to ${mount.target}, stop the service and use --with-volumes`,
+      ),
     ),
   };
 }

@@ -1,5 +1,6 @@
 // Predicts what a drain would do to the tasks of nodes, for `node drain --plan` and drain warnings. Writes nothing.
 
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { PlanDrainRequest, PlanServiceResponse } from "../../../proto/gen/control.ts";
 import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { Impact_Outcome } from "../../../proto/gen/whatif.ts";
@@ -81,7 +82,7 @@ export async function planDrain(
 }
 
 /** A drained manager still votes, but a drain usually precedes a shutdown. */
-function quorumWarnings(members: readonly MemberInfo[], nodes: readonly NormalizedNode[]): readonly string[] {
+function quorumWarnings(members: readonly MemberInfo[], nodes: readonly NormalizedNode[]): readonly WarningText[] {
   const managers = nodes.filter(({ id }) => members.some(({ nodeId }) => nodeId === id));
   const impact = quorumImpact(
     members,
@@ -89,5 +90,10 @@ function quorumWarnings(members: readonly MemberInfo[], nodes: readonly Normaliz
   );
   if (impact === undefined) return [];
   const effect = impact.outcome === Impact_Outcome.LOST ? "loses" : "keeps";
-  return [`if you also stop ${managers.map(nodeName).join(", ")}, the cluster ${effect} its quorum: ${impact.detail}`];
+  return [
+    asWarning(
+      "quorum",
+      `if you also stop ${managers.map(nodeName).join(", ")}, the cluster ${effect} its quorum: ${impact.detail}`,
+    ),
+  ];
 }

@@ -1,6 +1,7 @@
 // `service create --plan` and `service update --plan`: shows what would change and where tasks would go. The real write
 // is tried and undone, and the passes are simulated on a copy of the state.
 
+import { type WarningText, labeled } from "../../../proto/base/warning.ts";
 import type { PlanServiceRequest, PlanServiceResponse } from "../../../proto/gen/control.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
@@ -49,9 +50,9 @@ export async function planService(
   };
 }
 
-function dataWarning(task: NormalizedTask): readonly string[] {
+function dataWarning(task: NormalizedTask): readonly WarningText[] {
   const warning = volumeWarningOf(task);
-  return warning === undefined ? [] : [`${taskName(task)}: ${warning}`];
+  return warning === undefined ? [] : [labeled(warning, taskName(task))];
 }
 
 /** Returns the tasks that should run, oldest first, so that a replacement follows its predecessor. */

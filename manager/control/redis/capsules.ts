@@ -1,6 +1,7 @@
 // Reads from Redis the capsules that no node has returned.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { CapsulesMessage, CapsulesRequest } from "../../../proto/gen/control.ts";
 import { newestRecord } from "../../../proto/model/redis/helpers.ts";
 import type { RecordSink } from "../../../proto/model/redis/sink.ts";
@@ -33,7 +34,9 @@ export async function redisCapsules(
       if (capsules.length === max)
         return {
           capsules,
-          warning: request.withLog ? "" : "Redis has older capsules than these: use a filter to see them",
+          warning: request.withLog
+            ? ""
+            : asWarning("list-truncated", "Redis has older capsules than these: use a filter to see them"),
         };
       const whole = request.withLog
         ? await newestRecord(redis, capsuleSeries(found.capsule.taskId), signal)
@@ -41,11 +44,17 @@ export async function redisCapsules(
       capsules.push((whole && capsuleFromRecord(whole)) ?? found);
     }
     const lost = await redis.lostIn(CAPSULE_LIST, ALL, signal);
-    return { capsules, warning: lost === 0 ? "" : `${lost} capsules never reached Redis` };
+    return {
+      capsules,
+      warning: lost === 0 ? "" : asWarning("records-missing", `${lost} capsules never reached Redis`),
+    };
   } catch (error) {
     signal.throwIfAborted();
     if (!isSwarmError(error)) throw error;
-    return { capsules, warning: `only the capsules stored on nodes are shown: ${error.message}` };
+    return {
+      capsules,
+      warning: asWarning("records-missing", `only the capsules stored on nodes are shown: ${error.message}`),
+    };
   }
 }
 

@@ -3,6 +3,7 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { LogTail } from "../../../proto/base/log-tail.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { LogsMessage, LogsRequest } from "../../../proto/gen/control.ts";
 import type { LogLine } from "../../../proto/gen/streams.ts";
 import type { RecordSink, RedisRange, StoredRedisRecord, Series } from "../../../proto/model/redis/sink.ts";
@@ -76,7 +77,9 @@ export class RedisLogs {
         tasks.set(task.id, { ...task, firstAtMs: Math.min(record.atMs, tasks.get(task.id)?.firstAtMs ?? Infinity) });
       }
       if (tasks.size < TASKS_MAX) continue;
-      this.#warn(`only the last ${tasks.size} tasks of service ${serviceName} are read from Redis`);
+      this.#warn(
+        asWarning("list-truncated", `only the last ${tasks.size} tasks of service ${serviceName} are read from Redis`),
+      );
       break;
     }
     return [...tasks.values()];
@@ -99,7 +102,13 @@ export class RedisLogs {
     const range = { sinceMs: this.#request.sinceMs, untilMs: Infinity };
     try {
       const lost = await this.#redis.lostIn(listingSeries(serviceName), range, this.#signal);
-      if (lost > 0) this.#warn(`${lost} lines of service ${serviceName} were dropped before they reached Redis`);
+      if (lost > 0)
+        this.#warn(
+          asWarning(
+            "records-missing",
+            `${lost} lines of service ${serviceName} were dropped before they reached Redis`,
+          ),
+        );
     } catch (error) {
       this.#failed(error);
     }
@@ -168,11 +177,12 @@ export class RedisLogs {
   #failed(error: unknown): void {
     this.#signal.throwIfAborted();
     if (!isSwarmError(error)) throw error;
-    if (!this.#isAway) this.#warn(`only the logs stored on nodes are shown: ${error.message}`);
+    if (!this.#isAway)
+      this.#warn(asWarning("records-missing", `only the logs stored on nodes are shown: ${error.message}`));
     this.#isAway = true;
   }
 
-  #warn(warning: string): void {
+  #warn(warning: WarningText): void {
     this.notes.push({ lines: [], warning });
   }
 }

@@ -2,6 +2,7 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type RouteConfig, RouteConfig_Http, RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import { CertificateStatus_State } from "../../../proto/gen/routes.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
@@ -52,7 +53,7 @@ export function sourceProblem(view: ReadTx, routed: Routed, route: RouteConfig):
   return `${subject} needs a certificate for ${host}: set up ACME, or add cert=SECRET or tls=internal to the route`;
 }
 
-export function routeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonly string[] {
+export function routeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonly WarningText[] {
   const routes = routesOf(spec);
   if (routes.length === 0) return [];
   const routed = { id: liveServiceNamed(view, spec.name)?.id ?? "", routes };
@@ -62,14 +63,27 @@ export function routeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readon
     .filter(({ host, state }) => state === CertificateStatus_State.NONE && !hasSourceOrWildcard(view, routed, host));
   const warnings = [...Map.groupBy(plain, ({ message }) => message)].map(([message, statuses]) => {
     const hosts = shortList([...new Set(statuses.map(({ host }) => host))], HOSTS_SHOWN_MAX);
-    return `only plain HTTP is served for ${hosts}; ${message} (tls=none silences this warning)`;
+    return asWarning(
+      "route-plain-http",
+      `only plain HTTP is served for ${hosts}; ${message} (tls=none silences this warning)`,
+    );
   });
-  warnings.push(...new Set(routes.flatMap((route) => resourceProblem(view, route) ?? [])));
+  warnings.push(
+    ...new Set(
+      routes.flatMap((route) => resourceProblem(view, route) ?? []).map((text) => asWarning("route-not-served", text)),
+    ),
+  );
   const own = routes.filter(({ tls }) => tls === RouteConfig_Tls.SECRET);
   warnings.push(...new Set(own.flatMap((route) => ownWarning(route, readOwn(view, route)) ?? [])));
   const { constraints } = routerConfigOf(view);
   if (constraints.length === 0 || view.nodes.all().some((node) => isRouter(node, constraints))) return warnings;
-  return [...warnings, `no node matches the router constraints (${constraints.join(", ")}), so no route is served`];
+  return [
+    ...warnings,
+    asWarning(
+      "route-not-served",
+      `no node matches the router constraints (${constraints.join(", ")}), so no route is served`,
+    ),
+  ];
 }
 
 function hasSourceOrWildcard(view: ReadTx, routed: Routed, host: string): boolean {

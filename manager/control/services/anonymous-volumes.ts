@@ -2,6 +2,7 @@
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { anonymousPaths } from "../../../proto/model/image/volumes.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
@@ -41,12 +42,15 @@ export function checkReturningVolumes(view: ReadTx, spec: NormalizedServiceSpec)
 }
 
 /** Says that a service with several replicas has Docker's meaning. `volumes` is undefined if they are unknown. */
-export function anonymousVolumeWarnings(spec: NormalizedServiceSpec, volumes: ImageVolumes | undefined): string[] {
+export function anonymousVolumeWarnings(spec: NormalizedServiceSpec, volumes: ImageVolumes | undefined): WarningText[] {
   if (isJob(spec) || spec.anonymousVolumes !== undefined || keepsAnonymousVolumes(spec)) return [];
   const paths = anonymousPaths(spec.task.container.mounts, volumes?.paths ?? []);
   if (paths.length === 0) return [];
   return [
-    `with several replicas, each task starts with a new volume at ${shortList(paths, PATHS_SHOWN_MAX)} (VOLUME): ` +
-      "to keep each replica's, use --anonymous-volumes keep",
+    asWarning(
+      "anonymous-volume-per-task",
+      `with several replicas, each task starts with a new volume at ${shortList(paths, PATHS_SHOWN_MAX)} (VOLUME): ` +
+        "to keep each replica's, use --anonymous-volumes keep",
+    ),
   ];
 }

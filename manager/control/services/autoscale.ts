@@ -1,6 +1,7 @@
 // How requests that change a service coexist with the autoscaler, which writes the same object.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { FIXED_COUNT_HINT, withReplicaCount, withScaledCount } from "../../../proto/model/service/autoscale.ts";
@@ -51,7 +52,7 @@ export function checkAgainstAutoscaler(
     requested,
     version,
   }: { readonly requested: NormalizedServiceSpec | undefined; readonly version: number | undefined },
-): readonly string[] {
+): readonly WarningText[] {
   const { meta, revision, scaling, spec } = service;
   const staysScaled = spec.autoscale !== undefined && (requested ?? spec).autoscale !== undefined;
   const setsCount = staysScaled && requested !== undefined && replicasOf(requested) !== replicasOf(spec);
@@ -63,17 +64,37 @@ export function checkAgainstAutoscaler(
   const message = `service ${spec.name} is autoscaled: ${FIXED_COUNT_HINT}`;
   if (setsOnlyCount) throw preconditionError(message);
   if (spec.autoscale !== undefined && !staysScaled && replicasOf(requested ?? spec) === 0)
-    return [`service ${spec.name} has no replicas, and requests no longer start it: set --replicas to run it`];
-  return setsCount ? [`the number of replicas is ignored, because ${message}`] : [];
+    return [
+      asWarning(
+        "autoscale-limit",
+        `service ${spec.name} has no replicas, and requests no longer start it: set --replicas to run it`,
+      ),
+    ];
+  return setsCount ? [asWarning("replicas-ignored", `the number of replicas is ignored, because ${message}`)] : [];
 }
 
 /** Warns about settings that do not work as the user may expect. */
-export function autoscaleWarnings({ autoscale: policy, endpoint, task }: NormalizedServiceSpec): readonly string[] {
+export function autoscaleWarnings({
+  autoscale: policy,
+  endpoint,
+  task,
+}: NormalizedServiceSpec): readonly WarningText[] {
   if (policy === undefined) return [];
   const unreachable = (["nanoCpus", "memoryBytes"] as const)
     .filter((key) => task.limits[key] > 0 && policy[key] >= task.limits[key])
     .map((key) => (key === "nanoCpus" ? "cpu" : "memory"))
-    .map((key) => `the autoscaling target for ${key} is not below the task's limit, so it never adds a replica`);
+    .map((key) =>
+      asWarning(
+        "autoscale-limit",
+        `the autoscaling target for ${key} is not below the task's limit, so it never adds a replica`,
+      ),
+    );
   if (policy.min > 0 || endpoint.ports.length === 0) return unreachable;
-  return [...unreachable, "with min=0, connections to published ports neither start the service nor keep it running"];
+  return [
+    ...unreachable,
+    asWarning(
+      "autoscale-limit",
+      "with min=0, connections to published ports neither start the service nor keep it running",
+    ),
+  ];
 }

@@ -4,6 +4,7 @@
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { cleanPath, isWithin } from "../../../proto/base/path.ts";
 import { because } from "../../../proto/base/reason.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { Mount, Mount_Type, ServiceSpec } from "../../../proto/gen/specs.ts";
 import { PLANNED_DIGEST, isPrivateCopy } from "../../../proto/model/image/project-files.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
@@ -99,7 +100,7 @@ export function removedSpecs(view: ReadTx, stack: string): readonly Spec[] {
     .flatMap(({ specBefore }) => (specBefore === undefined ? [] : [normalizeServiceSpec(specBefore)]));
 }
 
-export function changedMounts({ before, spec: requested }: Change): readonly string[] {
+export function changedMounts({ before, spec: requested }: Change): readonly WarningText[] {
   const spec = withKeptVolumesOf(requested, before);
   if (!isUp(before) && !isUp(spec) && !hasKeptVolumes(before)) return [];
   const isSwitch = isUp(before) !== isUp(spec);
@@ -118,7 +119,12 @@ export function changedMounts({ before, spec: requested }: Change): readonly str
     const [from, to] = [locationOf(old, target), locationOf(now, target)];
     return from === to
       ? []
-      : [`service ${spec.name}: ${target} changes from ${from} to ${to}, and its data stays behind`];
+      : [
+          asWarning(
+            "mount-changes",
+            `service ${spec.name}: ${target} changes from ${from} to ${to}, and its data stays behind`,
+          ),
+        ];
   });
 }
 

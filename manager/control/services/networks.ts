@@ -3,6 +3,7 @@
 
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { networkOf, parseAddress, parseCidr } from "../../../proto/base/ip.ts";
+import type { WarningText } from "../../../proto/base/warning.ts";
 import {
   type EndpointSpec,
   type NetworkAttachmentConfig,
@@ -101,7 +102,7 @@ export function checkClaims(view: ReadTx, id: string, spec: NormalizedServiceSpe
 }
 
 /** Warns about the service's networks that are nearly full. */
-export function networkWarnings(view: ReadTx, { task }: NormalizedServiceSpec): string[] {
+export function networkWarnings(view: ReadTx, { task }: NormalizedServiceSpec): WarningText[] {
   return task.networks.flatMap(({ target }) => {
     const network = view.networks.get(target);
     return network === undefined ? [] : usageWarnings(view, network);

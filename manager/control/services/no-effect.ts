@@ -3,6 +3,7 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type NetworkAttachmentConfig, UpdateConfig, UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import { isIngressPort } from "../../../proto/model/network/port.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
@@ -15,7 +16,7 @@ import type { ReadTx } from "../../store/tx.ts";
 const LISTED_MAX = 5;
 
 /** The spec must be valid and refer to networks by ID. */
-export function noEffectWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
+export function noEffectWarnings(view: ReadTx, spec: NormalizedServiceSpec): WarningText[] {
   const { task } = spec;
   return [
     ...policyWarnings(spec),
@@ -26,81 +27,118 @@ export function noEffectWarnings(view: ReadTx, spec: NormalizedServiceSpec): str
   ];
 }
 
-function warnIf(isSet: boolean, warning: string): string[] {
+function warnIf(isSet: boolean, warning: WarningText): WarningText[] {
   return isSet ? [warning] : [];
 }
 
-function policyWarnings(spec: NormalizedServiceSpec): string[] {
+function policyWarnings(spec: NormalizedServiceSpec): WarningText[] {
   const { rollback, task } = spec;
   return [
     ...(isJob(spec)
-      ? warnIf(!equalValues(rollback, UpdateConfig.create()), "the rollback config has no effect on a job")
+      ? warnIf(
+          !equalValues(rollback, UpdateConfig.create()),
+          asWarning("setting-has-no-meaning", "the rollback config has no effect on a job"),
+        )
       : warnIf(
           rollback.failureAction === UpdateConfig_FailureAction.ROLLBACK,
-          'the rollback failure action "rollback" acts as "pause": a rollback cannot be rolled back',
+          asWarning(
+            "setting-has-no-meaning",
+            'the rollback failure action "rollback" acts as "pause": a rollback cannot be rolled back',
+          ),
         )),
     ...warnIf(
       isGlobal(spec) && task.placement.maxReplicasPerNode > 0,
-      "the maximum of replicas per node has no effect on a global service",
+      asWarning("setting-has-no-meaning", "the maximum of replicas per node has no effect on a global service"),
     ),
-    ...warnIf(task.reservations.pids !== 0, "a reservation of pids has no effect: set a limit instead"),
-    ...warnIf(task.limits.generic.length > 0, "a limit on generic resources has no effect: reserve them instead"),
+    ...warnIf(
+      task.reservations.pids !== 0,
+      asWarning("setting-has-no-meaning", "a reservation of pids has no effect: set a limit instead"),
+    ),
+    ...warnIf(
+      task.limits.generic.length > 0,
+      asWarning("setting-has-no-meaning", "a limit on generic resources has no effect: reserve them instead"),
+    ),
   ];
 }
 
-function placementWarnings({ placement }: NormalizedTaskSpec): string[] {
+function placementWarnings({ placement }: NormalizedTaskSpec): WarningText[] {
   const constraints = placement.constraints
     .map(parseConstraint)
     .flatMap(({ subject, text }) =>
       subject.kind === "unknown"
-        ? [`no node can meet constraint ${text}, so no task will start: ${subject.reason}`]
+        ? [asWarning("tasks-wait", `no node can meet constraint ${text}, so no task will start: ${subject.reason}`)]
         : [],
     );
   const preferences = placement.preferences
     .filter(({ spread }) => parseSpread(spread) === undefined)
-    .map(
-      ({ spread }) =>
+    .map(({ spread }) =>
+      asWarning(
+        "setting-has-no-meaning",
         `placement preference ${JSON.stringify(spread)} has no effect: use a key such as node.labels.NAME or engine.labels.NAME`,
+      ),
     );
   return [...constraints, ...preferences];
 }
 
-function containerWarnings({ container }: NormalizedTaskSpec): string[] {
+function containerWarnings({ container }: NormalizedTaskSpec): WarningText[] {
   const [kind = "NONE", ...command] = container.healthcheck?.test ?? [];
   const nameless = container.hosts.filter((line) => !/\S\s+\S/.test(line));
   return [
-    ...nameless.map((line) => `host entry ${JSON.stringify(line)} has no effect: it must be "IP NAME [NAME...]"`),
+    ...nameless.map((line) =>
+      asWarning(
+        "host-entry-ignored",
+        `host entry ${JSON.stringify(line)} has no effect: it must be "IP NAME [NAME...]"`,
+      ),
+    ),
     ...warnIf(
       kind !== "NONE" && (!["CMD", "CMD-SHELL"].includes(kind) || command.length === 0),
-      'the health check never runs: its test must be ["CMD", PROGRAM, ARG...] or ["CMD-SHELL", COMMAND]',
+      asWarning(
+        "health-check-never-runs",
+        'the health check never runs: its test must be ["CMD", PROGRAM, ARG...] or ["CMD-SHELL", COMMAND]',
+      ),
     ),
   ];
 }
 
-function attachmentWarnings(view: ReadTx, { aliases, driverOptions, target }: NetworkAttachmentConfig): string[] {
+function attachmentWarnings(view: ReadTx, { aliases, driverOptions, target }: NetworkAttachmentConfig): WarningText[] {
   const network = view.networks.get(target);
   const name = network?.spec.name ?? target;
   const options = Object.keys(driverOptions);
   const patterns = aliases.filter((alias) => alias.includes("*") || isTemplate(alias));
   return [
-    ...warnIf(options.length > 0, `network ${name}: driver options have no effect (${shortList(options, LISTED_MAX)})`),
+    ...warnIf(
+      options.length > 0,
+      asWarning(
+        "network-setting-ignored",
+        `network ${name}: driver options have no effect (${shortList(options, LISTED_MAX)})`,
+      ),
+    ),
     ...(network === undefined || network.ipam.length === 0
-      ? warnIf(aliases.length > 0, `network ${name}: aliases have no effect, because it has no DNS names`)
+      ? warnIf(
+          aliases.length > 0,
+          asWarning("network-setting-ignored", `network ${name}: aliases have no effect, because it has no DNS names`),
+        )
       : warnIf(
           patterns.length > 0,
-          `network ${name}: wildcards and templates in aliases are not expanded (${shortList(patterns, LISTED_MAX)})`,
+          asWarning(
+            "network-setting-ignored",
+            `network ${name}: wildcards and templates in aliases are not expanded (${shortList(patterns, LISTED_MAX)})`,
+          ),
         )),
   ];
 }
 
 /** Host ports are forwarded through the node's bridge, which tasks on these networks are not connected to. */
-function reachWarnings(view: ReadTx, { endpoint, task }: NormalizedServiceSpec): string[] {
+function reachWarnings(view: ReadTx, { endpoint, task }: NormalizedServiceSpec): WarningText[] {
   const networks = clusterAttachments(task).flatMap(({ target }) => view.networks.get(target) ?? []);
   const [first] = networks;
   if (first === undefined) return [];
   const ports = endpoint.ports.filter((port) => !isIngressPort(port)).map(({ targetPort }) => String(targetPort));
-  const unpublished = (reason: string): string[] =>
-    warnIf(ports.length > 0, `port ${shortList(ports, LISTED_MAX)} in mode host is not published: ${reason}`);
+  const unpublished = (reason: string): WarningText[] =>
+    warnIf(
+      ports.length > 0,
+      asWarning("port-not-published", `port ${shortList(ports, LISTED_MAX)} in mode host is not published: ${reason}`),
+    );
   if (first.ipam.length === 0) return unpublished(`tasks on network ${first.spec.name} have no ports of their own`);
   if (!networks.every(({ spec }) => spec.internal)) return [];
   const reason = "the service's other networks are all internal; add one that is not";
@@ -108,7 +146,7 @@ function reachWarnings(view: ReadTx, { endpoint, task }: NormalizedServiceSpec):
     ...unpublished("the service is only on internal networks; use mode=ingress, or add a network that is not internal"),
     ...warnIf(
       task.networks.some(({ target }) => target === DEFAULT_BRIDGE),
-      `network ${DEFAULT_BRIDGE} gives no external access: ${reason}`,
+      asWarning("internal-network", `network ${DEFAULT_BRIDGE} gives no external access: ${reason}`),
     ),
   ];
 }

@@ -2,6 +2,7 @@
 // it against the cluster, and find its warnings.
 
 import { shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { CreateServiceRequest } from "../../../proto/gen/control.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { isIngressPort } from "../../../proto/model/network/port.ts";
@@ -86,7 +87,7 @@ export function checkAgainstCluster(
 }
 
 /** Returns warnings about settings that are valid but may be unexpected. */
-export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolumes?: ImageVolumes): string[] {
+export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolumes?: ImageVolumes): WarningText[] {
   return [
     ...noEffectWarnings(view, spec),
     ...hostPortWarnings(spec),
@@ -102,7 +103,7 @@ export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolum
   ];
 }
 
-function hostPortWarnings(spec: NormalizedServiceSpec): string[] {
+function hostPortWarnings(spec: NormalizedServiceSpec): WarningText[] {
   const fixed = spec.endpoint.ports.filter((port) => port.publishedPort !== 0 && !isIngressPort(port));
   const replicas = peakReplicas(spec) ?? 0;
   if (fixed.length === 0 || replicas < 2) return [];
@@ -110,5 +111,10 @@ function hostPortWarnings(spec: NormalizedServiceSpec): string[] {
     fixed.map((port) => String(port.publishedPort)),
     10,
   );
-  return [`published port ${ports} in mode host: a node runs at most one of the ${replicas} replicas`];
+  return [
+    asWarning(
+      "host-port-limit",
+      `published port ${ports} in mode host: a node runs at most one of the ${replicas} replicas`,
+    ),
+  ];
 }

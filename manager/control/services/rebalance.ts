@@ -3,6 +3,7 @@
 import { inBatches } from "../../../proto/base/arrays.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { RebalanceRequest, RebalanceResponse, TaskMove } from "../../../proto/gen/control.ts";
 import { movesStopFirst } from "../../../proto/model/service/move-plan.ts";
 import { nodeName } from "../../../proto/model/node.ts";
@@ -44,7 +45,9 @@ export async function rebalance(
   const services = named.length > 0 ? named : view.services.all().filter(({ spec }) => !movesStopFirst(spec));
   const moves = planMoves(view, { book, services, max: maxMoves === 0 ? MOVES : maxMoves, now: clock.now() });
   if (!dryRun) await allow(store, moves);
-  const warnings = skipped.map(({ spec }) => `service ${spec.name} is skipped: its tasks stay with their data`);
+  const warnings = skipped.map(({ spec }) =>
+    asWarning("rebalance-skips", `service ${spec.name} is skipped: its tasks stay with their data`),
+  );
   return { moves: moves.map(toTaskMove), warnings };
 }
 

@@ -3,6 +3,7 @@
 import { equalValues } from "../../../proto/base/equal.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { cleanPath, isWithin } from "../../../proto/base/path.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
@@ -68,9 +69,11 @@ function settingsOf(write: Write): unknown {
   return [command, args, hostname, lists, endpoint.ports, task.placement.constraints];
 }
 
-export function renameWarnings(view: ReadTx, change: Change): readonly string[] {
+export function renameWarnings(view: ReadTx, change: Change): readonly WarningText[] {
   const overlap = overlapsInStack(view, change).find(looksRenamed);
-  return overlap === undefined ? [] : [`${secondWriterText(overlap)}: remove it if ${change.spec.name} replaces it`];
+  return overlap === undefined
+    ? []
+    : [asWarning("second-writer", `${secondWriterText(overlap)}: remove it if ${change.spec.name} replaces it`)];
 }
 
 function overlapsInStack(view: ReadTx, { before, spec }: Change): readonly Overlap[] {

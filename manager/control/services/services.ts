@@ -3,6 +3,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
+import { type WarningText, asWarning, joinWarnings } from "../../../proto/base/warning.ts";
 import {
   type CreateServiceRequest,
   type CreateServiceResponse,
@@ -56,7 +57,7 @@ export interface ServiceDeps extends RollbackDeps {
 /** The service as its transaction sees it. */
 export interface WrittenService {
   readonly service: NormalizedService;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 export type ServiceWrite = (tx: WriteTx) => WrittenService;
@@ -150,11 +151,12 @@ export async function removeService(
   });
   const warnings = [
     ...removalWarnings(spec),
-    ...sidecarsOf(store.view(), spec).map(
-      ({ name }) => `service ${name} stops too, because it shares the network of ${spec.name}`,
+    ...sidecarsOf(store.view(), spec).map(({ name }) =>
+      asWarning("sidecar-follows", `service ${name} stops too, because it shares the network of ${spec.name}`),
     ),
   ];
-  return warnings.length === 0 ? { id } : { id, warning: warnings.join("\n") };
+  const warning = joinWarnings(warnings, "\n");
+  return warning === "" ? { id } : { id, warning };
 }
 
 const FILTERS: FilterTable<NormalizedService> = {

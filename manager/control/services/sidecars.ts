@@ -2,6 +2,7 @@
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { HOST_DRIVER } from "../../../proto/model/network/driver.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
@@ -49,7 +50,7 @@ export function checkUnlistedSidecars(
   view: ReadTx,
   { before, spec }: { readonly before?: Spec | undefined; readonly spec: Spec },
   listed: readonly string[] = [],
-): readonly string[] {
+): readonly WarningText[] {
   const unlisted = sidecarsOf(view, spec).filter(({ name }) => !listed.includes(name));
   const names = unlisted.map(({ name }) => name);
   if (before === undefined && names.length > 0)
@@ -59,7 +60,7 @@ export function checkUnlistedSidecars(
   const isChanged = (): boolean => !equalValues([before?.task, before?.endpoint], [spec.task, spec.endpoint]);
   return unlisted.filter(isChanged).map((sidecar) => {
     const effect = isOneOff(sidecar) ? "its one-off command is stopped" : "restarts with it";
-    return `service ${sidecar.name} shares its networks and ports, and ${effect}`;
+    return asWarning("sidecar-follows", `service ${sidecar.name} shares its networks and ports, and ${effect}`);
   });
 }
 

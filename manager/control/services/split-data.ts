@@ -2,6 +2,7 @@
 // A service that is created with several replicas has a copy on each node, as in Docker, and keeps that meaning.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { Service } from "../../../proto/gen/objects.ts";
 import { type Mount, Mount_Type, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { withMounts } from "../../../proto/model/image/mounted-images.ts";
@@ -63,14 +64,16 @@ export function checkNotSplit(
 }
 
 /** Says which mounts get Docker's meaning with this change. */
-export function spreadWarnings(change: SpecChange): readonly string[] {
+export function spreadWarnings(change: SpecChange): readonly WarningText[] {
   const { before, spec } = change;
   if (isGlobal(spec) || isPinnedByName(spec)) return [];
   return undeclaredSpreads(change)
     .filter(({ mount }) => !mount.readOnly && (before === undefined || !hasSpread(before, mount)))
-    .map(
-      (spread) =>
+    .map((spread) =>
+      asWarning(
+        "replicas-apart",
         `replicas on different nodes get separate copies of ${titleOf(spread)}, as in Docker: for one copy, use a file server or the mount option single-copy (in a stack file, x-tsswarm.single_copy_volumes)`,
+      ),
     );
 }
 

@@ -2,6 +2,7 @@
 // These follow from the spec alone. Warnings about actual volume locations come from manager/volumes.
 
 import { shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type ImageVolumes, type Mount, Mount_Type, UpdateConfig_Order } from "../../../proto/gen/specs.ts";
 import { meetsConstraints, parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { IMAGE_VOLUMES_MAX, IMAGE_VOLUME_LENGTH_MAX } from "../../../proto/model/image/volumes.ts";
@@ -17,7 +18,7 @@ import { checkList, checkText } from "../validate/fields.ts";
 /** Maximum mounts or paths listed in a warning. The rest are counted. */
 const NAMED_MAX = 3;
 
-export function storageWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
+export function storageWarnings(view: ReadTx, spec: NormalizedServiceSpec): WarningText[] {
   return [...twoWriterWarnings(spec), ...readOnlyPathWarnings(view, spec)];
 }
 
@@ -28,23 +29,29 @@ export function checkImageVolumes(volumes: ImageVolumes | undefined): void {
   );
 }
 
-function twoWriterWarnings(spec: NormalizedServiceSpec): string[] {
+function twoWriterWarnings(spec: NormalizedServiceSpec): WarningText[] {
   const mounts = singleWriterMounts(spec);
   const orders = (["update", "rollback"] as const).filter((key) => spec[key].order === UpdateConfig_Order.START_FIRST);
   if (mounts.length === 0 || orders.length === 0) return [];
   return [
-    `${orders.join(" and ")} order start-first would let two tasks write to ${listed(mounts.map(mountTitle))}, ` +
-      "so the old task stops first: if several may write at once, add the mount option multi-writer (in a stack file, x-tsswarm.shared_volumes)",
+    asWarning(
+      "start-first-overridden",
+      `${orders.join(" and ")} order start-first would let two tasks write to ${listed(mounts.map(mountTitle))}, ` +
+        "so the old task stops first: if several may write at once, add the mount option multi-writer (in a stack file, x-tsswarm.shared_volumes)",
+    ),
   ];
 }
 
 /** A Compose file was written for one host, so what it only reads may be missing elsewhere. */
-function readOnlyPathWarnings(view: ReadTx, spec: NormalizedServiceSpec): string[] {
+function readOnlyPathWarnings(view: ReadTx, spec: NormalizedServiceSpec): WarningText[] {
   const mounts = spec.task.container.mounts.filter((mount) => mount.readOnly && storageKindOf(mount) === "host");
   if (!(UP_LABEL in spec.labels) || mounts.length === 0 || isGlobal(spec) || isPinned(view, spec)) return [];
   return [
-    `tasks that use ${listed(mounts.map(mountTitle))} can move to any node, and the data does not move with them: ` +
-      "unless every node has the same storage there, use a relative path, or pin the service with node.hostname==NODE in deploy.placement.constraints",
+    asWarning(
+      "read-only-host-path",
+      `tasks that use ${listed(mounts.map(mountTitle))} can move to any node, and the data does not move with them: ` +
+        "unless every node has the same storage there, use a relative path, or pin the service with node.hostname==NODE in deploy.placement.constraints",
+    ),
   ];
 }
 

@@ -1,6 +1,7 @@
 // Starts a traffic canary, and rejects one that could not be judged or would endanger data.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { UpdateServiceRequest } from "../../../proto/gen/control.ts";
 import { TrafficCanary, UpdateStatus, UpdateStatus_State } from "../../../proto/gen/objects.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
@@ -64,12 +65,15 @@ export function withTrafficCanary(service: NormalizedService, canary: TrafficCan
 }
 
 /** An update without a canary applies to all tasks, which a user who changes some other setting may not expect. */
-export function endedCanaryWarnings({ after, before }: Change): readonly string[] {
+export function endedCanaryWarnings({ after, before }: Change): readonly WarningText[] {
   const { updateStatus: status } = after;
   if (pendingCanary(before.updateStatus) === undefined || isUpdateHeld(status) || isRollback(status)) return [];
   if (after.specVersion === before.specVersion) return [];
   return [
-    `this update ends the traffic canary of service ${after.spec.name} without a verdict, and applies to all tasks`,
+    asWarning(
+      "canary-ends",
+      `this update ends the traffic canary of service ${after.spec.name} without a verdict, and applies to all tasks`,
+    ),
   ];
 }
 

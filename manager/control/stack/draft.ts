@@ -2,6 +2,7 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
+import type { WarningText } from "../../../proto/base/warning.ts";
 import type { NormalizedFileVersion } from "../../../proto/model/objects.ts";
 import { type NormalizedStep, type NormalizedDeployment, stepTitle } from "../../../proto/model/service/stack.ts";
 import type { Kind, Objects } from "../../store/kinds.ts";
@@ -49,7 +50,7 @@ export class Draft {
   /** The cluster state after the steps simulated so far. */
   readonly view: ReadTx;
   readonly steps: DraftStep[] = [];
-  readonly warnings: string[] = [];
+  readonly warnings: WarningText[] = [];
   /** Undefined if the first error ends the plan. */
   readonly obstacles: StackObstacle[] | undefined;
   /** The titles of the objects that the rest of the plan skips because of an obstacle. */

@@ -1,5 +1,6 @@
 // Sorts a stack's services so that each follows its dependencies and the pre-deploy jobs. Does not use the store.
 
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { StackDependency_Condition, type StackService } from "../../../proto/gen/stacks.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
@@ -24,7 +25,7 @@ export function runsOnce(spec: NormalizedServiceSpec): boolean {
 /** Throws InvalidArgument for a cycle or a condition that can never be met. */
 export function sortByDependencies(
   services: readonly StackService[],
-  warn: (warning: string) => void,
+  warn: (warning: WarningText) => void,
 ): readonly OrderedService[] {
   const specs = new Map(services.map(({ spec }) => [spec?.name ?? "", normalizeServiceSpec(spec)]));
   const all = new Map(services.map((service) => [service.spec?.name ?? "", checked(service, { specs, warn })]));
@@ -56,7 +57,7 @@ function checked(
   {
     specs,
     warn,
-  }: { readonly specs: ReadonlyMap<string, NormalizedServiceSpec>; readonly warn: (warning: string) => void },
+  }: { readonly specs: ReadonlyMap<string, NormalizedServiceSpec>; readonly warn: (warning: WarningText) => void },
 ): OrderedService {
   const spec = normalizeServiceSpec(requested.spec);
   const noJob = "which is not a one-off job: use mode replicated-job without a schedule";
@@ -68,7 +69,7 @@ function checked(
       // Docker accepts this, because a stack is often deployed from several files in turn.
       const message = `service ${spec.name} depends on ${service}, which is not part of this deploy`;
       if (condition !== StackDependency_Condition.STARTED) throw fieldError("depends_on", message);
-      warn(`${message}: the dependency is ignored`);
+      warn(asWarning("dependency-ignored", `${message}: the dependency is ignored`));
       return [];
     }
     if (condition === StackDependency_Condition.COMPLETED && !runsOnce(other))

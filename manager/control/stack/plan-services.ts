@@ -2,6 +2,7 @@
 // removals for `--prune`.
 
 import { equalValues } from "../../../proto/base/equal.ts";
+import { type WarningText, asWarning, labeled } from "../../../proto/base/warning.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { StackService } from "../../../proto/gen/stacks.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";
@@ -94,14 +95,19 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
       ...checkUnlistedSidecars(draft.view, { before, spec: service.spec }, listed),
       ...usernsWarnings(before, service.spec),
     ];
-    draft.warnings.push(...warnings.map((warning) => `${titleOf(requested)}: ${warning}`));
+    draft.warnings.push(...warnings.map((warning) => labeled(warning, titleOf(requested))));
   });
 }
 
 /** The file may never have had the key, because a deployer's services get the mode from --require-userns. */
-function usernsWarnings(before: NormalizedServiceSpec | undefined, after: NormalizedServiceSpec): readonly string[] {
+function usernsWarnings(
+  before: NormalizedServiceSpec | undefined,
+  after: NormalizedServiceSpec,
+): readonly WarningText[] {
   const isLost = before?.task.container.usernsMode === USERNS_PRIVATE && after.task.container.usernsMode === "";
-  return isLost ? ["it loses --userns private: to keep it, add userns_mode: private to the file"] : [];
+  return isLost
+    ? [asWarning("userns-lost", "it loses --userns private: to keep it, add userns_mode: private to the file")]
+    : [];
 }
 
 function titleOf({ spec }: Pick<StackService, "spec">): string {
@@ -117,10 +123,18 @@ function addChange(
   if (before === undefined || action !== Action.KEEP) return draft.add({ ...info, service: spec }, { differences });
   const { runningTasks, desiredTasks } = serviceWithCounts(draft.real, before);
   if (runningTasks < desiredTasks && !isJob(spec) && spec.task.composeLifecycle !== true)
-    draft.warnings.push(`service ${spec.name} is unchanged, and runs ${runningTasks} of ${desiredTasks} tasks`);
+    draft.warnings.push(
+      asWarning(
+        "unchanged-but-failing",
+        `service ${spec.name} is unchanged, and runs ${runningTasks} of ${desiredTasks} tasks`,
+      ),
+    );
   if (runsOnce(spec) && !hasCompleted(draft, before))
     draft.warnings.push(
-      `job ${spec.name} is unchanged, and has not completed: "service update --force ${spec.name}" runs it again`,
+      asWarning(
+        "unchanged-but-failing",
+        `job ${spec.name} is unchanged, and has not completed: "service update --force ${spec.name}" runs it again`,
+      ),
     );
   return draft.add(info);
 }

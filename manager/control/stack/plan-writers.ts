@@ -2,6 +2,7 @@
 // that hands the data over. Services that write to the same data within one file do so on purpose.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { UP_LABEL } from "../../../proto/model/service/stack.ts";
 import { type Write, currentWrites, dataTitle, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
@@ -33,7 +34,10 @@ export function checkOtherWriters(draft: Draft, change: ServiceChange, theirs: r
   );
   if (other !== undefined)
     draft.warnings.push(
-      `service ${change.spec.name}: ${secondWriterText(other)}: remove one of them or make its mount read-only${isVolume(other.ours) ? `; if this is safe, ${declare}` : ""}`,
+      asWarning(
+        "second-writer",
+        `service ${change.spec.name}: ${secondWriterText(other)}: remove one of them or make its mount read-only${isVolume(other.ours) ? `; if this is safe, ${declare}` : ""}`,
+      ),
     );
 }
 

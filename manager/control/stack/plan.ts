@@ -3,6 +3,7 @@
 
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
+import { asWarning, labeled } from "../../../proto/base/warning.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { StackFile, StackSpec } from "../../../proto/gen/stacks.ts";
 import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
@@ -88,8 +89,8 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
     throw fieldError("ingress", "a stack cannot create an ingress network: the cluster already has one");
   validateNetworkSpec(network);
   draft.warnings.push(
-    ...[...noEffectWarnings(network), ...encryptionWarnings(draft.view, network)].map(
-      (warning) => `network ${name}: ${warning}`,
+    ...[...noEffectWarnings(network), ...encryptionWarnings(draft.view, network)].map((warning) =>
+      labeled(warning, `network ${name}`),
     ),
   );
   const [found] = draft.view.networks.byName(name);
@@ -109,7 +110,10 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   );
   if (differing.length > 0)
     draft.warnings.push(
-      `network ${name} differs in ${differing.map(([key]) => key).join(", ")}, and is left unchanged; ${fix}`,
+      asWarning(
+        "network-differs",
+        `network ${name} differs in ${differing.map(([key]) => key).join(", ")}, and is left unchanged; ${fix}`,
+      ),
     );
   draft.add({ kind: StepKind.NETWORK, name, objectId: found.id });
 }

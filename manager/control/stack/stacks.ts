@@ -3,6 +3,7 @@
 
 import { errorText, notFound, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import { because } from "../../../proto/base/reason.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import {
   type DeployStackRequest,
   type DeployStackResponse,
@@ -99,12 +100,12 @@ export async function* deployStack(
     // A deployer may use no plugin, and is told that instead.
     if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
   };
-  let changes: readonly string[] = [];
+  let changes: readonly WarningText[] = [];
   if (dryRun) {
     if (options.requireIdle === true) checkIdle(real, stack.name);
     checkReplaces(real, options);
     await plan();
-    changes = changesIn(real);
+    changes = changesIn(real).map((text) => asWarning("deploy-asks-first", text));
     deps.admitStack?.(real, draft);
     checkOthers(real);
     // The draft accepts features that the real store rejects until all managers are upgraded.

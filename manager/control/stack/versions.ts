@@ -2,6 +2,7 @@
 
 import { sum } from "../../../proto/base/arrays.ts";
 import { notFound, preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import {
   StackVersion,
   type StackVersionsRequest,
@@ -37,7 +38,9 @@ export function addStackVersion(tx: WriteTx, { stack, warnings }: Draft, request
   if (source === undefined && earlier.length === 0) return;
   const omission = omissionOf(tx, request);
   if (source !== undefined && omission !== Omission.NONE)
-    warnings.push(`the stack's files are not stored, because ${OMISSION_TEXTS[omission]}`);
+    warnings.push(
+      asWarning("stack-files-not-stored", `the stack's files are not stored, because ${OMISSION_TEXTS[omission]}`),
+    );
   const version = StackVersion.create({
     id: `${deployment.id}-version`,
     stack,

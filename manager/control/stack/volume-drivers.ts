@@ -1,6 +1,7 @@
 // Rejects a stack whose tasks would wait for a volume driver that no node has. Where a node may yet have it, it warns.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import { isDown } from "../../../proto/model/node.ts";
@@ -41,10 +42,12 @@ export async function checkVolumeDrivers(deps: NodeQueryDeps, draft: Draft, sign
     const problem = `no available node reports volume driver ${driver}, which is used by ${names}`;
     const advice = `${problem}: start its plugin first, or change the driver (${PLUGIN_GUIDE})`;
     if (provider !== undefined)
-      draft.warnings.push(`${problem}: its tasks wait until ${provider.spec.name} provides it`);
+      draft.warnings.push(
+        asWarning("tasks-wait", `${problem}: its tasks wait until ${provider.spec.name} provides it`),
+      );
     else if (possible.length === 0 && users.some(({ service }) => startsTasks(draft, service)))
       errors.push({ subject: `volume ${users[0]?.source}`, field: "driver", message: advice });
-    else draft.warnings.push(advice);
+    else draft.warnings.push(asWarning("tasks-wait", advice));
   }
   if (draft.obstacles !== undefined) draft.obstacles.push(...errors);
   else if (errors.length > 0) throw preconditionError(errors.map(({ message }) => message).join("\n"));

@@ -11,6 +11,7 @@ import {
   withoutPayload,
 } from "../../../proto/model/service/stack.ts";
 import { childSignal } from "../../../proto/base/abort.ts";
+import { type WarningText, asWarning, labeled } from "../../../proto/base/warning.ts";
 import { isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
@@ -69,7 +70,7 @@ function* messages(
 }
 
 /** Warns of the backup schedules that the rollback of a deployment ends. */
-function undoneSchedules(view: ReadTx, { id, state }: NormalizedDeployment): readonly string[] {
+function undoneSchedules(view: ReadTx, { id, state }: NormalizedDeployment): readonly WarningText[] {
   const isRollback = state === DeploymentState.ROLLING_BACK || state === DeploymentState.ROLLED_BACK;
   if (!isRollback && state !== DeploymentState.FAILED) return [];
   const warnings = stepsOf(view, id).flatMap((step) => {
@@ -78,9 +79,12 @@ function undoneSchedules(view: ReadTx, { id, state }: NormalizedDeployment): rea
     const after = backupSchedulesOf((isRollback ? step.specBefore : service?.spec) ?? {});
     const later = service !== undefined && isUpdateInProgress(service.updateStatus) ? rollbackWarnings(service) : [];
     const ended = scheduleWarnings({ before: backupSchedulesOf(step), after });
-    return [...ended, ...later].map((text) => `${stepTitle(step)}: ${text}`);
+    return [...ended, ...later].map((text) => labeled(text, stepTitle(step)));
   });
   return warnings.length <= WARNINGS_MAX
     ? warnings
-    : [...warnings.slice(0, WARNINGS_MAX), 'more schedules change: see "tsswarm volume backups --schedules"'];
+    : [
+        ...warnings.slice(0, WARNINGS_MAX),
+        asWarning("list-truncated", 'more schedules change: see "tsswarm volume backups --schedules"'),
+      ];
 }

@@ -2,6 +2,7 @@
 // spans both sources is returned in two parts.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { type Figures, type FiguresOpen, StatsMessage } from "../../../proto/gen/figures.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import { isDown } from "../../../proto/model/node.ts";
@@ -69,7 +70,10 @@ export async function statsOf(deps: NodeStatsDeps, requested: StatsQuery, signal
   if (found.rows > ROWS_MAX)
     warning = `stats of node ${name} are truncated at ${ROWS_MAX} rows: specify services, or choose a longer step`;
   const oldestMs = Number.isFinite(found.oldestMs) ? found.oldestMs : 0;
-  return { ...StatsMessage.create({ nodeId: id, nodeName: name, oldestMs, warning }), figures: found.stats };
+  return {
+    ...StatsMessage.create({ nodeId: id, nodeName: name, oldestMs, warning: asWarning("records-missing", warning) }),
+    figures: found.stats,
+  };
 }
 
 /** On failure, returns the reason as text that follows the node's name. */

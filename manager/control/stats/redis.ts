@@ -2,6 +2,7 @@
 
 import { type SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { Figures, FiguresRange } from "../../../proto/gen/figures.ts";
 import type { RecordSink, Series } from "../../../proto/model/redis/sink.ts";
 import {
@@ -26,7 +27,7 @@ export async function redisStatsNodes(
   { redis }: { readonly redis?: RecordSink | undefined },
   range: FiguresRange | undefined,
   signal: AbortSignal,
-): Promise<{ readonly nodes: readonly Listed[]; readonly oldestMs: number; readonly warning: string }> {
+): Promise<{ readonly nodes: readonly Listed[]; readonly oldestMs: number; readonly warning: WarningText | "" }> {
   if (range === undefined || redis?.isSet !== true) return { nodes: [], oldestMs: 0, warning: "" };
   const nodes = new Map<string, Listed>();
   // Look back two intervals, in case one of a node's entries was lost.
@@ -39,7 +40,11 @@ export async function redisStatsNodes(
     return { nodes: [...nodes.values()], oldestMs: await oldestIn(redis, signal), warning: "" };
   } catch (error) {
     if (!isSwarmError(error, "Unavailable")) throw error;
-    return { nodes: [], oldestMs: 0, warning: withCause("stats stored only in Redis are missing", error.message) };
+    return {
+      nodes: [],
+      oldestMs: 0,
+      warning: asWarning("records-missing", withCause("stats stored only in Redis are missing", error.message)),
+    };
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { plural, shortList, truncateLines } from "../../../proto/base/text.ts";
 import { printUtc } from "../../../proto/base/timestamp.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { LogsMessage, LogsRequest } from "../../../proto/gen/control.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
@@ -86,7 +87,8 @@ export async function* searchLogs(
     ([problem, names]) => `logs of ${plural(names.length, "task")} ${shortList(names, 3)} were ${problem}`,
   );
   if (hasRedis) warnings.unshift("lines that are only in Redis were not searched");
-  for (const warning of truncateLines(warnings, WARNINGS_MAX)) yield { lines: [], warning };
+  for (const warning of truncateLines(warnings, WARNINGS_MAX))
+    yield { lines: [], warning: asWarning("records-missing", warning) };
   yield { lines: matches.lines, warning: "", isSearchResult: true };
 }
 

@@ -6,6 +6,7 @@ import { abortable, childSignal, withDeadline } from "../../../proto/base/abort.
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../proto/base/errors.ts";
 import { MergedStream } from "../../../proto/base/merge.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { LogsMessage, LogsRequest, TaskLogLine } from "../../../proto/gen/control.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
 import { type RecordSink, NO_REDIS } from "../../../proto/model/redis/sink.ts";
@@ -306,5 +307,5 @@ function messageOf(
 }
 
 function warning(text: string): LogsMessage {
-  return { lines: [], warning: text };
+  return { lines: [], warning: asWarning("records-missing", text) };
 }

@@ -1,6 +1,7 @@
 // `volume forget`: discards a volume's home, so that its task starts on a new, empty volume. Only records change.
 
 import { invalid, notFound, preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ForgetVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { isDown } from "../../../proto/model/node.ts";
@@ -51,8 +52,14 @@ export function forgetVolume(tx: WriteTx, request: ForgetVolumeRequest): VolumeH
     if (isGone && tasks.length > 0) tx.volumes.update(placeholder);
     else if (isGone) tx.volumes.remove(home.id);
   }
-  const kept = `${dataTitle(name)} stays on node ${hostname} as a stale copy, and no task that needs it starts there until you ${isPath ? "delete it" : `run "tsswarm volume rm --local ${name}"`} on that node`;
-  const spare = `volume ${name} has a replica on ${nodesOf(tx, replicas)}, and no task that needs the volume starts there until you promote or remove it`;
+  const kept = asWarning(
+    "tasks-wait",
+    `${dataTitle(name)} stays on node ${hostname} as a stale copy, and no task that needs it starts there until you ${isPath ? "delete it" : `run "tsswarm volume rm --local ${name}"`} on that node`,
+  );
+  const spare = asWarning(
+    "tasks-wait",
+    `volume ${name} has a replica on ${nodesOf(tx, replicas)}, and no task that needs the volume starts there until you promote or remove it`,
+  );
   return {
     nodeId,
     hostname,

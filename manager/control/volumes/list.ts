@@ -1,5 +1,6 @@
 // `volume ls --cluster`: joins the stored volume records with current information from the nodes.
 
+import { type WarningText, asWarning, reworded } from "../../../proto/base/warning.ts";
 import type { Filter, ListClusterVolumesRequest } from "../../../proto/gen/control.ts";
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
 import {
@@ -34,7 +35,7 @@ interface NodeVolumeListing {
   readonly nodeId: string;
   /** Keyed by name. */
   readonly volumes: ReadonlyMap<string, NodeVolume>;
-  readonly warning?: string;
+  readonly warning?: WarningText;
 }
 
 export async function* listClusterVolumes(
@@ -52,7 +53,7 @@ export async function* listClusterVolumes(
   const listed = rows.flatMap((row) => view.volumes.get(copyId(row)) ?? []);
   const warnings = [
     ...answers.flatMap(({ warning }) => warning ?? []).sort(),
-    ...lostHomes(view, listed).map((text) => withBackupAges(text, deps.clock.now())),
+    ...lostHomes(view, listed).map((home) => reworded(home, (text) => withBackupAges(text, deps.clock.now()))),
     ...listed.filter(isUnprotected).flatMap((copy) => protectionNote(copy) ?? []),
     ...listed.flatMap((copy) => lostWritesNote(copy) ?? []),
   ];
@@ -87,7 +88,7 @@ async function query(
   const incomplete = (why: string): NodeVolumeListing => ({
     nodeId: node.id,
     volumes,
-    warning: `node ${nodeName(node)} ${why}`,
+    warning: asWarning("node-not-listed", `node ${nodeName(node)} ${why}`),
   });
   if (isDown(node)) return incomplete("is down: its volumes are shown as last reported, without sizes or labels");
   const take = (frame: StreamFrame["frame"]): boolean => {

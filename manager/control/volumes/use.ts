@@ -1,6 +1,7 @@
 // `volume use`: makes one copy of a volume its home. Only records change, and the passes then move the tasks.
 
 import { notFound, preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { UseVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
@@ -37,9 +38,18 @@ export function useVolume(tx: WriteTx, { name, nodeRef, serviceRef }: UseVolumeR
   for (const other of conflictsOf(tx, name))
     tx.volumes.update({ ...other, inConflict: false, stale: other.stale || !isReplica(other) });
   const warnings = [
-    ...(isOutdated ? [`volume ${name} on node ${hostname} lacks any changes that were made on another node`] : []),
-    ...(copy.hasData || isOnHost(copy) ? [] : [`volume ${name} on node ${hostname} is empty`]),
-    ...(isDown(node) ? [`node ${hostname} is down`] : []),
+    ...(isOutdated
+      ? [
+          asWarning(
+            "chosen-copy",
+            `volume ${name} on node ${hostname} lacks any changes that were made on another node`,
+          ),
+        ]
+      : []),
+    ...(copy.hasData || isOnHost(copy)
+      ? []
+      : [asWarning("chosen-copy", `volume ${name} on node ${hostname} is empty`)]),
+    ...(isDown(node) ? [asWarning("chosen-copy", `node ${hostname} is down`)] : []),
   ];
   return { nodeId: node.id, hostname, services, warnings };
 }

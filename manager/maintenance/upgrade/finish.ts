@@ -1,6 +1,7 @@
 // Ends the time in which an upgrade can be rolled back, which releases the format level.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import {
   HostOrder_Action as Action,
   MaintenanceStep_State as Step,
@@ -30,14 +31,16 @@ export function finishUpgrade(tx: WriteTx): void {
 }
 
 /** Names the nodes that joined late or were changed by hand, or that a stopped upgrade left behind. */
-export function leftOutWarnings(view: ReadTx): readonly string[] {
+export function leftOutWarnings(view: ReadTx): readonly WarningText[] {
   const { error, state, upgrade } = maintenanceOf(view) ?? {};
   if (upgrade === undefined) return [];
   const { version } = upgrade;
-  const warn = (isUpgraded: boolean, text: string): readonly string[] =>
+  const warn = (isUpgraded: boolean, text: string): readonly WarningText[] =>
     view.nodes
       .all()
-      .flatMap((node) => (runsVersion(node, version) === isUpgraded ? `node ${nodeName(node)} ${text}` : []));
+      .flatMap((node) =>
+        runsVersion(node, version) === isUpgraded ? asWarning("mixed-versions", `node ${nodeName(node)} ${text}`) : [],
+      );
   if (state === State.ROLLED_BACK) return warn(true, `still runs ${version}, which this upgrade did not install there`);
   if (state === State.UPGRADED || (state === State.COMPLETED && error !== ""))
     return warn(false, `does not run ${version}: once this upgrade is finished, start it again`);

@@ -1,6 +1,7 @@
 // Checks a request to upgrade the cluster, orders its nodes, and stores it.
 
 import { invalid, preconditionError } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import {
   Maintenance,
   type MaintenanceResponse,
@@ -53,12 +54,20 @@ export function startUpgrade(
   const ordered = new Set([...workers.slice(0, 1), ...managers, ...workers, ...nodes]);
   const steps = [...ordered].map((node) => newStep(tx, node, version));
   const maintenance = { ...Maintenance.create({ id, startedAtMs: tx.atMs, sinceMs: tx.atMs }), upgrade, steps };
-  const warnings: string[] = [];
+  const warnings: WarningText[] = [];
   if (managers.length > 0 && nodes.filter(isManager).length < 3)
-    warnings.push("with fewer than 3 managers, the cluster has no leader while one restarts; containers keep running");
+    warnings.push(
+      asWarning(
+        "quorum",
+        "with fewer than 3 managers, the cluster has no leader while one restarts; containers keep running",
+      ),
+    );
   if (theCluster(tx).needsLevel > heldLevel)
     warnings.push(
-      "the cluster already uses newer features than its oldest node has; a node that rolls back cannot run tasks that need them",
+      asWarning(
+        "mixed-versions",
+        "the cluster already uses newer features than its oldest node has; a node that rolls back cannot run tasks that need them",
+      ),
     );
   if (!plan) setMaintenance(tx, maintenance);
   return { maintenance, warnings };

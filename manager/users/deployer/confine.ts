@@ -2,6 +2,7 @@
 // a convenience: the allow-list rejects a spec that lacks them.
 
 import { unlessInvalid } from "../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type Mount, Mount_Type, type ServiceSpec } from "../../../proto/gen/specs.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
@@ -30,7 +31,7 @@ export interface Confinement {
 
 export interface Confined {
   readonly spec: ServiceSpec | undefined;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 export function confine(sent: ServiceSpec | undefined, confinement: Confinement): Confined {
@@ -44,7 +45,7 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
   // Validation reports a malformed constraint.
   const needsConstraint = user.spec.limits.excludeManagers && unlessInvalid(() => avoidsManagers(spec.task)) === false;
   const constraints = needsConstraint ? [...placement.constraints, NOT_ON_MANAGERS] : placement.constraints;
-  const warnings: string[] = [];
+  const warnings: WarningText[] = [];
   // Stack files make a service's key an alias on every network. On a shared one, "db" could be another stack's.
   // `tsswarm up` does the same with its container_name.
   const isAutomatic = (alias: string): boolean =>
@@ -57,13 +58,21 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
     );
     for (const alias of new Set(dropped))
       warnings.push(
-        `on the shared network ${network.spec.name}, its DNS name is ${spec.name}, without the alias ${alias}`,
+        asWarning(
+          "deployer-confined",
+          `on the shared network ${network.spec.name}, its DNS name is ${spec.name}, without the alias ${alias}`,
+        ),
       );
     return { ...attachment, aliases: attachment.aliases.filter((alias) => !dropped.includes(alias)) };
   });
   const usernsMode = container.usernsMode || (user.spec.limits.requireUserns ? USERNS_PRIVATE : "");
   if (usernsMode !== container.usernsMode && before !== undefined && before.task.container.usernsMode !== usernsMode)
-    warnings.push("the user's tasks must run in user namespaces, so its tasks are replaced with --userns private");
+    warnings.push(
+      asWarning(
+        "deployer-confined",
+        "the user's tasks must run in user namespaces, so its tasks are replaced with --userns private",
+      ),
+    );
   const task = {
     ...spec.task,
     container: { ...container, mounts, usernsMode },

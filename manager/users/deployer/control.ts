@@ -1,6 +1,7 @@
 // The cluster API as a deployer may use it. Its writes go through a guarded store. A request for an existing object is
 // also checked before its handler runs, because the handler's other errors can reveal what the object contains.
 
+import type { WarningText } from "../../../proto/base/warning.ts";
 import { ControlService } from "../../../proto/gen/control.ts";
 import type { FileRequest } from "../../../proto/gen/files.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
@@ -52,7 +53,7 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     requireStack(user, request.stack);
     return request;
   };
-  const confined = async <Response extends { readonly warnings: readonly string[] }>(
+  const confined = async <Response extends { readonly warnings: readonly WarningText[] }>(
     { before, spec }: { readonly spec: ServiceSpec | undefined; readonly before?: NormalizedService | undefined },
     { signal }: CallContext,
     handle: (spec: ServiceSpec | undefined, admitted: ClusterControl) => Promise<Response>,

@@ -7,6 +7,7 @@ import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { FILE_KIND_NAMES } from "../../../proto/model/secrets/files.ts";
 import { Action, type NormalizedStep, StepKind, isRemoval, stepTitle } from "../../../proto/model/service/stack.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
+import { type WarningText, labeled } from "../../../proto/base/warning.ts";
 import { requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
@@ -42,7 +43,7 @@ export async function* deployOwnStack(
   const review = new Review(view, user);
   requireStack(review.user, stack.name);
   checkDeclaredFiles(review, stack);
-  const warnings: string[] = [];
+  const warnings: WarningText[] = [];
   const services = stack.services.map((service) => {
     if (service.spec === undefined) return service;
     const { name } = service.spec;
@@ -52,7 +53,7 @@ export async function* deployOwnStack(
       user: review.user,
       before,
     });
-    warnings.push(...confined.warnings.map((warning) => `service ${name}: ${warning}`));
+    warnings.push(...confined.warnings.map((warning) => labeled(warning, `service ${name}`)));
     return { ...service, spec: confined.spec };
   });
   const checkSchedules = await admitSchedules(

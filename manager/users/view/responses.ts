@@ -1,6 +1,7 @@
 // What viewers and deployers get in the responses of the cluster API, now or from history.
 
 import { defined } from "../../../proto/base/assert.ts";
+import { reworded } from "../../../proto/base/warning.ts";
 import type { ListBackupStatesResponse } from "../../../proto/gen/backup-control.ts";
 import type { GetRouteCaResponse } from "../../../proto/gen/certificates.ts";
 import { ListedBackupDestination } from "../../../proto/gen/backup-control.ts";
@@ -82,7 +83,7 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
           { protection },
         ),
       ),
-      warnings: each(withoutCause),
+      warnings: each((warning) => reworded(warning, withoutCause)),
     }),
   listBackupStates: (reader) =>
     maskOf<ListBackupStatesResponse>()([], { states: each(visible("backupState", reader)) }),
@@ -187,6 +188,6 @@ const stats = maskOf<StatsMessage>()(
   ["nodeId", "nodeName", "oldestMs", "services", "routedServices", "unknownServices"],
   {
     figures: each(maskOf<Figures>()(["atMs", "count"], { node: usage, services: each(usage), tasks: each(usage) })),
-    warning: withoutCause,
+    warning: (warning) => warning && reworded(warning, withoutCause),
   },
 );

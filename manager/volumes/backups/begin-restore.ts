@@ -1,6 +1,7 @@
 // Begins the restore of a volume. The restore pass does the rest, so it continues without the caller.
 
 import { exhausted, notFound, preconditionError } from "../../../proto/base/errors.ts";
+import type { WarningText } from "../../../proto/base/warning.ts";
 import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import { VolumeRestore } from "../../../proto/gen/backups.ts";
 import type { Mount, MountedImage } from "../../../proto/gen/specs.ts";
@@ -50,7 +51,7 @@ export interface NewRestore {
 export interface BegunRestore {
   readonly restore: VolumeRestore;
   readonly backup: ListedBackup;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 /** Writes the restore and its job, or throws a SwarmError before it writes anything. */

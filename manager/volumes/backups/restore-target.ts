@@ -2,6 +2,7 @@
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node.ts";
@@ -31,7 +32,7 @@ export interface RestoreTarget {
   readonly services: readonly string[];
   /** What the restored copy remembers. */
   readonly needs: readonly NodeNeeds[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 /** "waiting": no node fits yet. "ambiguous": a user must choose the node. */
@@ -90,9 +91,16 @@ export function placeRestore(tx: ReadTx, request: RestoreRequest): RestorePlacem
   const { node } = best;
   const unfit = owners.length === 0 ? undefined : whyUnfitNow(tx, { ...rule, inherited: [] }, best);
   const warnings = [
-    ...(unfit === undefined ? [] : [`the tasks of volume ${name} will wait, because ${unfit}`]),
+    ...(unfit === undefined
+      ? []
+      : [asWarning("tasks-wait", `the tasks of volume ${name} will wait, because ${unfit}`)]),
     ...(beside.some((id) => id !== node.id)
-      ? [`the task's other volumes are not on ${nodeName(node)}: move them there with "tsswarm volume move"`]
+      ? [
+          asWarning(
+            "tasks-wait",
+            `the task's other volumes are not on ${nodeName(node)}: move them there with "tsswarm volume move"`,
+          ),
+        ]
       : []),
   ];
   const names = [...chosen.flatMap(({ homeOf }) => homeOf), ...owners.map(({ service }) => service.spec.name)];

@@ -2,6 +2,7 @@
 // backup. Such a copy is in conflict with the home until it becomes the home, is removed, or an operator chooses one.
 
 import { shortList } from "../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { VolumeDisk_State } from "../../../proto/gen/volumes.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
@@ -67,8 +68,11 @@ export function conflictsOf(tx: ReadTx, name: string): readonly NormalizedVolume
 }
 
 /** Says which copies may have changes that the home lacks, or returns undefined. */
-export function conflictText(tx: ReadTx, home: NormalizedVolumeCopy): string | undefined {
+export function conflictText(tx: ReadTx, home: NormalizedVolumeCopy): WarningText | undefined {
   const hosts = conflictsOf(tx, home.name).flatMap((copy) => (copy.id === home.id ? [] : [hostOf(tx, copy)]));
   if (hosts.length === 0) return undefined;
-  return `volume ${home.name} on ${shortList(hosts.sort(), NAMED_MAX)} may have changes that its home on ${hostOf(tx, home)} lacks`;
+  return asWarning(
+    "copies-diverged",
+    `volume ${home.name} on ${shortList(hosts.sort(), NAMED_MAX)} may have changes that its home on ${hostOf(tx, home)} lacks`,
+  );
 }

@@ -1,5 +1,6 @@
 // The warnings about homes whose node is down, has left or was removed, or whose directory is missing.
 
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { volumesText } from "../../../proto/model/volume/move.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -15,16 +16,22 @@ export function lostHomes(
   tx: ReadTx,
   copies: readonly NormalizedVolumeCopy[],
   shownMax: number = SHOWN_MAX,
-): readonly string[] {
+): readonly WarningText[] {
   const homes = copies
     .filter((copy) => isHome(copy) && whyLost(tx, copy) !== undefined)
     .sort((a, b) => (a.name < b.name ? -1 : 1));
   const warnings = homes.slice(0, shownMax).flatMap((home) => {
     const startsEmpty = servicesOn(tx, home).some((service) => !waitsForVolumes(tx, service));
     const effect = startsEmpty ? "will start without its data" : "cannot reach its data";
-    return `${home.homeOf.join(", ")} ${effect}, because ${whyLost(tx, home)}: ${adviceFor(tx, home, { startsEmpty })}`;
+    return asWarning(
+      "home-lost",
+      `${home.homeOf.join(", ")} ${effect}, because ${whyLost(tx, home)}: ${adviceFor(tx, home, { startsEmpty })}`,
+    );
   });
   const others = homes.slice(shownMax).map(({ name }) => name);
-  const rest = `${volumesText(others)} cannot be reached either: see "tsswarm volume ls --cluster"`;
+  const rest = asWarning(
+    "home-lost",
+    `${volumesText(others)} cannot be reached either: see "tsswarm volume ls --cluster"`,
+  );
   return others.length === 0 ? warnings : [...warnings, rest];
 }

@@ -1,5 +1,6 @@
 // Recognizes registry credentials that expire, because the cluster cannot renew those that it stores.
 
+import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { RegistryLogin } from "../../gen/specs.ts";
 
 /** The tokens that the CLIs of Amazon, Google and Azure issue, by their fixed user names. */
@@ -20,7 +21,7 @@ export function expiryAdvice({ registry, username }: Pick<RegistryLogin, "regist
 }
 
 /** Returns the warning to print when the cluster stores such credentials. */
-export function expiryWarning(login: RegistryLogin): string | undefined {
+export function expiryWarning(login: RegistryLogin): WarningText | undefined {
   const advice = expiryAdvice(login);
-  return advice === undefined ? undefined : `The stored ${advice}.`;
+  return advice === undefined ? undefined : asWarning("credentials-expire", `The stored ${advice}.`);
 }

@@ -1,6 +1,7 @@
 // A service's image consists of the name that the user gave and the digest that it resolved to. These helpers combine
 // and display the two as Docker does.
 
+import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../gen/local.ts";
 import type { ContainerSpec, ServiceSpec } from "../../gen/specs.ts";
 import { tagOfImage } from "./reference.ts";
@@ -60,11 +61,14 @@ export function withPinnedImage(
 export function localImageWarning(
   current: PinnedImage | undefined,
   next: Pick<PinnedImage, "image" | "digest">,
-): string {
+): WarningText | "" {
   if (current?.local === undefined || next.digest === current.digest || !isSameTag(current.image, next.image))
     return "";
   const source = next.digest === "" ? "whatever each node finds under that name" : next.digest;
-  return `image ${next.image} now comes from its registry: the service moves from the local image of ${current.local.node} to ${source}.`;
+  return asWarning(
+    "image-source",
+    `image ${next.image} now comes from its registry: the service moves from the local image of ${current.local.node} to ${source}.`,
+  );
 }
 
 /** Adds the default tag, unless the name could be an ID prefix. */

@@ -2,11 +2,12 @@
 
 import type { UnixMs } from "../../base/clock.ts";
 import type { Reason } from "../../base/reason.ts";
+import type { WarningText } from "../../base/warning.ts";
 import type { ClusterEvent } from "../../gen/events.ts";
 
 /** Explains a gap in the events. */
 export interface EventWarning {
-  readonly warning: string;
+  readonly warning: WarningText;
   readonly reason?: Reason | undefined;
 }
 

@@ -11,6 +11,7 @@ import {
   printCidr,
   toIpRange,
 } from "../../base/ip.ts";
+import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { IpamConfig, NetworkSpec } from "../../gen/specs.ts";
 
 const SUBNETS_MAX = 65_536;
@@ -81,10 +82,15 @@ export function usedSubnets(ipam: readonly IpamConfig[]): readonly IpamConfig[] 
 }
 
 /** For a cluster network, which does not store them. Docker's does not either. */
-export function auxiliaryWarnings(auxiliary: Readonly<Record<string, string>>): readonly string[] {
+export function auxiliaryWarnings(auxiliary: Readonly<Record<string, string>>): readonly WarningText[] {
   return Object.keys(auxiliary).length === 0
     ? []
-    : ["auxiliary addresses have no effect on a swarm-scoped network: use --ip-range to exclude them"];
+    : [
+        asWarning(
+          "network-setting-ignored",
+          "auxiliary addresses have no effect on a swarm-scoped network: use --ip-range to exclude them",
+        ),
+      ];
 }
 
 /** Fills in the default IP range and gateway. */

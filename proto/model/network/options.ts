@@ -1,6 +1,7 @@
 // The driver options of networks: which take effect, and which would promise a protection that is missing. All others
 // are stored and ignored.
 
+import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { IpamOptions, NetworkSpec } from "../../gen/specs.ts";
 import {
   BRIDGE_DRIVER,
@@ -37,10 +38,10 @@ export function ipamOptionsOf(values: IpamOptions["values"]): IpamOptions | unde
   return Object.keys(values).length === 0 ? undefined : { values };
 }
 
-export function ipamOptionWarnings(options: IpamOptions | undefined): readonly string[] {
+export function ipamOptionWarnings(options: IpamOptions | undefined): readonly WarningText[] {
   return Object.keys(options?.values ?? {}).length === 0
     ? []
-    : ["IPAM options have no effect: there are no IPAM drivers"];
+    : [asWarning("network-setting-ignored", "IPAM options have no effect: there are no IPAM drivers")];
 }
 
 /** Returns why the option is unsafe to ignore, or undefined. */
@@ -53,15 +54,24 @@ export function missingProtection(driver: string, [key, value]: readonly [string
 }
 
 /** Names the settings of a valid local network that have no effect. */
-export function localNetworkWarnings({ ipam, ipamOptions, ipv6, options }: NetworkSpec): readonly string[] {
+export function localNetworkWarnings({ ipam, ipamOptions, ipv6, options }: NetworkSpec): readonly WarningText[] {
   return [
     ...Object.entries(options)
       .filter(([key, value]) => key.startsWith(GATEWAY_MODE_OPTION) && value !== "nat")
-      .map(([key, value]) => `option ${key}=${value} has no effect: the gateway mode is "nat"`),
-    ...(ENCRYPTED_OPTION in options ? ["option encrypted has no effect: a local network stays on this host"] : []),
+      .map(([key, value]) =>
+        asWarning("network-setting-ignored", `option ${key}=${value} has no effect: the gateway mode is "nat"`),
+      ),
+    ...(ENCRYPTED_OPTION in options
+      ? [asWarning("network-setting-ignored", "option encrypted has no effect: a local network stays on this host")]
+      : []),
     ...ipam
       .filter(({ subnet }) => !ipv6 && subnet.includes(":"))
-      .map(({ subnet }) => `subnet ${subnet} is not used: IPv6 is not enabled on the network (--ipv6)`),
+      .map(({ subnet }) =>
+        asWarning(
+          "network-setting-ignored",
+          `subnet ${subnet} is not used: IPv6 is not enabled on the network (--ipv6)`,
+        ),
+      ),
     ...ipamOptionWarnings(ipamOptions),
   ];
 }

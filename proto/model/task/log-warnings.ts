@@ -1,6 +1,7 @@
 // Checks the log settings that users specify, for every front end. Options without effect are stored, with a warning.
 
 import { invalid, isSwarmError } from "../../base/errors.ts";
+import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { LogConfig } from "../../gen/specs.ts";
 import { ATTRIBUTE_OPTIONS, checkAttributeOption } from "./log-attributes.ts";
 import {
@@ -21,12 +22,15 @@ const DOCKER_ONLY_OPTIONS = ["compress", "mode", "max-buffer-size", "cache-disab
 export interface LogWarning {
   /** Undefined for the driver. */
   readonly option?: string;
-  readonly warning: string;
+  readonly warning: WarningText;
 }
 
 export function logWarnings({ driver, options }: LogConfig): readonly LogWarning[] {
   if (driver !== "" && !LOG_DRIVERS.includes(driver)) {
-    const warning = `log driver ${driver} cannot be used, so the output would stay on the node: choose one of ${LOG_DRIVERS.join(", ")}`;
+    const warning = asWarning(
+      "log-driver-unusable",
+      `log driver ${driver} cannot be used, so the output would stay on the node: choose one of ${LOG_DRIVERS.join(", ")}`,
+    );
     return [{ warning }];
   }
   const warnings = Object.entries(options).flatMap(([option, value]): readonly LogWarning[] => {
@@ -35,10 +39,14 @@ export function logWarnings({ driver, options }: LogConfig): readonly LogWarning
     const reason = effectiveOptions(driver).includes(option)
       ? problemOf(() => checkAttributeOption({ key: option, value }))
       : `it has no effect with log driver ${driver || "json-file"}`;
-    return reason === undefined ? [] : [{ option, warning: `log option ${option} is ignored: ${reason}` }];
+    return reason === undefined
+      ? []
+      : [{ option, warning: asWarning("log-option-ignored", `log option ${option} is ignored: ${reason}`) }];
   });
   const problem = driver === "syslog" ? problemOf(() => syslogSettings(options)) : undefined;
-  return problem === undefined ? warnings : [{ warning: `log driver syslog cannot be used: ${problem}` }, ...warnings];
+  return problem === undefined
+    ? warnings
+    : [{ warning: asWarning("log-driver-unusable", `log driver syslog cannot be used: ${problem}`) }, ...warnings];
 }
 
 /** Why the driver would send nothing. Undefined if it works. */

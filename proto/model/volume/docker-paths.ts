@@ -2,6 +2,7 @@
 // Specs store the path as written. Each node resolves it (agent/container/docker-paths.ts).
 
 import { cleanPath } from "../../base/path.ts";
+import { type WarningText, asWarning } from "../../base/warning.ts";
 import { type ContainerSpec, type Mount, Mount_Type } from "../../gen/specs.ts";
 
 /** The container label that chooses: "mapped" or "literal". A label can be set with any Docker client. */
@@ -45,37 +46,46 @@ export function withMappedBinds({ labels, mounts }: Binds, before?: Binds): read
 }
 
 /** Says what a service's binds of Docker's paths will find on a node. */
-export function dockerPathWarnings({ labels, mounts }: Binds): string[] {
+export function dockerPathWarnings({ labels, mounts }: Binds): WarningText[] {
   const choice = labels[DOCKER_PATHS_LABEL];
   const ofBinds = choice === "literal" ? [] : mounts.flatMap((mount) => bindWarning(mount, choice) ?? []);
   return [...new Set([...labelWarnings(labels), ...ofBinds])];
 }
 
-export function labelWarnings(labels: Binds["labels"]): string[] {
+export function labelWarnings(labels: Binds["labels"]): WarningText[] {
   const choice = labels[DOCKER_PATHS_LABEL] ?? "mapped";
   if (choice === "mapped" || choice === "literal") return [];
-  return [`the label ${DOCKER_PATHS_LABEL} is ignored: it must be mapped or literal`];
+  return [asWarning("docker-path", `the label ${DOCKER_PATHS_LABEL} is ignored: it must be mapped or literal`)];
 }
 
 /** The warning for a mapped bind on a node where it is not redirected. */
-export function literalWarning(mount: Mount, reason: string): string {
-  return `bind mount ${hostPathOf(mount)} shows Docker's data and none of tsswarm's, because ${reason} on this node`;
+export function literalWarning(mount: Mount, reason: string): WarningText {
+  return asWarning(
+    "docker-path",
+    `bind mount ${hostPathOf(mount)} shows Docker's data and none of tsswarm's, because ${reason} on this node`,
+  );
 }
 
 /** The warning for a bind that is redirected. */
-export function mappedWarning(mount: Mount, exceptions = ""): string {
+export function mappedWarning(mount: Mount, exceptions = ""): WarningText {
   const contents = CONTENTS[dockerPathOf(mount)?.dir ?? "root"];
-  return `bind mount ${hostPathOf(mount)} gets tsswarm's ${contents}${exceptions}: to always bind the path itself, set the container label ${DOCKER_PATHS_LABEL}=literal`;
+  return asWarning(
+    "docker-path",
+    `bind mount ${hostPathOf(mount)} gets tsswarm's ${contents}${exceptions}: to always bind the path itself, set the container label ${DOCKER_PATHS_LABEL}=literal`,
+  );
 }
 
-function bindWarning(mount: Mount, choice: string | undefined): string | undefined {
+function bindWarning(mount: Mount, choice: string | undefined): WarningText | undefined {
   const path = hostPathOf(mount);
   if (SOCKET_DIRS.includes(path))
-    return `bind mount ${path} has tsswarm's docker.sock only on nodes with the optional package tsswarm-docker: install it, or bind ${path}/docker.sock itself`;
+    return asWarning(
+      "docker-path",
+      `bind mount ${path} has tsswarm's docker.sock only on nodes with the optional package tsswarm-docker: install it, or bind ${path}/docker.sock itself`,
+    );
   const found = dockerPathOf(mount);
   if (found === undefined)
     return path.startsWith(`${ROOT}/`)
-      ? `bind mount ${path} is Docker's own directory: tsswarm has no equivalent`
+      ? asWarning("docker-path", `bind mount ${path} is Docker's own directory: tsswarm has no equivalent`)
       : undefined;
   if (mount.bindMapped) {
     const leftover = found.dir === "volumes" && found.below !== "" ? " or Docker's volume of that name" : "";
@@ -83,7 +93,10 @@ function bindWarning(mount: Mount, choice: string | undefined): string | undefin
   }
   const label = `the container label ${DOCKER_PATHS_LABEL}=mapped`;
   const fix = choice === "mapped" ? `remove ${label} and set it again` : `set ${label}`;
-  return `bind mount ${path} stays Docker's own directory, without tsswarm's ${CONTENTS[found.dir]}: to get those, ${fix}`;
+  return asWarning(
+    "docker-path",
+    `bind mount ${path} stays Docker's own directory, without tsswarm's ${CONTENTS[found.dir]}: to get those, ${fix}`,
+  );
 }
 
 /** The normalized source. Empty unless it is a bind. */

@@ -3,6 +3,7 @@
 import type { MountedImage } from "../../gen/specs.ts";
 import { sanitizeLine } from "../../base/sanitize.ts";
 import { codeOnly } from "../../base/reason.ts";
+import { reworded } from "../../base/warning.ts";
 import { type VolumeJob, type VolumeJobStatus, VolumeJobStatus_State } from "../../gen/volume-jobs.ts";
 
 /** The programs that copy volumes, named as in `VolumeSupport`. */
@@ -53,7 +54,7 @@ export function limitedStatus(status: VolumeJobStatus): VolumeJobStatus {
     doneBytes: bytes(status.doneBytes),
     totalBytes: bytes(status.totalBytes),
     snapshotId: line(status.snapshotId, SNAPSHOT_ID_LENGTH_MAX),
-    warnings: status.warnings.slice(0, WARNINGS_MAX).map((warning) => line(warning)),
+    warnings: status.warnings.slice(0, WARNINGS_MAX).map((warning) => reworded(warning, line)),
   };
 }
 

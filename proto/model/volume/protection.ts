@@ -3,6 +3,7 @@
 
 import { printUtc } from "../../base/timestamp.ts";
 import { printDuration } from "../../base/units.ts";
+import { type WarningText, asWarning, reworded } from "../../base/warning.ts";
 import type { VolumeCopy, VolumeProtection } from "../../gen/volumes.ts";
 
 export type ProtectionState = "protected" | "unprotected" | "failing over";
@@ -24,19 +25,27 @@ export function failoverText({ failoverAtMs, maxLossMs, problem, standbyHostname
   return `fails over to ${standbyHostname} by itself${when}, losing at most ${printDuration(maxLossMs)} of writes`;
 }
 
-export function protectionNote({ name, protection }: VolumeCopy): string | undefined {
+export function protectionNote({ name, protection }: VolumeCopy): WarningText | undefined {
   if (protection === undefined) return undefined;
   const condition = protectionState(protection) === "protected" ? "is protected. If its node is lost, it " : "";
-  return `volume ${name} ${condition}${failoverText(protection)}`;
+  return asWarning("failover-state", `volume ${name} ${condition}${failoverText(protection)}`);
 }
 
 /** For the home that a failover replaced. */
-export function lostWritesNote({ hostname, lostWrites, name }: VolumeCopy): string | undefined {
+export function lostWritesNote({ hostname, lostWrites, name }: VolumeCopy): WarningText | undefined {
   if (lostWrites === undefined) return undefined;
   const { fromMs, snapshotId, standbyHostname, toMs } = lostWrites;
   const period = `between ${printUtc(fromMs)} and ${printUtc(Math.ceil(toMs / 1_000) * 1_000)}`;
-  const loss = `volume ${name} lost any writes on ${hostname} ${period} in its failover to ${standbyHostname}`;
-  if (snapshotId === "") return `${loss}. When ${hostname} returns, it keeps them in a snapshot`;
+  const loss = asWarning(
+    "failover-lost-writes",
+    `volume ${name} lost any writes on ${hostname} ${period} in its failover to ${standbyHostname}`,
+  );
+  if (snapshotId === "")
+    return reworded(loss, (text) => `${text}. When ${hostname} returns, it keeps them in a snapshot`);
   const command = `tsswarm volume snapshots ${name}`;
-  return `${loss}. Snapshot ${snapshotId} on ${hostname} holds them. On that node, read it at the path that "${command}" shows, or delete it with "${command} --rm ${snapshotId}"`;
+  return reworded(
+    loss,
+    (text) =>
+      `${text}. Snapshot ${snapshotId} on ${hostname} holds them. On that node, read it at the path that "${command}" shows, or delete it with "${command} --rm ${snapshotId}"`,
+  );
 }

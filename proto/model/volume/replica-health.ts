@@ -3,6 +3,7 @@
 
 import type { UnixMs } from "../../base/clock.ts";
 import { humanDuration } from "../../base/units.ts";
+import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { ServiceSpec } from "../../gen/specs.ts";
 import { type VolumeCopy, VolumeDisk_State } from "../../gen/volumes.ts";
 import { isTemplate } from "../task/template.ts";
@@ -116,8 +117,11 @@ export function replicasOf<Copy extends VolumeCopy>(home: VolumeCopy, copies: re
 }
 
 /** Says that a volume does not have the size or replicas that a service requests, and how to convert it. */
-export function plainVolumeWarning({ hostname, name }: Pick<VolumeCopy, "hostname" | "name">): string {
-  return `volume ${name} on ${hostname} is a plain directory, so it has no size limit and no replicas: to convert it, deploy the service that is its only writer again with these options`;
+export function plainVolumeWarning({ hostname, name }: Pick<VolumeCopy, "hostname" | "name">): WarningText {
+  return asWarning(
+    "volume-options-not-applied",
+    `volume ${name} on ${hostname} is a plain directory, so it has no size limit and no replicas: to convert it, deploy the service that is its only writer again with these options`,
+  );
 }
 
 function healthOf<Copy extends VolumeCopy>(

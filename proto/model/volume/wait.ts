@@ -1,5 +1,6 @@
 // Reads volume problems from a task object, for commands that list tasks or wait for them.
 
+import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { NormalizedTask } from "../objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../task/state.ts";
 import { hasTaskReason } from "../task/status.ts";
@@ -13,13 +14,13 @@ export interface Obstacle {
 }
 
 /** Why the task cannot be scheduled, if its data is the cause. The message names the volume, the node and the fixes. */
-export function volumeErrorOf({ desiredState, status }: NormalizedTask): string | undefined {
+export function volumeErrorOf({ desiredState, status }: NormalizedTask): WarningText | undefined {
   const isUnplaced = wantsToRun(desiredState) && status.state < TaskState.ASSIGNED;
-  return isUnplaced && hasTaskReason(status, "volume-obstacle") ? status.error : undefined;
+  return isUnplaced && hasTaskReason(status, "volume-obstacle") ? asWarning("tasks-wait", status.error) : undefined;
 }
 
 /** For an active task that runs without its data, says where the data is. */
-export function volumeWarningOf({ desiredState, status, volumes }: NormalizedTask): string | undefined {
+export function volumeWarningOf({ desiredState, status, volumes }: NormalizedTask): WarningText | undefined {
   return wantsToRun(desiredState) && !isTerminal(status.state) && volumes?.warning !== ""
     ? volumes?.warning
     : undefined;

@@ -5,7 +5,7 @@ import { dirname, posix, resolve } from "node:path";
 import type { Command } from "commander";
 import { invalid, isSwarmError, notFound } from "../../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
-import { type Context, warn, writeAll } from "../../context.ts";
+import { type Context, inform, writeAll } from "../../context.ts";
 import { linuxPath } from "../../../client/host-files.ts";
 import { pack } from "../../../client/pack.ts";
 import { type RemoteFiles, findFiles } from "../../../client/operations/task/files.ts";
@@ -54,7 +54,7 @@ export function addCp(command: Command, context: Context): void {
         if (from === "-") releaseInput(context);
       }
       if (flags.quiet !== true && to !== "-" && context.stdout.isTTY === true)
-        warn(context, `Successfully copied ${printDecimalBytes(sizeBytes)} to ${to}`);
+        inform(context, `Successfully copied ${printDecimalBytes(sizeBytes)} to ${to}`);
     });
 }
 

@@ -4,6 +4,7 @@
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { parseDuration, printBytes } from "../../../../proto/base/units.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import { checkNetwork, waitUntilReady } from "../../../client/operations/node/verify.ts";
@@ -47,7 +48,7 @@ export async function addHost(context: Context, destination: string, options: Ad
   const wait = { nodeId, timeoutMs: parseDuration(options.timeout) };
   const node = await step(context, "ready", () => waitUntilReady(context, wait));
   const notes = await step(context, "network", () => checkNetwork(context, wait, printing(context)));
-  for (const note of notes) detail(context, `Note: ${note}`);
+  for (const note of notes) detail(context, asWarning("network-trouble", `Note: ${note}`));
   const role = node.spec.role === NodeRole.MANAGER ? "manager" : "worker";
   print(context, `Node ${sanitizeLine(nodeName(node))} (${node.id}) is ready as a ${role}.`);
 }
@@ -80,7 +81,12 @@ async function inspect(
     file.format === installed?.format &&
     file.version !== installed.version
   )
-    warnAll(context, [`the host keeps its build; to replace it with ${file.version}, install the package there`]);
+    warnAll(context, [
+      asWarning(
+        "node-keeps-setup",
+        `the host keeps its build; to replace it with ${file.version}, install the package there`,
+      ),
+    ]);
   if (membership !== undefined) await checkMember(context, membership.nodeId, options);
   return { state, missing };
 }

@@ -1,6 +1,7 @@
 // Uploads and installs the package, starts the daemon and runs `doctor`. Each script can be repeated from any state.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
+import { type WarningText, asWarning, labeled } from "../../../../proto/base/warning.ts";
 import { INSTALL_COMMANDS } from "../../../install-commands.ts";
 import { type HostState, readHostState } from "./host-state.ts";
 import type { PackageFile, PackageFormat } from "../../../client/package-file.ts";
@@ -59,15 +60,15 @@ export async function startDaemon(host: RemoteHost): Promise<HostState> {
 }
 
 /** Returns the warnings. Throws if the host cannot run containers. */
-export async function runDoctor(host: RemoteHost): Promise<readonly string[]> {
+export async function runDoctor(host: RemoteHost): Promise<readonly WarningText[]> {
   const { code, stderr, stdout } = await host.run("tsswarm doctor", { timeoutMs: DOCTOR_MS });
-  const checks = (verdict: string): readonly string[] =>
+  const checks = (verdict: string): readonly WarningText[] =>
     stdout
       .split("\n")
       .filter((line) => line.startsWith(`${verdict} `))
-      .map((line) => line.slice(verdict.length).trim().replace(/ {2,}/, ": "));
+      .map((line) => asWarning("node-trouble", line.slice(verdict.length).trim().replace(/ {2,}/, ": ")));
   if (code === 0) return checks("without");
-  const warnings = checks("without").map((check) => `WARNING: ${check}`);
+  const warnings = checks("without").map((check) => labeled(check));
   const problems = [...checks("MISSING"), ...warnings, stderr].join("\n").trim();
   throw preconditionError(`fix these problems, which "tsswarm doctor" found on the host:\n${problems}`);
 }

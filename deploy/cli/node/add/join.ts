@@ -3,6 +3,7 @@
 import { abortable, withDeadline } from "../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { SwarmError, errorText, isSwarmError } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { type Context, warn } from "../../context.ts";
 import { labelsOf } from "../../options.ts";
 import { createJoinToken } from "../../swarm/stored-tokens.ts";
@@ -48,7 +49,10 @@ async function revoke(context: Context, id: string): Promise<void> {
   } catch (error) {
     warn(
       context,
-      `WARNING: the join token was not revoked (${errorText(error)}); run "tsswarm swarm token revoke ${id}"`,
+      asWarning(
+        "token-not-revoked",
+        `WARNING: the join token was not revoked (${errorText(error)}); run "tsswarm swarm token revoke ${id}"`,
+      ),
     );
   }
 }

@@ -1,6 +1,7 @@
 // Handles a host that is already a node of this cluster. It gets the labels, but its role and availability never change.
 
 import { SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { nodeName } from "../../../../proto/model/node.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
 import { changeNode } from "../../../client/operations/node/change.ts";
@@ -27,7 +28,13 @@ export async function checkMember(context: Context, nodeId: string, options: Add
     );
   detail(context, `Already in this cluster as node ${nodeId}`);
   if (addressFlags(options).length > 0)
-    warn(context, "WARNING: the node keeps its addresses, because the address flags apply only when it joins");
+    warn(
+      context,
+      asWarning(
+        "node-keeps-setup",
+        "WARNING: the node keeps its addresses, because the address flags apply only when it joins",
+      ),
+    );
 }
 
 async function storedNode(context: Context, nodeId: string): Promise<NormalizedNode> {

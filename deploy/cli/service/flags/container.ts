@@ -5,6 +5,7 @@ import { type Command, Option } from "commander";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { parseInteger } from "../../../../proto/base/integer.ts";
 import { parseBytes } from "../../../../proto/base/units.ts";
+import type { WarningText } from "../../../../proto/base/warning.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import { HEALTH } from "../../../../proto/fields/health.ts";
 import { LIMITS } from "../../../../proto/fields/resources.ts";
@@ -56,7 +57,7 @@ export const LIMIT_PIDS: Flag = {
 export function withSupportedLogs(
   spec: NormalizedServiceSpec,
   given: FlagValues,
-): { readonly spec: NormalizedServiceSpec; readonly warnings: readonly string[] } {
+): { readonly spec: NormalizedServiceSpec; readonly warnings: readonly WarningText[] } {
   if (given["logDriver"] === undefined && given["logOpt"] === undefined) return { spec, warnings: [] };
   const { logConfig, logDriver, logOptions } = spec.task.container;
   const stored = given["logDriver"] === undefined ? logConfig : undefined;

@@ -7,6 +7,7 @@ import type { Mount } from "../../../../proto/gen/specs.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { checkServiceEntries } from "../../../../proto/base/size-limits.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import { collect, envFile } from "../../options.ts";
 import type { FlagValues, ListFlag, ShellEnv, FlagCommand } from "./types.ts";
 import { addCapabilityFlags, changedCapabilities } from "./capability.ts";
@@ -109,11 +110,13 @@ function withMountUpdate(spec: NormalizedServiceSpec, text: string): NormalizedS
 }
 
 /** Returns a warning for each value of a -rm flag that matches nothing in the spec. */
-export function missingRemovals(spec: NormalizedServiceSpec, given: FlagValues): readonly string[] {
+export function missingRemovals(spec: NormalizedServiceSpec, given: FlagValues): readonly WarningText[] {
   return LIST_FLAGS.flatMap((flag) =>
     strings(given[`${camel(flag.name)}Rm`])
       .filter((text) => matchingItems(flag, flag.get(spec), text).length === 0)
-      .map((text) => `--${flag.name}-rm ${text}: not found in service ${spec.name}, nothing was removed`),
+      .map((text) =>
+        asWarning("nothing-to-do", `--${flag.name}-rm ${text}: not found in service ${spec.name}, nothing was removed`),
+      ),
   );
 }
 

@@ -5,12 +5,13 @@ import type { Command } from "commander";
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { parseDuration } from "../../../../proto/base/units.ts";
+import { asWarning, labeled, reworded } from "../../../../proto/base/warning.ts";
 import type { RepositoryRequest } from "../../../../proto/gen/local.ts";
 import type { Recovery } from "../../../../proto/gen/recovery.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { retry } from "../../../client/follow.ts";
 import { confirmed } from "../../confirm.ts";
-import { type Context, print, warn } from "../../context.ts";
+import { type Context, inform, print, warn } from "../../context.ts";
 import { collect, validatedBy } from "../../options.ts";
 import { unlockKeyText } from "../../swarm/autolock.ts";
 import { addLocationFlags } from "../../volume/backups/location.ts";
@@ -71,7 +72,7 @@ async function begin(
   const local = await context.local();
   const call = { signal: context.signal, timeoutMs: PLAN_TIMEOUT_MS };
   const request = { advertiseAddr, listenAddr, rehearse, skip };
-  warn(context, "Reading the backups...");
+  inform(context, "Reading the backups...");
   const plan = await local.recoverCluster({ ...request, source, dryRun: true }, call);
   printPlan(context, plan);
   if (options.force !== true) await confirm(context, rehearse);
@@ -79,9 +80,10 @@ async function begin(
   if (plan.unlockKey !== "") print(context, unlockKeyText(plan.unlockKey));
   const chosen = { ...source, backupRef: plan.recovery?.backupId ?? "" };
   const lostImages = await loadBackupImages(context, chosen);
-  warn(context, "Restoring the cluster's state...");
+  inform(context, "Restoring the cluster's state...");
   const { warnings } = await local.recoverCluster({ ...request, source: chosen, dryRun: false }, call);
-  for (const warning of warnings) if (!plan.warnings.includes(warning)) warn(context, `WARNING: ${warning}.`);
+  for (const warning of warnings)
+    if (!plan.warnings.includes(warning)) warn(context, labeled(reworded(warning, (text) => `${text}.`)));
   print(context, "The cluster's state is restored, and this node is its manager.");
   return lostImages;
 }
@@ -90,8 +92,14 @@ async function confirm(context: Context, isRehearsal: boolean): Promise<void> {
   if (context.stdin.isTTY !== true)
     throw preconditionError("nothing was changed, because there is no terminal to confirm this: add --force");
   const warning = isRehearsal
-    ? "WARNING! The services will start with their real secrets, and can reach whatever this host can."
-    : "WARNING! Old nodes that still run keep their containers, but cannot connect again. Shut them down first.";
+    ? asWarning(
+        "recovery-plan",
+        "WARNING! The services will start with their real secrets, and can reach whatever this host can.",
+      )
+    : asWarning(
+        "recovery-plan",
+        "WARNING! Old nodes that still run keep their containers, but cannot connect again. Shut them down first.",
+      );
   if (!(await confirmed(context, warning)))
     throw preconditionError("the recovery was declined, and nothing was changed");
 }

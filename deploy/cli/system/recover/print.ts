@@ -3,12 +3,13 @@
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { printDecimalBytes } from "../../../../proto/base/units.ts";
+import { asWarning, labeled, reworded } from "../../../../proto/base/warning.ts";
 import type { RecoverResponse } from "../../../../proto/gen/local.ts";
 import { type RecoveredVolume, RecoveredVolume_State as State, Recovery } from "../../../../proto/gen/recovery.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
 import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { untilRecovered } from "../../../client/operations/system.ts";
-import { type Context, print, warn } from "../../context.ts";
+import { type Context, inform, print, warn } from "../../context.ts";
 import { table } from "../../../client/describe/table.ts";
 import { joinTokenText } from "../../swarm/join-token.ts";
 import { warnOfUnconfirmedUsers } from "../../user/unconfirmed.ts";
@@ -43,8 +44,11 @@ export function printPlan(
   }
   print(context, "");
   for (const volume of volumes.filter(({ state }) => state !== State.PENDING))
-    warn(context, `WARNING: volume ${volumeTitle(volume)} will not be restored: ${volume.message}.`);
-  for (const warning of warnings) warn(context, `WARNING: ${warning}.`);
+    warn(
+      context,
+      asWarning("recovery-lacks", `WARNING: volume ${volumeTitle(volume)} will not be restored: ${volume.message}.`),
+    );
+  for (const warning of warnings) warn(context, labeled(reworded(warning, (text) => `${text}.`)));
 }
 
 export async function printNextSteps(context: Context): Promise<void> {
@@ -66,10 +70,10 @@ export async function followRecovery(context: Context, timeoutMs: number): Promi
       ...volumes.flatMap((each) => (each.message === "" ? [] : `volume ${volumeTitle(each)}: ${each.message}`)),
       ...services.map(({ name, reason }) => `service ${name}: ${reason}`),
     ];
-    for (const line of lines) if (!shown.has(line)) warn(context, line);
+    for (const line of lines) if (!shown.has(line)) inform(context, line);
     shown = new Set(lines);
   }).catch((error: unknown) => {
-    warn(context, 'The recovery continues in the background. Follow it with "tsswarm system recover".');
+    inform(context, 'The recovery continues in the background. Follow it with "tsswarm system recover".');
     throw error;
   });
   const name = failed[0]?.name;

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import type { BackupDestinationRequest, ListedBackupDestination } from "../../../../proto/gen/backup-control.ts";
 import { BACKUP_CREDENTIAL } from "../../../../proto/base/size-limits.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { checkScheduleOf } from "../../../../proto/model/volume/damage.ts";
 import { LONG_TIMEOUT_MS } from "../../../../proto/rpc/limits.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
@@ -36,7 +37,10 @@ export function addDestinationCommands(command: Command, context: Context): void
       print(context, name);
       warn(
         context,
-        "Keep the passphrase outside this cluster: without it, the backups cannot be read once the cluster is lost.",
+        asWarning(
+          "keep-passphrase",
+          "Keep the passphrase outside this cluster: without it, the backups cannot be read once the cluster is lost.",
+        ),
       );
       warnAll(context, warnings);
     });

@@ -4,6 +4,7 @@ import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { shortList } from "../../../../proto/base/text.ts";
 import { printUtc } from "../../../../proto/base/timestamp.ts";
 import { ago, humanDuration, printDecimalBytes } from "../../../../proto/base/units.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { ListedBackup } from "../../../../proto/gen/backup-control.ts";
 import type { BackupState } from "../../../../proto/gen/backups.ts";
 import {
@@ -14,7 +15,7 @@ import {
 } from "../../../../proto/model/volume/backup-health.ts";
 import { printSchedules } from "../../../../proto/model/volume/backup-schedule.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { type Context, warn, warnAll } from "../../context.ts";
+import { type Context, inform, warnAll } from "../../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../../format/list.ts";
 import { subjectOf } from "./progress.ts";
 
@@ -76,9 +77,14 @@ export async function listBackups(
   printList(context, { rows, columns: options.details === true ? DETAIL_COLUMNS : BACKUP_COLUMNS, id: "ID" }, options);
   const damaged = backups.filter(({ isDamaged }) => isDamaged).map(({ id }) => shortBackupId(id));
   if (damaged.length > 0 && options.details !== true)
-    warnAll(context, [`some backups are damaged (${shortList(damaged, DAMAGED_NAMED_MAX)}): --details marks them`]);
+    warnAll(context, [
+      asWarning(
+        "backup-damaged",
+        `some backups are damaged (${shortList(damaged, DAMAGED_NAMED_MAX)}): --details marks them`,
+      ),
+    ]);
   warnAll(context, warnings);
-  for (const error of errors) warn(context, error);
+  for (const error of errors) inform(context, error);
   if (errors.length > 0) context.exit(1);
 }
 

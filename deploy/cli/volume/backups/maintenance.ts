@@ -10,7 +10,7 @@ import { shortBackupId } from "../../../../proto/model/volume/backup-health.ts";
 import { damageText, packPath } from "../../../../proto/model/volume/damage.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { maintainDestination } from "../../../client/operations/volume/backup.ts";
-import { type Context, print, warn } from "../../context.ts";
+import { type Context, inform, print } from "../../context.ts";
 import { parseIntegerFlag } from "../../options.ts";
 import { jobPrinter } from "./progress.ts";
 
@@ -87,7 +87,7 @@ async function runOnEach(context: Context, names: readonly string[], { action, r
       if (result.damage !== undefined) context.exit(1);
     } catch (error) {
       if (!isSwarmError(error) || context.signal.aborted || names.length === 1) throw error;
-      warn(context, `Error response from daemon: destination ${destination}: ${errorText(error)}`);
+      inform(context, `Error response from daemon: destination ${destination}: ${errorText(error)}`);
       context.exit(1);
     }
   }

@@ -4,7 +4,7 @@ import { invalid } from "../../../../proto/base/errors.ts";
 import { checkVolumeName } from "../../../../proto/model/volume/volume.ts";
 import type { OnProgress } from "../../../client/operation.ts";
 import { type JobProgress, jobLine } from "../../../client/operations/volume/backup.ts";
-import { type Context, warn } from "../../context.ts";
+import { type Context, inform } from "../../context.ts";
 import { printing } from "../../progress.ts";
 
 const LINE_INTERVAL_MS = 2_000;
@@ -14,14 +14,14 @@ export function jobPrinter(context: Context, { quiet = false }: { quiet?: boolea
   let shown = { line: "", atMs: -Infinity };
   return printing<JobProgress>(context, (event) => {
     if (event.kind === "detached") {
-      warn(context, "The operation continues in the background.");
+      inform(context, "The operation continues in the background.");
       return;
     }
     const line = jobLine(event);
     const isEarly = event.waiting === "" && context.now() < shown.atMs + LINE_INTERVAL_MS;
     if (quiet || line === "" || line === shown.line || isEarly) return;
     shown = { line, atMs: context.now() };
-    warn(context, line);
+    inform(context, line);
   });
 }
 

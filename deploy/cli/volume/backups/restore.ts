@@ -13,7 +13,7 @@ import {
   restoreVolume,
   restoreVolumes,
 } from "../../../client/operations/volume/restore.ts";
-import { type Context, print, warn } from "../../context.ts";
+import { type Context, inform, print } from "../../context.ts";
 import { promptLine } from "../../registry/prompt.ts";
 import { jobPrinter } from "./progress.ts";
 
@@ -56,7 +56,7 @@ function restorePrinter(context: Context): OnProgress<RestoreProgress> {
   return (event) => {
     if (event.kind === "accepted") announce(context, event);
     else if (event.kind === "skipped") print(context, `Skipped volume ${event.volume}: ${event.message}.`);
-    else if (event.kind === "failed") warn(context, event.message);
+    else if (event.kind === "failed") inform(context, event.message);
     else if (event.kind === "restored") {
       const { hostname, services, volume } = event.restore;
       const home = services.length === 0 ? "" : ` It is the home of ${services.join(", ")}.`;

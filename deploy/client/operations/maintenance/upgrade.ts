@@ -1,6 +1,7 @@
 // Starts an upgrade of every node: checks the cluster, backs it up and uploads the packages.
 
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { Maintenance, type PackageImage, UpgradeTimes } from "../../../../proto/gen/maintenance.ts";
 import { blocksUpgrade } from "../../../../proto/model/monitoring/risk.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
@@ -62,7 +63,9 @@ export async function startUpgrade(
     return maintenance ?? Maintenance.create();
   } catch (error) {
     if (packages.length === files.length && isTransient(error))
-      reportLabeled(onProgress, ['the upgrade may have started: see "tsswarm system upgrade --status"']);
+      reportLabeled(onProgress, [
+        asWarning("outcome-unknown", 'the upgrade may have started: see "tsswarm system upgrade --status"'),
+      ]);
     else {
       const local = await client.local();
       await Promise.allSettled(

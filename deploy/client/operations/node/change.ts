@@ -1,5 +1,6 @@
 // Updates a node based on its current state.
 
+import type { WarningText } from "../../../../proto/base/warning.ts";
 import type { NodeSpec } from "../../../../proto/gen/specs.ts";
 import { type NormalizedNode, normalizeNode } from "../../../../proto/model/objects.ts";
 import type { OperationClient } from "../../operation.ts";
@@ -19,7 +20,7 @@ export async function changeNode(
   client: OperationClient,
   { ref, warns = false, drainWith = [] }: ChangeOptions,
   change: (node: NormalizedNode) => Partial<NodeSpec> | undefined,
-): Promise<{ readonly node: NormalizedNode; readonly isChanged: boolean; readonly warnings: readonly string[] }> {
+): Promise<{ readonly node: NormalizedNode; readonly isChanged: boolean; readonly warnings: readonly WarningText[] }> {
   const { signal } = client;
   const control = await client.control();
   const named = await nodeRef(client, ref);

@@ -2,6 +2,7 @@
 
 import { type SwarmError, preconditionError, unlessCode } from "../../../../proto/base/errors.ts";
 import { count, truncateLines } from "../../../../proto/base/text.ts";
+import { asWarning, labeled } from "../../../../proto/base/warning.ts";
 import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
 import { drainLimitMs } from "../../../../proto/model/routes/drain.ts";
@@ -64,7 +65,7 @@ export async function untilDrained(
     onProgress({ kind: "tasks", moved: total - open, total, obstacles });
     if (open === 0) return true;
     if (force && view.left === 0 && quietMs >= QUIET_MS) {
-      onProgress({ kind: "warning", message: forcedText(view) });
+      onProgress({ kind: "warning", message: labeled(asWarning("drain-forced", forcedText(view))) });
       return true;
     }
     if (quietMs < (view.isStuck && elapsedMs >= graceEndMs ? STUCK_MS : STALLED_MS)) return undefined;
@@ -121,7 +122,7 @@ function applyChanges(
 function forcedText({ blocked, stopped }: DrainView): string {
   const names = stopped.slice(0, LINES_MAX).join(", ");
   return [
-    `WARNING: stopped and not running anywhere yet: ${names}${stopped.length > LINES_MAX ? ", ..." : ""}`,
+    `stopped and not running anywhere yet: ${names}${stopped.length > LINES_MAX ? ", ..." : ""}`,
     ...indented(blocked),
   ].join("\n");
 }

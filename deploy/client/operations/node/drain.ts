@@ -2,6 +2,7 @@
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { printDuration } from "../../../../proto/base/units.ts";
+import type { WarningText } from "../../../../proto/base/warning.ts";
 import type { PlanServiceResponse } from "../../../../proto/gen/control.ts";
 import type { ListRoutesResponse } from "../../../../proto/gen/routes.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
@@ -67,7 +68,7 @@ export async function drainNodes(
 }
 
 /** Call it before the drain, which may stop the tasks immediately. */
-export async function drainWarnings(client: OperationClient, request: DrainRequest): Promise<readonly string[]> {
+export async function drainWarnings(client: OperationClient, request: DrainRequest): Promise<readonly WarningText[]> {
   return (await planDrain(client, { ...request, warningsOnly: true })).warnings;
 }
 

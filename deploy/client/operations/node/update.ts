@@ -1,6 +1,7 @@
 // Changes a node's settings.
 
 import { notFound } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import { isBehindNat } from "../../../../proto/model/network/nat.ts";
 import { type OnProgress, type OperationClient, reportLabeled, reportWarnings } from "../../operation.ts";
@@ -58,7 +59,10 @@ export async function setNodeRole(
   reportLabeled(onProgress, warnings);
   if (isBehindNat(node) && role === NodeRole.MANAGER)
     reportLabeled(onProgress, [
-      `${ref} is behind NAT, and becomes a manager only if the other managers can reach the address that it advertises. If they cannot, demote it, or rejoin it with --advertise-addr PUBLIC-IP.`,
+      asWarning(
+        "quorum",
+        `${ref} is behind NAT, and becomes a manager only if the other managers can reach the address that it advertises. If they cannot, demote it, or rejoin it with --advertise-addr PUBLIC-IP.`,
+      ),
     ]);
   return isChanged;
 }

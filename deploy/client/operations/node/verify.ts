@@ -2,6 +2,7 @@
 
 import { SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { printDuration } from "../../../../proto/base/units.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { NetworkDoctorResponse } from "../../../../proto/gen/control.ts";
 import { ManagerStatus_Reachability, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../../proto/gen/specs.ts";
@@ -69,7 +70,7 @@ export async function checkNetwork(
       `the node is in the cluster, but "tsswarm network doctor" found problems:\n${problems.join("\n")}`,
     );
   });
-  for (const { text } of problemsOf(report)) reportLabeled(onProgress, [text]);
+  for (const { text } of problemsOf(report)) reportLabeled(onProgress, [asWarning("network-trouble", text)]);
   return report.findings.flatMap(({ nodeIds, text }) => (nodeIds.includes(nodeId) ? text : []));
 }
 

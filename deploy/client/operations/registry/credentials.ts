@@ -1,6 +1,7 @@
 // Reads the registry credentials that the user has stored on this host.
 
 import { errorText, isSwarmError } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { readCredentials } from "../../../docker/credentials/credentials.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
@@ -24,7 +25,12 @@ export async function findCredentials(
     return await readCredentials(registry, { env, signal, helperMs: HELPER_MS });
   } catch (error) {
     if (!isSwarmError(error, "FailedPrecondition")) throw error;
-    reportWarnings(onProgress, [`WARNING: continuing without credentials for ${registry}: ${errorText(error)}`]);
+    reportWarnings(onProgress, [
+      asWarning(
+        "credentials-unavailable",
+        `WARNING: continuing without credentials for ${registry}: ${errorText(error)}`,
+      ),
+    ]);
     return undefined;
   }
 }

@@ -4,6 +4,7 @@ import { shortList, truncateLines } from "../../../../proto/base/text.ts";
 import { type RouterStatus, CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
 import { DNS_LIMITS_MS } from "../../../../proto/model/routes/acme-dns.ts";
 import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type Routing, type Site, closedTaskLines, errorOf, fetchRouting, isReady } from "../../queries/routes.ts";
 import { poll } from "../../follow.ts";
@@ -66,7 +67,10 @@ export async function untilApplied(
 
 function warnAboutDown(routers: readonly RouterStatus[], onProgress: OnProgress): void {
   const down = routers.filter((router) => router.down).map(({ hostname }) => hostname);
-  if (down.length > 0) reportWarnings(onProgress, [`WARNING: these routers are down: ${shortList(down, SHOWN_MAX)}`]);
+  if (down.length > 0)
+    reportWarnings(onProgress, [
+      asWarning("node-trouble", `WARNING: these routers are down: ${shortList(down, SHOWN_MAX)}`),
+    ]);
 }
 
 function untilClear(

@@ -1,6 +1,7 @@
 // Waits for a service to converge.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
+import { labeled } from "../../../../proto/base/warning.ts";
 import type { UpdateStatus } from "../../../../proto/gen/objects.ts";
 import { drainLimitMs, mayBeDraining } from "../../../../proto/model/routes/drain.ts";
 import { currentPlan } from "../../../../proto/model/service/update-plan.ts";
@@ -85,7 +86,7 @@ export async function convergeService(
   try {
     await watch(client, { kinds: ["service", "task"], serviceId, tickMs }, check);
   } finally {
-    for (const note of volumeNotes(state.tasks, volumeWarningOf)) reportWarnings(onProgress, [`WARNING: ${note}`]);
+    for (const note of volumeNotes(state.tasks, volumeWarningOf)) reportWarnings(onProgress, [labeled(note)]);
   }
   reportWarnings(onProgress, await portConflictWarnings(client, new Set([serviceId])));
 }

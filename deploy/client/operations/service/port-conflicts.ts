@@ -1,12 +1,13 @@
 // Warns when a service's port is not published on a node because a host process already listens on it.
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import type { ProgramPort } from "../../../../proto/gen/control.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { OperationClient } from "../../operation.ts";
 
-export function portConflictWarning(conflict: ProgramPort): string {
-  return `WARNING: ${portConflictText(conflict)}`;
+export function portConflictWarning(conflict: ProgramPort): WarningText {
+  return asWarning("port-conflict", `WARNING: ${portConflictText(conflict)}`);
 }
 
 export function portConflictText({ nodes, port, serviceName }: ProgramPort): string {
@@ -17,7 +18,7 @@ export function portConflictText({ nodes, port, serviceName }: ProgramPort): str
 export async function portConflictWarnings(
   client: OperationClient,
   serviceIds: ReadonlySet<string>,
-): Promise<readonly string[]> {
+): Promise<readonly WarningText[]> {
   const control = await client.control();
   const nodes = collectPages(control.listNodes({ filters: [] }, { signal: client.signal }));
   const { programPorts } = await nodes.catch((error: unknown) => {

@@ -2,6 +2,7 @@
 
 import { childSignal } from "../../../../proto/base/abort.ts";
 import { type ErrorCode, SwarmError, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { RunServiceRequest, RunStatus } from "../../../../proto/gen/one-off.ts";
 import type { StreamFrame, TerminalSize } from "../../../../proto/gen/streams.ts";
 import { type NormalizedTask, normalizeTask } from "../../../../proto/model/objects.ts";
@@ -40,7 +41,7 @@ export async function runCommand(
     const exited = connect(waiter, id, request).catch((error: unknown) => {
       // Without input, the command can still finish its work.
       if (!isSwarmError(error, "OutOfSequence") || request.stdin) throw error;
-      reportLabeled(onProgress, [`${error.message}; waiting for the command to exit`]);
+      reportLabeled(onProgress, [asWarning("connection-failed", `${error.message}; waiting for the command to exit`)]);
       return watchTask<never>(waiter, jobId, checkDetached);
     });
     return await Promise.race([exited, watchTask<never>(waiter, jobId, () => undefined)]);

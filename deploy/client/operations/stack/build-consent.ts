@@ -2,6 +2,7 @@
 // privileged build without `--allow`, and a deploy objects to it.
 
 import { isAbsolute, join } from "node:path";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { type BuildJob, isRemoteContext, splitCommas } from "../../../../proto/model/image/build-job.ts";
 import type { ServiceBuild } from "../../../docker/compose/stack/builds.ts";
 import type { OnProgress } from "../../operation.ts";
@@ -31,7 +32,10 @@ export function consentedBuilds(
     }
     onProgress({
       kind: "warning",
-      message: `WARNING: skipped the build of service ${service}, which needs ${flag}: changes to its image are not shown`,
+      message: asWarning(
+        "plan-skips-build",
+        `WARNING: skipped the build of service ${service}, which needs ${flag}: changes to its image are not shown`,
+      ),
     });
     skipped.set(`docker-image://${image}`, missing);
     return false;

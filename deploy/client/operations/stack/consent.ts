@@ -1,6 +1,7 @@
 // What a Compose file may do on this host and in builds: the `--allow` values that give consent, and the strict
 // checks that apply without it.
 
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { OnProgress } from "../../operation.ts";
 import type { Privilege } from "../../../../proto/model/service/privileges.ts";
 import { type StrictCheck, parseStrict, strictError } from "../../../../proto/model/strict.ts";
@@ -26,6 +27,6 @@ export function objectionOf({ strict = ["all"] }: ConsentOptions, onProgress: On
   const checks = parseStrict(strict);
   return (check, problem) => {
     if (checks.has(check)) throw strictError(check, problem);
-    onProgress({ kind: "warning", message: `WARNING: ${problem}` });
+    onProgress({ kind: "warning", message: asWarning("strict-check-off", `WARNING: ${problem}`) });
   };
 }

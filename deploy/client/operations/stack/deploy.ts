@@ -2,6 +2,7 @@
 
 import { hasReason, invalid } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
+import { reworded } from "../../../../proto/base/warning.ts";
 import type { PlannedStep } from "../../../../proto/gen/stacks.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
@@ -92,7 +93,7 @@ export async function deployStack(
   onProgress({ kind: "accepted" });
   reportExpiry(onProgress, name, response);
   for (const warning of new Set(scheduleWarnings({ before, after })))
-    onProgress({ kind: "warning", message: `if this deploy is rolled back, ${warning}` });
+    onProgress({ kind: "warning", message: reworded(warning, (text) => `if this deploy is rolled back, ${text}`) });
   const routed = specs.filter((each) => routesOf(each).length > 0).map((each) => each.name);
   return followDeployment(client, { name, requestId, detach, routed, unchecked }, onProgress);
 }

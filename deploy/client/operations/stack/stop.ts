@@ -2,6 +2,7 @@
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { scheduleWarnings } from "../../../../proto/model/volume/schedule-warnings.ts";
@@ -28,7 +29,7 @@ export async function removeStack(
     await retry(client, () => control.removeStack({ stack: name, requestId, expire }, { signal: client.signal }));
   } catch (error) {
     if (!isSwarmError(error, "NotFound")) throw error;
-    onProgress({ kind: "warning", message: `Nothing found in stack: ${name}` });
+    onProgress({ kind: "warning", message: asWarning("nothing-to-do", `Nothing found in stack: ${name}`) });
     return;
   }
   onProgress({ kind: "accepted" });

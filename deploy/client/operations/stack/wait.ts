@@ -6,6 +6,7 @@ import type { OnProgress, OperationClient } from "../../operation.ts";
 import { deployedServices } from "./deployed.ts";
 import { follow } from "../../follow.ts";
 import { because } from "../../../../proto/base/reason.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../../proto/gen/stacks.ts";
 import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";
@@ -70,7 +71,8 @@ export async function followDeployment(
     await reportOutput(client, deployment.failedTaskId, onProgress);
     throw deploymentError(client, deployment, warnings);
   }
-  if (deployment.isRemoval && deployment.reason !== "") onProgress({ kind: "warning", message: deployment.reason });
+  if (deployment.isRemoval && deployment.reason !== "")
+    onProgress({ kind: "warning", message: asWarning("removal-leftovers", deployment.reason) });
   if (deployment.isRemoval) return result;
   const routed =
     request.routed ?? (await deployedServices(client, name)).flatMap(({ spec }) => (spec.routes ? spec.name : []));
@@ -79,7 +81,10 @@ export async function followDeployment(
   if (unchecked.length > 0) {
     const outcome = `Stack ${name} is ${changed ? "deployed" : "unchanged"}`;
     const fix = "Deploy again when the registry is reachable, or use --resolve-image changed to skip the lookup";
-    const message = `${outcome}, but ${shortList(unchecked, NAMES_MAX)} could not be looked up. ${fix}.`;
+    const message = asWarning(
+      "image-not-updated",
+      `${outcome}, but ${shortList(unchecked, NAMES_MAX)} could not be looked up. ${fix}.`,
+    );
     onProgress({ kind: "warning", message });
   } else onProgress({ kind: "deployed", name, changed });
   return result;
@@ -88,7 +93,7 @@ export async function followDeployment(
 export function deploymentError(
   client: OperationClient,
   { isRemoval, reason, stack, state }: Deployment,
-  warnings: readonly string[] = [],
+  warnings: readonly WarningText[] = [],
 ): SwarmError {
   const outcome = state === DeploymentState.ROLLED_BACK ? "was rolled back" : "is partly deployed";
   const what = isRemoval ? `Failed to remove some resources from stack: ${stack}\n` : `stack ${stack} ${outcome}: `;
@@ -123,7 +128,10 @@ export async function watchSteps(
       return undefined;
     });
   } catch (error) {
-    const message = `The operation continues in the background. Run "tsswarm stack wait ${name}" to see the result.`;
+    const message = asWarning(
+      "progress",
+      `The operation continues in the background. Run "tsswarm stack wait ${name}" to see the result.`,
+    );
     if (last !== undefined) onProgress({ kind: "warning", message });
     throw error;
   }
@@ -138,9 +146,12 @@ async function reportOutput(client: OperationClient, task: string, onProgress: O
     for await (const { capsules } of control.capsules(request, { signal: client.signal })) {
       const capsule = capsules[0]?.capsule;
       if (capsule === undefined || capsule.log.length === 0) continue;
-      onProgress({ kind: "warning", message: `Last output of task ${capsule.taskName} (${task}):` });
+      onProgress({
+        kind: "warning",
+        message: asWarning("progress", `Last output of task ${capsule.taskName} (${task}):`),
+      });
       for (const { data } of capsule.log.slice(-OUTPUT_LINES))
-        onProgress({ kind: "warning", message: `  ${Buffer.from(data).toString()}` });
+        onProgress({ kind: "warning", message: asWarning("progress", `  ${Buffer.from(data).toString()}`) });
       return;
     }
   } catch (error) {

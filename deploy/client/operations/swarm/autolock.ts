@@ -1,6 +1,7 @@
 // Waits until the managers have applied a change of the unlock key, for the CLI and the Docker API.
 
 import { SwarmError } from "../../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import type { GetUnlockKeyResponse } from "../../../../proto/gen/autolock.ts";
 import { type Waiter, poll } from "../../follow.ts";
 
@@ -34,10 +35,16 @@ function unconfirmed(names: string): SwarmError {
 }
 
 /** Undefined if every manager has applied the last change. */
-export function pendingWarning({ key, pending }: GetUnlockKeyResponse): string | undefined {
+export function pendingWarning({ key, pending }: GetUnlockKeyResponse): WarningText | undefined {
   if (pending.length === 0) return undefined;
   const names = pending.map(({ name }) => name).join(", ");
   return key === ""
-    ? `autolock is still on for these managers: ${names}. Keep the last unlock key until they have rejoined.`
-    : `these managers do not use this key yet: ${names}. Until they have rejoined, they need the previous key, or are unprotected if there was none.`;
+    ? asWarning(
+        "autolock-pending",
+        `autolock is still on for these managers: ${names}. Keep the last unlock key until they have rejoined.`,
+      )
+    : asWarning(
+        "autolock-pending",
+        `these managers do not use this key yet: ${names}. Until they have rejoined, they need the previous key, or are unprotected if there was none.`,
+      );
 }

@@ -3,6 +3,7 @@
 import type { Socket } from "node:net";
 import { abortable, withDeadline } from "../../../../proto/base/abort.ts";
 import { errorText, isSwarmError, preconditionError, unavailable } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
 import { isTransient, poll, retry } from "../../follow.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
@@ -93,7 +94,13 @@ export class Forwarder {
     const { onProgress, ports } = this.#options;
     const task = await this.#choose(this.#taskId);
     if (this.#stream?.signal.aborted === true)
-      onProgress({ kind: "warning", message: `open connections were reset: ${errorText(this.#stream.signal.reason)}` });
+      onProgress({
+        kind: "warning",
+        message: asWarning(
+          "connection-failed",
+          `open connections were reset: ${errorText(this.#stream.signal.reason)}`,
+        ),
+      });
     else if (task?.id === this.#stream?.taskId) return;
     this.#stream?.retire();
     this.#stream = undefined;

@@ -4,6 +4,7 @@ import { once, setMaxListeners } from "node:events";
 import { type AddressInfo, type Server, type Socket, createServer } from "node:net";
 import { childSignal } from "../../../../proto/base/abort.ts";
 import { errorText, exhausted, hasErrno, preconditionError } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { resetSocket } from "../../../../proto/rpc/forward/connection.ts";
 import { CONNECTIONS_MAX } from "../../../../proto/rpc/forward/multiplexer.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
@@ -42,7 +43,10 @@ export async function forwardPorts(
     } catch (error) {
       resetSocket(socket);
       if (!signal.aborted)
-        onProgress({ kind: "warning", message: `cannot forward a connection to ${ref}: ${errorText(error)}` });
+        onProgress({
+          kind: "warning",
+          message: asWarning("connection-failed", `cannot forward a connection to ${ref}: ${errorText(error)}`),
+        });
     } finally {
       count--;
     }
@@ -53,7 +57,9 @@ export async function forwardPorts(
       const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true });
       server.on("connection", (socket) => void accept(socket, remote));
       listening.push({ kind: "listening", address: await listen(server, { local, remote }, signal), remote });
-      server.on("error", (error) => onProgress({ kind: "warning", message: errorText(error) }));
+      server.on("error", (error) =>
+        onProgress({ kind: "warning", message: asWarning("connection-failed", errorText(error)) }),
+      );
     }
     for (const event of listening) onProgress(event);
     await forwarder.run();

@@ -2,6 +2,7 @@
 // or recreates a container.
 
 import { cleanPath } from "../../../../proto/base/path.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import type { StackService } from "../../../../proto/gen/stacks.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
@@ -47,7 +48,10 @@ export function withKeptVolumes(
     const effect = had.includes(target)
       ? 'which hides the new image\'s files there: unless it holds data, run "tsswarm down" and remove the volume'
       : "also after down, so the task stays on its node: if it is only a cache, mount a tmpfs there";
-    const message = `service ${spec.name}: ${target} is kept in volume ${stack}_${inFirstSlot(key)}, ${effect}`;
+    const message = asWarning(
+      "data-in-volume",
+      `service ${spec.name}: ${target} is kept in volume ${stack}_${inFirstSlot(key)}, ${effect}`,
+    );
     if (!had.includes(target) || isRebuilt) onProgress({ kind: "warning", message });
     return {
       ...mount,

@@ -2,6 +2,7 @@
 
 import { errorText, isSwarmError } from "../../../../proto/base/errors.ts";
 import { isWithin } from "../../../../proto/base/path.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import { directoryKey, directoryOfVolume, fileOfVolume } from "../../../../proto/model/volume/project-volumes.ts";
 import { hasPlainStorage } from "../../../../proto/model/volume/sized.ts";
@@ -71,7 +72,10 @@ export async function scanBinds(
       if (!storedFiles.includes(source.path))
         scope.notes.add(
           source.at,
-          `${source.path} is stored in volume ${name}, which ties a single replica to its node: if the service only reads it, add :ro`,
+          asWarning(
+            "data-in-volume",
+            `${source.path} is stored in volume ${name}, which ties a single replica to its node: if the service only reads it, add :ro`,
+          ),
         );
       continue;
     }
@@ -80,7 +84,10 @@ export async function scanBinds(
     else if (volume !== undefined) await noteLocalChanges({ source, volume, mounts }, { ...scope, model: plan.model });
     else if (announceVolume(source, name, scope)) needed.push(source);
     if (volume !== undefined && !replaced.includes(name) && replacedPaths.some((path) => isWithin(source.path, path)))
-      scope.notes.add(source.at, `${source.path} is a separate volume, so it needs its own --replace`);
+      scope.notes.add(
+        source.at,
+        asWarning("local-edits-not-sent", `${source.path} is a separate volume, so it needs its own --replace`),
+      );
     // A new volume gets the local files anyway.
     const isNew = needed.includes(source) && !mounted.includes(source.path);
     if (volume === undefined && requested.includes(name) && !isNew)
@@ -90,7 +97,10 @@ export async function scanBinds(
       );
   }
   for (const { name, path } of stored.filter((each) => !plan.volumes.has(each.name)))
-    scope.notes.add(undefined, `volume ${name} keeps the data of ${path}, which no enabled service binds`);
+    scope.notes.add(
+      undefined,
+      asWarning("data-in-volume", `volume ${name} keeps the data of ${path}, which no enabled service binds`),
+    );
   const scans = await scanAll(needed, scope);
   for (const [name, source] of plan.volumes) {
     const scanned = replaced.includes(name) ? undefined : scans.get(source);
@@ -124,7 +134,13 @@ function announceVolume({ at, mountPoints, path }: LocalSource, name: string, { 
     hasPlainStorage({ ...Mount.create(), type: Mount_Type.VOLUME, volumeDriver: driver, volumeOptions: driver_opts });
   const exists = local.inspect(path).kind !== "missing";
   const start = exists ? "is filled once from the local directory" : "starts empty";
-  notes.add(at, `${path} is stored in volume ${name}, which ${isPlain ? start : "gets no local files"}`);
+  notes.add(
+    at,
+    asWarning(
+      "data-in-volume",
+      `${path} is stored in volume ${name}, which ${isPlain ? start : "gets no local files"}`,
+    ),
+  );
   return isPlain && (exists || mountPoints.length > 0);
 }
 

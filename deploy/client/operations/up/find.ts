@@ -3,6 +3,7 @@
 import { existsSync, statSync } from "node:fs";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { notFound } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { splitCommas } from "../../../../proto/model/image/build-job.ts";
 import { type LoadRequest, loadName, loadVariables } from "../../../docker/compose/load.ts";
 import type { Variables } from "../../../docker/compose/read-context.ts";
@@ -81,7 +82,7 @@ function defaultFiles(onProgress: OnProgress): readonly string[] {
     if (used === undefined) return [];
     reportWarnings(
       onProgress,
-      others.map((name) => `${name} is ignored, because ${used} takes precedence`),
+      others.map((name) => asWarning("other-file-ignored", `${name} is ignored, because ${used} takes precedence`)),
     );
     return [join(directory, used)];
   };

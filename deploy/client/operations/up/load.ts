@@ -1,6 +1,7 @@
 // Loads a project for `up`. It continues past obstacles, so the result is complete only if there are none.
 
 import { existsSync } from "node:fs";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
 import { Notes, Obstacles } from "../../../docker/compose/notes.ts";
 import { type StackScope, fullName } from "../../../docker/compose/stack/scope.ts";
@@ -53,5 +54,11 @@ function noteOrphans(scope: StackScope, deployed: readonly NormalizedService[]):
   const orphans = deployed.map(({ spec }) => spec.name).filter((name) => !listed.includes(name));
   const fix = "remove them with --remove-orphans or, if they are another project's, choose another name with -p";
   if (orphans.length > 0)
-    scope.notes.add(undefined, `stack ${scope.stack} has services that the file lacks (${orphans.join(", ")}): ${fix}`);
+    scope.notes.add(
+      undefined,
+      asWarning(
+        "orphans-kept",
+        `stack ${scope.stack} has services that the file lacks (${orphans.join(", ")}): ${fix}`,
+      ),
+    );
 }

@@ -2,6 +2,7 @@
 
 import { shellWord } from "../../../../proto/base/shell.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { Mount } from "../../../../proto/gen/specs.ts";
 import type { DirectoryVolume } from "../../../../proto/gen/volumes.ts";
 import { directoryKey } from "../../../../proto/model/volume/project-volumes.ts";
@@ -35,7 +36,10 @@ export async function noteLocalChanges(
   const command = `tsswarm up --replace ${shellWord(path)}`;
   notes.add(
     at,
-    `the cluster's copy of ${path} is in use, and ${state}: to discard it for the local directory, run "${command}"`,
+    asWarning(
+      "local-edits-not-sent",
+      `the cluster's copy of ${path} is in use, and ${state}: to discard it for the local directory, run "${command}"`,
+    ),
   );
   const known = new Set(mounts.filter((each) => each.source === volume.name).map((each) => each.volumeSubpath));
   for (const mount of Object.values(model.services ?? {}).flatMap(({ volumes = [] }) => volumes)) {
@@ -44,7 +48,10 @@ export async function noteLocalChanges(
     if (local.inspect(`${path}/${subpath}`).kind !== "missing")
       notes.add(
         locationOf(mount),
-        `${path}/${subpath} comes from the cluster's copy of ${path}: if it is new, move it out of ${path} so that it is sent`,
+        asWarning(
+          "local-edits-not-sent",
+          `${path}/${subpath} comes from the cluster's copy of ${path}: if it is new, move it out of ${path} so that it is sent`,
+        ),
       );
   }
 }

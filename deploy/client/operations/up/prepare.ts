@@ -1,5 +1,6 @@
 // Turns a project into the stack that the managers get. Nothing is built or uploaded until it has no obstacles.
 
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { PLANNED_DIGEST } from "../../../../proto/model/image/project-files.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { fullName } from "../../../docker/compose/stack/scope.ts";
@@ -38,8 +39,11 @@ export async function prepareUp(
   if (request.plan)
     reportWarnings(
       onProgress,
-      builds.map(
-        ({ image, service }) => `Would build ${image} for service ${service}; changes to that image are not shown`,
+      builds.map(({ image, service }) =>
+        asWarning(
+          "plan-skips-build",
+          `Would build ${image} for service ${service}; changes to that image are not shown`,
+        ),
       ),
     );
   const built = request.plan || builds.length === 0 ? undefined : await request.build?.(builds);

@@ -2,6 +2,7 @@
 
 import type { Replacement } from "./types.ts";
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
@@ -33,8 +34,11 @@ export function replacementOf(stack: StackSpec, volume: string): Replacement {
   return { volume, seed, path: seed?.files?.path ?? "", services: users.map(({ name }) => name) };
 }
 
-export function replacementText({ path, services, volume }: Replacement): string {
-  return `Replacing ${path} deletes everything in volume ${volume}, and restarts ${services.join(", ")}. A rollback does not undo this.`;
+export function replacementText({ path, services, volume }: Replacement): WarningText {
+  return asWarning(
+    "deletion-requested",
+    `Replacing ${path} deletes everything in volume ${volume}, and restarts ${services.join(", ")}. A rollback does not undo this.`,
+  );
 }
 
 /** Resolves when the volume has the new files. Its tasks then start again. */
@@ -47,15 +51,18 @@ export async function replaceVolume(
   if (fileOfVolume({ name: volume, stack: seed?.files?.stack ?? "" }) !== undefined) return;
   const control = await client.control();
   const { restore } = await control.replaceVolume({ volume, seed }, { signal: client.signal });
-  const pending = `Replacing ${path} continues. To stop it, run "tsswarm volume restore ${volume} --cancel".`;
+  const pending = asWarning(
+    "progress",
+    `Replacing ${path} continues. To stop it, run "tsswarm volume restore ${volume} --cancel".`,
+  );
   let waiting = "";
   const { error, phase } = await followRestore(client, restore?.id ?? "", (event) => {
     if (event.kind === "detached") reportWarnings(onProgress, [pending]);
     if (event.kind !== "job" || event.waiting === "" || event.waiting === waiting) return;
     ({ waiting } = event);
-    reportWarnings(onProgress, [`Replacing ${path}: ${waiting}`]);
+    reportWarnings(onProgress, [asWarning("progress", `Replacing ${path}: ${waiting}`)]);
   });
   if (phase !== Phase.COMPLETE)
     throw preconditionError(`failed to replace ${path}, so volume ${volume} keeps its data: ${error}`);
-  reportWarnings(onProgress, [`Replaced the cluster's copy of ${path}`]);
+  reportWarnings(onProgress, [asWarning("progress", `Replaced the cluster's copy of ${path}`)]);
 }

@@ -4,6 +4,7 @@ import type { FilesStored } from "./types.ts";
 import { errorText, isSwarmError, rewrap, unavailable } from "../../../../proto/base/errors.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import { shortList } from "../../../../proto/base/text.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import type { ReplicateFilesRequest } from "../../../../proto/gen/control.ts";
 import { ImageUploadHeader } from "../../../../proto/gen/local.ts";
 import type { MountedImage } from "../../../../proto/gen/specs.ts";
@@ -67,12 +68,18 @@ async function replicate(client: OperationClient, request: ReplicateFilesRequest
   return result?.found === true;
 }
 
-function warningsOf({ path, scanned: { rootOnly, skipped } }: StoreFilesRequest): readonly string[] {
-  const warnings: string[] = [];
-  if (skipped.length > 0) warnings.push(`${path}: sockets and devices are left out: ${shortList(skipped, NAMES_MAX)}`);
+function warningsOf({ path, scanned: { rootOnly, skipped } }: StoreFilesRequest): readonly WarningText[] {
+  const warnings: WarningText[] = [];
+  if (skipped.length > 0)
+    warnings.push(
+      asWarning("project-files", `${path}: sockets and devices are left out: ${shortList(skipped, NAMES_MAX)}`),
+    );
   if (rootOnly.length > 0)
     warnings.push(
-      `${path}: in containers, only root can read ${shortList(rootOnly, NAMES_MAX)}. If the service runs as another user, allow it with "chmod a+rX".`,
+      asWarning(
+        "project-files",
+        `${path}: in containers, only root can read ${shortList(rootOnly, NAMES_MAX)}. If the service runs as another user, allow it with "chmod a+rX".`,
+      ),
     );
   return warnings;
 }

@@ -2,6 +2,7 @@
 
 import { generateKeyPairSync } from "node:crypto";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { CredentialRequest, IssuedCredential, User } from "../../../../proto/gen/users.ts";
 import type { ContextFile } from "../../contexts/file.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
@@ -57,7 +58,10 @@ async function issue(
   const issued = await request(publicKey).catch((error: unknown) => {
     if (isSwarmError(error, "Unavailable", "DeadlineExceeded", "Cancelled"))
       reportWarnings(onProgress, [
-        `The change may have been stored. If \`tsswarm user ls\` lists ${ref}, ${rotateHint(ref)}.`,
+        asWarning(
+          "outcome-unknown",
+          `The change may have been stored. If \`tsswarm user ls\` lists ${ref}, ${rotateHint(ref)}.`,
+        ),
       ]);
     throw error;
   });

@@ -1,6 +1,7 @@
 // Promotes a replica of a volume, and waits until the tasks run on it.
 
 import { errorText, isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { FailoverVolumeResponse } from "../../../../proto/gen/volumes.ts";
 import { isTransient, poll } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
@@ -40,7 +41,7 @@ export async function failoverVolume(
   onProgress({ ...result, kind: isPlan ? "planned" : "accepted" });
   reportLabeled(onProgress, result.warnings);
   if (result.needsForce !== "" && !plan) throw preconditionError(result.needsForce);
-  if (result.needsForce !== "") reportLabeled(onProgress, [result.needsForce]);
+  if (result.needsForce !== "") reportLabeled(onProgress, [asWarning("failover-risk", result.needsForce)]);
   const failure = plan || detach ? "" : await untilInUse(client, result, onProgress);
   if (failure !== "") throw preconditionError(`${await giveUp(client, result)}: ${failure}`);
   return result;

@@ -3,6 +3,7 @@
 
 import { abortable } from "../../../../proto/base/abort.ts";
 import { isSwarmError, unlessInvalid } from "../../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import { parseEndpoint } from "../../contexts/endpoint.ts";
 import { ENDPOINTS_MAX } from "../../contexts/parse.ts";
 import { resolveSelection } from "../../contexts/resolve.ts";
@@ -26,7 +27,7 @@ export interface RemoteOptions {
   /** Such as "swarm leave". */
   readonly command: string;
   readonly mayPrompt: boolean;
-  readonly warn: (text: string) => void;
+  readonly warn: (text: WarningText) => void;
   /** Cancels calls. */
   readonly signal: AbortSignal;
   /** Closes connections, which some calls still need after Ctrl-C. */
@@ -93,7 +94,8 @@ async function openManager(context: Candidates, options: RemoteOptions): Promise
   const { closed, mayPrompt, selection, target, warn } = options;
   const { env } = target;
   const chosen = await chooseEndpoint(context, { env, mayPrompt }, closed);
-  if (chosen.skipped !== undefined) warn(`WARNING: using ${chosen.link.peer}. ${chosen.skipped}`);
+  if (chosen.skipped !== undefined)
+    warn(asWarning("manager-skipped", `WARNING: using ${chosen.link.peer}. ${chosen.skipped}`));
   if (chosen.isClusterPort && selection.kind === "context")
     // The command works without it, for example in a read-only home directory, and the next command tries again.
     await refreshManagers(chosen.link, { env, name: selection.name, cert: context.tls?.cert }).catch(() => undefined);

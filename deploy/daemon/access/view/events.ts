@@ -3,6 +3,7 @@
 
 import type { EngineEvent } from "../../../../agent/index.ts";
 import { exhausted } from "../../../../proto/base/errors.ts";
+import { reworded } from "../../../../proto/base/warning.ts";
 import type { EventWarning } from "../../../../proto/model/monitoring/events.ts";
 import { type NormalizedUser, callerName } from "../../../../proto/model/users/user.ts";
 import { withoutCause } from "../../../../proto/model/users/hidden.ts";
@@ -27,7 +28,8 @@ export class LimitedEvents {
       // Workers have no users, and never load the manager.
       const { visibleEvent } = await import("../../../../manager/index.ts");
       for await (const item of items) {
-        const shown = "warning" in item ? { ...item, warning: withoutCause(item.warning) } : visibleEvent(user, item);
+        const shown =
+          "warning" in item ? { ...item, warning: reworded(item.warning, withoutCause) } : visibleEvent(user, item);
         if (shown !== undefined) yield shown;
       }
     } finally {

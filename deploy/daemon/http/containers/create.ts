@@ -8,6 +8,7 @@ import {
   whyLiteral,
 } from "../../../../agent/index.ts";
 import { SwarmError, hasReason, invalid, isSwarmError, notFound, rewrap } from "../../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import {
   type ContainerConfig,
   type MachineOptions,
@@ -53,7 +54,12 @@ async function createContainer(
   await checkPlatform(components, { image: container.image, platform: query.string("platform") });
   const network = await networkOf(creation, components, signal);
   if (network.ports.length < creation.config.ports.length)
-    warnings.push(`Published ports are discarded when using ${network.networkMode} network mode`);
+    warnings.push(
+      asWarning(
+        "container-ports-discarded",
+        `Published ports are discarded when using ${network.networkMode} network mode`,
+      ),
+    );
   const hosts = await withGateway(container.hosts, components);
   warnings.push(...mountWarnings(container), ...ipcWarnings(options, components));
   const ipc = options.ipc || (request.version < 40 ? "shareable" : "");
@@ -158,14 +164,19 @@ async function withGateway(hosts: readonly string[], components: AgentComponents
 }
 
 /** The default mode reads as private, but stays joinable for scripts that rely on it. */
-function ipcWarnings({ ipc }: MachineOptions, { engine }: AgentComponents): string[] {
+function ipcWarnings({ ipc }: MachineOptions, { engine }: AgentComponents): WarningText[] {
   const other = ipc.startsWith("container:") ? engine.find(ipc.slice("container:".length)).view() : undefined;
   if (other?.owner !== "person" || other.config.options.ipc !== "") return [];
-  return [`Docker would not share the IPC namespace of ${other.name}: create that container with --ipc shareable`];
+  return [
+    asWarning(
+      "ipc-shared",
+      `Docker would not share the IPC namespace of ${other.name}: create that container with --ipc shareable`,
+    ),
+  ];
 }
 
 /** Only the default lists, or two empty ones, are supported. */
-function pathWarnings(host: Fields, { unmasked }: MachineOptions): string[] {
+function pathWarnings(host: Fields, { unmasked }: MachineOptions): WarningText[] {
   if (unmasked) return [];
   return Object.entries({ MaskedPaths: MASKED_PATHS, ReadonlyPaths: READ_ONLY_PATHS })
     .filter(([key, usual]) => host.has(key) && String(usual.toSorted()) !== String(host.strings(key).sort()))
@@ -176,13 +187,13 @@ function pathWarnings(host: Fields, { unmasked }: MachineOptions): string[] {
  * Warns a client that sets a memory limit on a node that cannot enforce it. `host` is the HostConfig of a new
  * container, or the body of an update.
  */
-export function memoryWarnings(host: Fields, { memoryWarning }: Pick<AgentComponents, "memoryWarning">): string[] {
+export function memoryWarnings(host: Fields, { memoryWarning }: Pick<AgentComponents, "memoryWarning">): WarningText[] {
   const isLimited = ["Memory", "MemoryReservation"].some((key) => host.integer(key) > 0);
   return isLimited && memoryWarning !== undefined ? [memoryWarning] : [];
 }
 
 /** Says whose data a new container's binds of Docker's data directory will show. */
-export function mountWarnings(container: ContainerSpec, host?: DockerHost): string[] {
+export function mountWarnings(container: ContainerSpec, host?: DockerHost): WarningText[] {
   const mapped = withMappedBinds(container).filter(({ bindMapped }) => bindMapped);
   const isChosen = container.labels[DOCKER_PATHS_LABEL] === "mapped";
   const ofBinds = mapped.flatMap((mount) => whyLiteral(mount, host) ?? (isChosen ? [] : mappedWarning(mount)));

@@ -8,6 +8,7 @@ import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { MergedStream } from "../../../../proto/base/merge.ts";
 import { because } from "../../../../proto/base/reason.ts";
 import { printEarliestTimestamp } from "../../../../proto/base/timestamp.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { ClusterEvent } from "../../../../proto/gen/events.ts";
 import type {
   ClusterEvents,
@@ -47,7 +48,10 @@ export async function* streamEvents(
     const oldestMs = (own[0]?.atUs ?? 0) / 1_000;
     if (bus.hasForgotten && sinceMs > 0 && sinceMs < oldestMs)
       yield {
-        warning: `container events on this node only go back to ${printEarliestTimestamp(oldestMs)}`,
+        warning: asWarning(
+          "records-missing",
+          `container events on this node only go back to ${printEarliestTimestamp(oldestMs)}`,
+        ),
         reason: because("history-start"),
       };
     if (withHistory) yield* byTime(own, cluster?.past(requested, signal) ?? []);
@@ -105,7 +109,9 @@ async function* followClusterEvents(
       if (!isSwarmError(error, "Unavailable")) throw error;
       await clock.sleep(ROLE_POLL_MS, signal);
       if (sources.manager() === manager) throw error;
-      yield { warning: "the manager on this node has stopped, so cluster events have ended" };
+      yield {
+        warning: asWarning("records-missing", "the manager on this node has stopped, so cluster events have ended"),
+      };
     }
     sinceMs = clock.now();
     if (sinceMs >= untilMs) return;

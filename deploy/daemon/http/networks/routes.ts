@@ -1,6 +1,7 @@
 // The routes for local and cluster networks.
 
 import { isSwarmError, notFound, rewrap } from "../../../../proto/base/errors.ts";
+import { joinWarnings } from "../../../../proto/base/warning.ts";
 import type { PortConfig } from "../../../../proto/gen/specs.ts";
 import { isPredefined } from "../../../../proto/model/network/filters.ts";
 import { auxiliaryWarnings } from "../../../../proto/model/network/ipam.ts";
@@ -58,7 +59,7 @@ export const NETWORK_ROUTES: Routes = {
       return json(
         {
           Id: await createLocalNetwork(backend, { spec, auxiliary }, request),
-          Warning: localNetworkWarnings(spec).join("\n"),
+          Warning: joinWarnings(localNetworkWarnings(spec), "\n"),
         },
         201,
       );
@@ -66,7 +67,10 @@ export const NETWORK_ROUTES: Routes = {
       const isSecondIngress = isSwarmError(error, "InvalidArgument") && (spec.ingress || spec.name === "ingress");
       throw isSecondIngress ? rewrap(error, error.message, "AlreadyExists") : error;
     });
-    return json({ Id: network?.id ?? "", Warning: [...auxiliaryWarnings(auxiliary), ...warnings].join("\n") }, 201);
+    return json(
+      { Id: network?.id ?? "", Warning: joinWarnings([...auxiliaryWarnings(auxiliary), ...warnings], "\n") },
+      201,
+    );
   },
   "POST /networks/prune": async (request, backend) =>
     json({ NetworksDeleted: listOrNull(await pruneNetworks(backend, request.query.filters(), request)) }),

@@ -3,6 +3,7 @@
 // declares.
 
 import { withDeadline } from "../../../../proto/base/abort.ts";
+import type { WarningText } from "../../../../proto/base/warning.ts";
 import type { PinnedImage, ResolveImageResponse } from "../../../../proto/gen/local.ts";
 import type { ImageVolumes } from "../../../../proto/gen/specs.ts";
 import { withPinnedMounts } from "../../../../proto/model/image/mounted-images.ts";
@@ -31,7 +32,7 @@ interface Call {
 export async function withImagePinned(
   spec: NormalizedServiceSpec,
   call: Call,
-): Promise<{ readonly spec: NormalizedServiceSpec; readonly warnings: readonly string[] }> {
+): Promise<{ readonly spec: NormalizedServiceSpec; readonly warnings: readonly WarningText[] }> {
   const current = call.before && pinnedImageOf(call.before);
   const { container } = spec.task;
   const found = await lookUp(spec, current, call);
@@ -43,9 +44,10 @@ export async function withImagePinned(
   const leaves = localImage === undefined || digest === "" ? localImageWarning(current, { image, digest }) : "";
   // The Docker CLI has already warned that the image has no digest.
   const isReported = found?.failure !== undefined && found.digest === "" && isDockerCli(call.request);
+  const warning = (isReported ? "" : found?.warning) || leaves;
   return {
     spec: await withLocalMounts(pinned, call),
-    warnings: [(isReported ? "" : found?.warning) || leaves].filter((text) => text !== ""),
+    warnings: warning === "" ? [] : [warning],
   };
 }
 

@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
+import type { WarningText } from "../../../../proto/base/warning.ts";
 import type { ServiceWithCounts } from "../../../../proto/gen/control.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
 import { registryOfImage } from "../../../../proto/model/image/reference.ts";
@@ -152,7 +153,7 @@ async function withNetworkIds(
 function offerRequestCredentials(
   spec: NormalizedServiceSpec,
   request: ApiRequest,
-): { readonly logins: readonly RegistryLogin[]; readonly warnings: readonly string[] } {
+): { readonly logins: readonly RegistryLogin[]; readonly warnings: readonly WarningText[] } {
   const registry = registryOfImage(spec.task.container.image);
   const login = registry === undefined ? undefined : requestCredentials(registry, request);
   const logins = login === undefined ? [] : [login];

@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import { readFile, readdir } from "node:fs/promises";
 import { machine as architecture } from "node:os";
+import { asWarning, labeled } from "../../../../proto/base/warning.ts";
 import type { RegistryClientOptions } from "../../../../agent/index.ts";
 import type { InfoResponse } from "../../../../proto/gen/local.ts";
 import { LOG_DRIVERS } from "../../../../proto/model/task/log-driver.ts";
@@ -52,7 +53,9 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
   const { running = [], paused = [] } = Object.groupBy(states, (status) => status);
   const devices = await components.cdiDevices();
   const warnings = [
-    node.description?.diskNearlyFull === true ? `the disk of ${node.stateDir} is nearly full` : undefined,
+    node.description?.diskNearlyFull === true
+      ? asWarning("node-trouble", `the disk of ${node.stateDir} is nearly full`)
+      : undefined,
     components.memoryWarning,
   ];
   return json({
@@ -87,7 +90,7 @@ export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
     CDISpecDirs: options.cdiSpecDirs,
     ...(devices.length === 0 ? {} : { DiscoveredDevices: devices.map((ID) => ({ Source: "cdi", ID })) }),
     Swarm: await swarmInfo(node, backend, request),
-    Warnings: listOrNull(warnings.filter((text) => text !== undefined).map((text) => `WARNING: ${text}`)),
+    Warnings: listOrNull(warnings.filter((text) => text !== undefined).map((text) => labeled(text))),
   });
 };
 

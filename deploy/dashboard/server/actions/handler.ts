@@ -1,5 +1,6 @@
 // What each kind of action provides. Its operations get the user's client, and no files or variables of this host.
 
+import type { WarningText } from "../../../../proto/base/warning.ts";
 import type { ControlService } from "../../../../proto/gen/control.ts";
 import type { OperationClient } from "../../../client/operation.ts";
 import type { Plan, Result } from "../../api/actions.ts";
@@ -32,7 +33,8 @@ export interface ActionContext {
   readonly fail: () => void;
 }
 
-export interface Draft extends Partial<Omit<Plan, "token" | "omitted">> {
+export interface Draft extends Partial<Omit<Plan, "token" | "omitted" | "warnings">> {
+  readonly warnings?: readonly WarningText[];
   /** If the target's state, the changes or this differ when the user confirms, the new plan is shown instead. */
   readonly dependsOn?: unknown;
 }

@@ -3,6 +3,7 @@
 
 import { relative, sep } from "node:path";
 import { exhausted } from "../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { type SourceLocation, errorAt, withErrorContext } from "../location.ts";
 import { type Files, type ReadContext, valuesMaxOf } from "../read-context.ts";
 import type { Field } from "../schema/field.ts";
@@ -44,7 +45,11 @@ export class Sources {
         "top-level object must be a mapping: the file is empty",
       );
     const isCut = reading.dialect === "stack" && second !== undefined;
-    if (isCut) reading.hints.add(second.at, "documents after --- are ignored: move them to separate files");
+    if (isCut)
+      reading.hints.add(
+        second.at,
+        asWarning("documents-ignored", "documents after --- are ignored: move them to separate files"),
+      );
     return (isCut ? [first] : all).map((document) => ({ node: document.root(), path: [], reading }));
   }
 

@@ -2,6 +2,7 @@
 // long form. It does not check whether a port can be published.
 
 import { isIP } from "node:net";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { expandPortRange } from "../../../../proto/parse/port-range.ts";
 import { sortedBy } from "../location.ts";
 import type { Port } from "../types.ts";
@@ -62,7 +63,10 @@ function shortPorts(field: Field): readonly Port[] {
   if (!isCompose && hasHostIp({ host_ip: address }))
     field.reading.warnings.add(
       field.node.at,
-      `the IP address in ${written} is not supported: services listen on all addresses`,
+      asWarning(
+        "port-address-ignored",
+        `the IP address in ${written} is not supported: services listen on all addresses`,
+      ),
     );
   return sortedBy(outers.map(port), ({ target }) => String(target));
 }

@@ -1,6 +1,7 @@
 // Reads the service keys that have several forms into their long form. Ports and mounts have their own files.
 
 import { resolve } from "node:path";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { splitWords } from "../../../../proto/parse/words.ts";
 import { type Named, sortedBy, withErrorContext } from "../location.ts";
 import { absolutePath } from "../read-context.ts";
@@ -38,7 +39,7 @@ export function command(field: Field): readonly string[] | null {
   if (line.includes("\u00A0"))
     field.reading.warnings.add(
       field.node.at,
-      "the command contains a no-break space, which does not separate arguments",
+      asWarning("read-as-written", "the command contains a no-break space, which does not separate arguments"),
     );
   return withErrorContext(field.node.at, pathOf(field), () => splitWords(line, field.reading.dialect));
 }
@@ -52,7 +53,10 @@ export function hosts(field: Field): readonly string[] {
   const entry = (written: string): readonly string[] => {
     const at = written.indexOf(written.includes("=") ? "=" : ":");
     if (at >= 0) return [`${written.slice(0, at)}:${written.slice(at + 1).replace(/^\[(.+)\]$/, "$1")}`];
-    field.reading.hints.add(field.node.at, `extra host "${written}" is ignored: use NAME:ADDRESS`);
+    field.reading.hints.add(
+      field.node.at,
+      asWarning("host-entry-ignored", `extra host "${written}" is ignored: use NAME:ADDRESS`),
+    );
     return [];
   };
   if (field.node.kind === "list") return texts(field).flatMap(entry);

@@ -2,6 +2,7 @@
 // never interpolated. Forms that only Compose accepts ("3" for a number, true for a label) call `requireCompose`.
 
 import { durationNs, parseBytes } from "../../../../proto/base/units.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { type Named, ORIGIN, mapNamed, errorAt, setOwn, withErrorContext } from "../location.ts";
 import { CHARACTERS_PER_VALUE, notGiven, variableAt } from "../read-context.ts";
 import { printNs } from "../text/duration.ts";
@@ -37,7 +38,10 @@ function interpolated(field: Field, written: string): string {
       lookUp: (name) => variableAt(field.node.at, name, field.reading),
       missing: (name) => {
         if (mustBeGiven(field.reading, name)) throw errorAt(undefined, notGiven(name));
-        hints.add(field.node.at, `variable ${name} is not set, defaulting to an empty string`);
+        hints.add(
+          field.node.at,
+          asWarning("variable-unset", `variable ${name} is not set, defaulting to an empty string`),
+        );
       },
     }),
   );
@@ -48,7 +52,10 @@ export function word(field: Field): string {
   const { node, reading } = field;
   if (node.kind !== "number" && node.kind !== "date") return text(field);
   if (node.text !== node.written)
-    reading.hints.add(node.at, `${node.written} is read as ${node.text}: put it in quotes to keep it`);
+    reading.hints.add(
+      node.at,
+      asWarning("read-as-written", `${node.written} is read as ${node.text}: put it in quotes to keep it`),
+    );
   return node.text;
 }
 
@@ -208,6 +215,10 @@ export function anything(field: Field): unknown {
 /** For unknown keys in mappings where `docker stack` ignores them. */
 export function ignoredKey(field: Field): undefined {
   if (field.reading.dialect === "compose") extension(anything)(field);
-  else field.reading.hints.add(field.node.at, `${field.path.at(-1) ?? ""} is ignored: unknown key`);
+  else
+    field.reading.hints.add(
+      field.node.at,
+      asWarning("unknown-key", `${field.path.at(-1) ?? ""} is ignored: unknown key`),
+    );
   return undefined;
 }

@@ -1,6 +1,7 @@
 // Gives the backup schedules of the top-level volumes to the services that write to them.
 
 import { parseDuration } from "../../../../proto/base/units.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import {
   BackupRetention,
   type BackupSchedule,
@@ -44,7 +45,8 @@ function schedulesOf(specs: readonly ServiceSpec[], scope: StackScope): readonly
     const volume = fullName(scope, key, declared);
     const at = locationOf(declared, "x-tsswarm");
     const reasons = specs.filter((spec) => mounts(spec, volume)).map((spec) => reasonOf(spec, volume));
-    if (reasons.length === 0) scope.notes.add(at, `volume ${key} is not backed up: no service mounts it`);
+    if (reasons.length === 0)
+      scope.notes.add(at, asWarning("unused-declaration", `volume ${key} is not backed up: no service mounts it`));
     else if (!reasons.includes(undefined)) throw errorAt(at, `volume ${key} cannot be backed up: ${reasons[0]}`);
     const writers = specs.filter((spec) => reasonOf(spec, volume) === undefined).map(({ name }) => name);
     return written.map((backup) => {

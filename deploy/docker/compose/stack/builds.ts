@@ -1,6 +1,7 @@
 // Lists the builds of a stack: one per image that a service's `build` produces, ordered after the images that it uses
 // as contexts.
 
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { type BuildJob, isRemoteContext } from "../../../../proto/model/image/build-job.ts";
 import { mapNamed, own, locationOf, errorAt, withErrorContext } from "../location.ts";
 import { type ReadContext, absolutePath } from "../read-context.ts";
@@ -43,7 +44,7 @@ export function keptImagesOf(scope: StackScope): readonly string[] {
     if (earlierInput(reading, "build", key) === undefined)
       throw errorAt(at, 'build needs local files: replace it with an image, or use "tsswarm stack deploy --build"');
     noteInput(reading, "build", key);
-    notes.add(at, `service ${key} keeps its current image, and is not built`);
+    notes.add(at, asWarning("kept-without-source", `service ${key} keeps its current image, and is not built`));
     return imageOf(key, asBuilt(key, service, scope));
   });
 }

@@ -6,6 +6,7 @@ import { StackFile, type StackSpec } from "../../../../proto/gen/stacks.ts";
 import { FILE_BYTES_MAX, FILE_MODE } from "../../../../proto/model/secrets/files.ts";
 import { checkStackSize } from "../../../../proto/model/service/stack-size.ts";
 import { withinLimit } from "../../../../proto/base/size-limits.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { own, locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
 import { type ReadContext, attempt } from "../read-context.ts";
 import { routeFiles } from "../schema/routes.ts";
@@ -35,7 +36,10 @@ export function stackFiles(scope: StackScope, otherObjects: number): Pick<StackS
     if (keepsContent)
       scope.notes.add(
         locationOf(each),
-        `${kind} ${key} keeps its current content, because its ${each.file === undefined ? "variable is not set" : "file is not read"}`,
+        asWarning(
+          "kept-without-source",
+          `${kind} ${key} keeps its current content, because its ${each.file === undefined ? "variable is not set" : "file is not read"}`,
+        ),
       );
     const data = keepsContent ? Buffer.alloc(0) : (attempt(scope.reading, content) ?? Buffer.from("placeholder"));
     bytes += data.length;

@@ -2,6 +2,7 @@
 // driver options and labels, and each node creates the volume when a task first needs it.
 
 import { posix } from "node:path";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { Mount, Mount_Type, MountedImage } from "../../../../proto/gen/specs.ts";
 import { isTmpfsOption, parseTmpfs } from "../../../../proto/model/volume/tmpfs.ts";
 import { checkDriverOptions, checkVolumeDriver } from "../../../../proto/model/volume/drivers.ts";
@@ -78,7 +79,13 @@ function tmpfsOf(written: string, at: SourceLocation | undefined, { notes }: Sta
   const [target = "", options = ""] = written.split(/:(.*)/s);
   const mount = parseTmpfs({ target, options });
   for (const option of mount.tmpfsOptions.filter((each) => !isTmpfsOption(each)))
-    notes.add(at, `tmpfs option ${option} is ignored: it is not a valid mount option for a tmpfs`);
+    notes.add(
+      at,
+      asWarning(
+        "compose-hint-ignored",
+        `tmpfs option ${option} is ignored: it is not a valid mount option for a tmpfs`,
+      ),
+    );
   const isDefault = (option: string): boolean =>
     DEFAULT_TMPFS_OPTIONS.includes(option) && !mount.tmpfsOptions.includes(option.slice("no".length));
   return { ...mount, tmpfsOptions: mount.tmpfsOptions.filter((option) => isTmpfsOption(option) && !isDefault(option)) };

@@ -1,6 +1,7 @@
 // Converts a stack's networks and each service's attachments. As in Docker, only networks that a service uses are
 // created, a service without networks joins "default", and its key in the file is its alias on each network.
 
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { NetworkAttachmentConfig, NetworkSpec } from "../../../../proto/gen/specs.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER, PREDEFINED_NETWORKS } from "../../../../proto/model/network/driver.ts";
 import { ipamOptionsOf, missingProtection } from "../../../../proto/model/network/options.ts";
@@ -40,7 +41,10 @@ function networkSpec(name: string, network: Network, scope: StackScope): Network
   if (driver === BRIDGE_DRIVER)
     scope.notes.add(
       locationOf(network, "driver"),
-      'a bridge network connects only the tasks on the same node: deploy with "tsswarm up", or use driver: overlay',
+      asWarning(
+        "bridge-network",
+        'a bridge network connects only the tasks on the same node: deploy with "tsswarm up", or use driver: overlay',
+      ),
     );
   // The managers check this too, but do not know the line.
   const options = mapNamed(written, (value, key) => {
@@ -109,7 +113,10 @@ function warnOwnName({ healthcheck = {}, hostname }: Service, names: readonly st
   if (name !== undefined)
     notes.add(
       locationOf(healthcheck, "test"),
-      `the health check calls ${name}, a name that reaches the task only once it is healthy: deploy with "tsswarm up", or call localhost`,
+      asWarning(
+        "health-check-own-name",
+        `the health check calls ${name}, a name that reaches the task only once it is healthy: deploy with "tsswarm up", or call localhost`,
+      ),
     );
 }
 

@@ -2,6 +2,7 @@
 // of other stacks or contain cycles. In that dialect such entries are dropped with a warning. The services of a cycle
 // may need each other, so they start together.
 
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { type StackDependency, StackDependency_Condition as Condition } from "../../../../proto/gen/stacks.ts";
 import { own, locationOf, errorAt } from "../location.ts";
 import { dependenciesOf } from "../schema/model.ts";
@@ -48,13 +49,16 @@ export function dependencies(scope: StackScope): ReadonlyMap<string, readonly St
       if (!scope.reading.isUp) warnIgnored(scope, entry, { restart: "a service restarts only when it has changed" });
       if (own(services, other) === undefined) {
         if (entry.required !== false && !scope.reading.isUp)
-          scope.notes.add(at, `depends_on ${other} is ignored: the stack has no such service`);
+          scope.notes.add(
+            at,
+            asWarning("dependency-ignored", `depends_on ${other} is ignored: the stack has no such service`),
+          );
         return [];
       }
       if (chain.includes(other)) {
         const circle = `cycle detected: ${[...chain.slice(chain.indexOf(other)), other].join(" -> ")}`;
         if (scope.reading.dialect === "compose") throw errorAt(at, `depends_on ${circle}`);
-        scope.notes.add(at, `depends_on ${circle}; these services start together`);
+        scope.notes.add(at, asWarning("dependency-ignored", `depends_on ${circle}; these services start together`));
       } else follow(other, [...chain, other]);
       const back = placeIn(chain, other);
       if (back >= 0) {

@@ -1,6 +1,7 @@
 // The context and helpers shared by all parts of the stack conversion, including Docker's naming rules for the objects
 // of a stack.
 
+import { asWarning } from "../../../../proto/base/warning.ts";
 import type { Privilege } from "../../../../proto/model/service/privileges.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import type { Project } from "../load.ts";
@@ -79,7 +80,7 @@ export function isSet(value: unknown): boolean {
 export function warnIgnored({ notes }: StackScope, mapping: Named<unknown> | undefined, reasons: Labels): void {
   for (const [key, reason] of Object.entries(reasons))
     if (mapping !== undefined && isSet(mapping[key]))
-      notes.add(locationOf(mapping, key), `${key} is ignored: ${reason}`);
+      notes.add(locationOf(mapping, key), asWarning("compose-hint-ignored", `${key} is ignored: ${reason}`));
 }
 
 /** Like `warnIgnored`, for keys that change what a service does. The deploy needs `--ignore` for them. */

@@ -1,6 +1,7 @@
 // Converts a project to a stack spec, with the names, labels and defaults of `docker stack deploy`. It does not contact
 // the cluster: images are not pinned, and the managers check that external resources exist.
 
+import type { WarningText } from "../../../../proto/base/warning.ts";
 import { UP_LABEL } from "../../../../proto/model/service/stack.ts";
 import { SERVICE, TASK } from "../../../../proto/fields/service.ts";
 import { type ServiceSpec, VolumePolicy } from "../../../../proto/gen/specs.ts";
@@ -43,7 +44,7 @@ export interface ConvertedStack {
   /** The images that are not built again, so their services must already run them. */
   readonly keptImages: readonly string[];
   /** The ignored settings. */
-  readonly notes: readonly string[];
+  readonly notes: readonly WarningText[];
   /** By service name, the privileges that are ignored because they are not allowed. */
   readonly withheld: ReadonlyMap<string, readonly Privilege[]>;
   /** By service names. The spec lacks the anonymous volumes that these pass on. */

@@ -1,6 +1,7 @@
 // The service keys that tsswarm does not support. Harmless ones cause a warning, and those that change what a service
 // does need `--ignore`. Those that would sandbox the container or preserve its data are always rejected.
 
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { parseSecurityOption } from "../../../../proto/model/task/security-options.ts";
 import { locationOf } from "../location.ts";
 import type { Service } from "../types.ts";
@@ -85,7 +86,14 @@ export function warnUnsupported(service: Service, scope: StackScope): void {
   for (const option of options.filter((each) => parseSecurityOption(each) === undefined)) {
     if (!HARMLESS.test(option))
       scope.obstacles.add(at, `security_opt ${option} is not supported: remove it to run with the default confinement`);
-    else scope.notes.add(at, `security_opt ${option} is ignored: services run with the default confinement`);
+    else
+      scope.notes.add(
+        at,
+        asWarning(
+          "compose-hint-ignored",
+          `security_opt ${option} is ignored: services run with the default confinement`,
+        ),
+      );
   }
   if (!scope.reading.isUp) {
     warnIgnored(scope, service, IGNORED_UNLESS_UP);

@@ -1,6 +1,7 @@
 // Parses env files in two syntaxes: Docker's, where everything after the = is the value, and that of .env files, with
 // quotes, comments and variables. Messages name the line but never a value.
 
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { parseEnvFile } from "../../../../proto/parse/env-file.ts";
 import { type SourceLocation, own, errorAt, withErrorContext } from "../location.ts";
 import { CHARACTERS_PER_VALUE, type ReadContext } from "../read-context.ts";
@@ -35,7 +36,10 @@ export function noteComposeSyntax({ file, text }: EnvFile, { hints }: EnvContext
     const [, value = ""] = /^\s*[^\s#=]+=(.*)$/.exec(line) ?? [];
     const kept = /^(["']).*\1\s*$/.test(value) ? "quotes are" : value.includes(" #") ? "a trailing comment is" : "";
     if (kept !== "")
-      hints.add({ file, line: index + 1 }, `${kept} part of the value, as with docker stack but not Compose`);
+      hints.add(
+        { file, line: index + 1 },
+        asWarning("read-as-written", `${kept} part of the value, as with docker stack but not Compose`),
+      );
   }
 }
 
@@ -61,7 +65,11 @@ export function dotEnvEntries({ file, text }: EnvFile, around: EnvContext): Entr
       interpolate(value, {
         dialect: "compose",
         lookUp: (other) => own(around.env, other) ?? entries.get(other),
-        missing: () => around.hints.add(at, "a $ starts a variable that is not set: use single quotes for a literal $"),
+        missing: () =>
+          around.hints.add(
+            at,
+            asWarning("variable-unset", "a $ starts a variable that is not set: use single quotes for a literal $"),
+          ),
       });
     const value =
       sign === undefined ? own(around.env, name) : withErrorContext(at, name, () => valueOf(take(VALUE), expand));

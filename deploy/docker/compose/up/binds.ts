@@ -2,6 +2,7 @@
 
 import { posix } from "node:path";
 import { cleanPath, isWithin } from "../../../../proto/base/path.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { directoryKey, directoryOfKey, fileKey } from "../../../../proto/model/volume/project-volumes.ts";
 import { isVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { ORIGIN, type SourceLocation, locationOf, mapNamed, own } from "../location.ts";
@@ -79,7 +80,10 @@ export function planBinds(scope: StackScope, state: BindState): BindPlan {
     if (root === undefined)
       scope.notes.add(
         at,
-        `volume ${key} has no effect: the directories' keys are ${Object.keys(used).join(", ") || "none"}`,
+        asWarning(
+          "unused-declaration",
+          `volume ${key} has no effect: the directories' keys are ${Object.keys(used).join(", ") || "none"}`,
+        ),
       );
     else if (root !== path)
       scope.obstacles.add(
@@ -188,13 +192,19 @@ function reportBind(
   const { kind } = inspect(path);
   const at = locationOf(bind);
   if (/shared|slave/.test(bind.bind?.propagation ?? ""))
-    notes.add(at, `the propagation of ${path} is ignored: it needs a bind with an absolute path`);
+    notes.add(
+      at,
+      asWarning("propagation-ignored", `the propagation of ${path} is ignored: it needs a bind with an absolute path`),
+    );
   if (kind !== "missing" || existing.includes(volume?.root ?? "") || planner.volumesIn(path).length > 0) return;
   if (bind.bind?.create_host_path !== true)
     obstacles.add(at, `${path} does not exist: create it, or set bind.create_host_path`);
   else if (volume === undefined)
     notes.add(
       at,
-      `${path} does not exist, so the service gets an empty directory: create it if it should have content`,
+      asWarning(
+        "bind-source-missing",
+        `${path} does not exist, so the service gets an empty directory: create it if it should have content`,
+      ),
     );
 }

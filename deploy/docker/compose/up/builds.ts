@@ -1,6 +1,7 @@
 // Decides which of the services with `build` are built, and under which name.
 
 import { resolve } from "node:path";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { isRemoteContext } from "../../../../proto/model/image/build-job.ts";
 import { locationOf, mapNamed } from "../location.ts";
 import { type ReadContext, absolutePath } from "../read-context.ts";
@@ -28,7 +29,7 @@ export function withChosenBuilds({ model, notes, obstacles, reading }: StackScop
     if (path !== undefined) {
       const problem = `${pathInProject({ ...reading, path })} does not exist`;
       if (image !== "" && policy !== "build") {
-        notes.add(at, `${problem}, so the image ${image} is used without a build`);
+        notes.add(at, asWarning("image-source", `${problem}, so the image ${image} is used without a build`));
         return { ...service, skipsBuild: true };
       }
       obstacles.add(
@@ -39,7 +40,13 @@ export function withChosenBuilds({ model, notes, obstacles, reading }: StackScop
     const recipe = JSON.stringify([build, platform]);
     if (!recipes.has(image)) recipes.set(image, recipe);
     if (image === "" || recipes.get(image) === recipe) return service;
-    notes.add(at, `an earlier service builds ${image} differently, so this image is named after its service`);
+    notes.add(
+      at,
+      asWarning(
+        "image-source",
+        `an earlier service builds ${image} differently, so this image is named after its service`,
+      ),
+    );
     return { ...service, image: undefined };
   });
   return { ...model, services };

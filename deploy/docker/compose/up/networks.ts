@@ -1,6 +1,7 @@
 // Rewrites a project's networking for a cluster. Bridge networks become overlays, and the services' names and ports keep
 // the meaning that they have on one host.
 
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { BRIDGE_DRIVER, OVERLAY_DRIVER } from "../../../../proto/model/network/driver.ts";
 import { GATEWAY_MODE_OPTION, effectiveOptions, missingProtection } from "../../../../proto/model/network/options.ts";
 import { locationOf, mapNamed } from "../location.ts";
@@ -40,7 +41,11 @@ function asOverlay(network: Network, { notes, obstacles }: StackScope): Network 
       return undefined;
     const missing = missingProtection(BRIDGE_DRIVER, [key, value]);
     if (missing !== undefined) obstacles.add(locationOf(written, key), missing);
-    else notes.add(locationOf(written, key), `${key} is ignored: the network is an overlay, which connects all nodes`);
+    else
+      notes.add(
+        locationOf(written, key),
+        asWarning("compose-hint-ignored", `${key} is ignored: the network is an overlay, which connects all nodes`),
+      );
     return undefined;
   });
   return { ...network, driver: OVERLAY_DRIVER, driver_opts: options, ipam };

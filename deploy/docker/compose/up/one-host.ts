@@ -3,6 +3,7 @@
 import { equalValues } from "../../../../proto/base/equal.ts";
 import { cleanPath } from "../../../../proto/base/path.ts";
 import { shortList } from "../../../../proto/base/text.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { isSystemPath } from "../../../../proto/model/volume/storage.ts";
 import { locationOf } from "../location.ts";
 import type { StackScope } from "../stack/scope.ts";
@@ -21,7 +22,10 @@ export function noteOneHost({ model, notes }: StackScope): void {
       if (new Set(peers.map(([name, { follows }]) => follows?.[0] ?? name)).size === 1) return;
       if (peers.every(([, other]) => hasSameConstraints(service, other))) return;
       const names = shortList(peers.map(([name]) => name).sort(), NAMED_MAX);
-      notes.add(locationOf(service, setting), `services ${names} may run on different nodes, ${problem}: ${REMEDY}`);
+      notes.add(
+        locationOf(service, setting),
+        asWarning("assumes-one-host", `services ${names} may run on different nodes, ${problem}: ${REMEDY}`),
+      );
     };
     if (service.network_mode === "host")
       note("network_mode", usesHostPorts, "where network_mode: host does not connect them through 127.0.0.1");

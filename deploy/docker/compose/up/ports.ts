@@ -2,6 +2,7 @@
 // node, so the task must run on a node that has the address.
 
 import { parseAddress, printAddress } from "../../../../proto/base/ip.ts";
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { requiredAddresses } from "../../../../proto/model/network/port.ts";
 import { ANY_ADDRESS } from "../../../../proto/model/service/constraint.ts";
 import { locationOf, own } from "../location.ts";
@@ -37,7 +38,10 @@ export function withPorts(service: Service, scope: StackScope): Service {
   if (constraints.length === 0)
     scope.notes.add(
       locationOf(service, "ports"),
-      "a port on a loopback address is open only on the node that runs the task: to choose that node, add a placement constraint",
+      asWarning(
+        "loopback-port",
+        "a port on a loopback address is open only on the node that runs the task: to choose that node, add a placement constraint",
+      ),
     );
   const ordered = ports.some((port) => hasHostIp(port) && Number(port.published) > 0)
     ? stopFirst(deploy, scope)

@@ -1,5 +1,6 @@
 // Gives each local named volume one copy under `up`, as it has on one host, and notes where tasks get a copy per node.
 
+import { asWarning } from "../../../../proto/base/warning.ts";
 import { type Mount, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { isFixedPort } from "../../../../proto/model/network/port.ts";
@@ -24,7 +25,10 @@ export function withSingleCopies(
     .filter((mount) => storageKindOf(mount) === "local" && !isTemplate(mount.source));
   const spreads = whySpreads(spec);
   const note = ({ source }: Mount, advice: string): void =>
-    scope.notes.add(locationOf(service, "volumes"), `each node has its own copy of volume ${source}, ${advice}`);
+    scope.notes.add(
+      locationOf(service, "volumes"),
+      asWarning("services-apart", `each node has its own copy of volume ${source}, ${advice}`),
+    );
   if (!scope.reading.isUp) {
     if (spreads === undefined && (peakReplicas(spec) ?? 1) > 1)
       for (const mount of local.filter((each) => hasOtherUsers(each, service, scope)))

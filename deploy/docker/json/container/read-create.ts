@@ -2,6 +2,7 @@
 // host, such as network IDs and the image's ports.
 
 import { invalid } from "../../../../proto/base/errors.ts";
+import type { WarningText } from "../../../../proto/base/warning.ts";
 import { type ContainerConfig, MachineOptions, RestartRule } from "../../../../proto/gen/containers.ts";
 import { ContainerSpec, Resources } from "../../../../proto/gen/specs.ts";
 import { containerLogConfig } from "../../../../proto/model/task/log-warnings.ts";
@@ -20,7 +21,7 @@ export interface CreateRequest {
   readonly requested: RequestedConfig;
   /** The MAC address on the network of NetworkMode. Old clients send it at the top level. */
   readonly mac: string;
-  readonly warnings: readonly string[];
+  readonly warnings: readonly WarningText[];
 }
 
 const NETWORKS_MAX = 256;

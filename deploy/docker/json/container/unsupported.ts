@@ -2,6 +2,7 @@
 // rejected. Tuning options are dropped with a warning, as Docker does when the kernel lacks a feature.
 
 import { type SwarmError, invalid } from "../../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import type { Fields } from "../fields.ts";
 
 export const RUNTIME = "tsswarm";
@@ -31,7 +32,7 @@ export const IGNORED_LISTS: readonly string[] = [
 ];
 
 /** Returns the warnings. Throws InvalidArgument. */
-export function checkUnsupported(host: Fields): string[] {
+export function checkUnsupported(host: Fields): WarningText[] {
   const refused = (what: string, reason: string): SwarmError =>
     invalid(`${host.name(what)} is not supported: ${reason}`);
   for (const [key, harmless, reason] of REJECTED)
@@ -42,6 +43,6 @@ export function checkUnsupported(host: Fields): string[] {
   ].map(discarded);
 }
 
-export function discarded(what: string): string {
-  return `tsswarm does not support ${what}; it was discarded.`;
+export function discarded(what: string): WarningText {
+  return asWarning("container-setting-discarded", `tsswarm does not support ${what}; it was discarded.`);
 }

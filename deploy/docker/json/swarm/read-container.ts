@@ -1,5 +1,6 @@
 // Reads a service's container spec from the TaskTemplate of Docker's JSON. The managers validate the result. Pure.
 
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import { CONTAINER } from "../../../../proto/fields/container.ts";
 import type { ContainerSpec } from "../../../../proto/gen/specs.ts";
 import { serviceLogConfig } from "../../../../proto/model/task/log-warnings.ts";
@@ -35,21 +36,28 @@ function readLogs(task: Fields): ReturnType<typeof serviceLogConfig> {
 }
 
 /** Warnings for unsupported settings that the service can run without. */
-export function serviceWarnings(service: Fields): readonly string[] {
+export function serviceWarnings(service: Fields): readonly WarningText[] {
   const task = service.object("TaskTemplate");
   const isOpen = task.object("ContainerSpec").boolean("OpenStdin");
   return [
     ...readLogs(task).ignored.map(({ warning }) => warning),
-    ...(isOpen ? ["OpenStdin (stdin_open) is ignored: tasks have no standard input"] : []),
+    ...(isOpen
+      ? [asWarning("compose-hint-ignored", "OpenStdin (stdin_open) is ignored: tasks have no standard input")]
+      : []),
   ];
 }
 
 /** Warnings for the settings that inspect shows and a create does not read. An update keeps them. */
-export function outputOnlyWarnings(service: Fields): readonly string[] {
+export function outputOnlyWarnings(service: Fields): readonly WarningText[] {
   const container = service.object("TaskTemplate").object("ContainerSpec");
   return ["Privileged", "Devices", "PidMode", "IpcMode", "ShmSize", "UsernsMode", "AppArmorProfile"]
     .filter((key) => container.has(key))
-    .map((key) => `${key} is ignored: Docker's API cannot set it for a service; use "tsswarm service update"`);
+    .map((key) =>
+      asWarning(
+        "api-service-field-ignored",
+        `${key} is ignored: Docker's API cannot set it for a service; use "tsswarm service update"`,
+      ),
+    );
 }
 
 /** Clients pin an image by appending its digest to the tag. The spec stores the two separately. */

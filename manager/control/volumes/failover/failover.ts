@@ -2,6 +2,7 @@
 // tasks.
 
 import { preconditionError } from "../../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import {
   type FailoverVolumeRequest,
   type FailoverVolumeResponse,
@@ -85,10 +86,12 @@ function freshestNode(
   throw preconditionError(reasons.join("; ") || `the replicas of volume ${first.name} are on nodes that were removed`);
 }
 
-function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonly Promotion[]): readonly string[] {
+function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonly Promotion[]): readonly WarningText[] {
   const fresher = promotions.flatMap(({ replica, source }) => {
     const [best = replica] = promotable(tx, source);
-    return best.id === replica.id ? [] : [`node ${hostOf(tx, best)} has a fresher replica of volume ${source.name}`];
+    return best.id === replica.id
+      ? []
+      : [asWarning("failover-risk", `node ${hostOf(tx, best)} has a fresher replica of volume ${source.name}`)];
   });
   const node = tx.nodes.get(first.nodeId);
   const isUp = node?.status.hostAnswers === true;
@@ -99,24 +102,30 @@ function warningsOf(tx: ReadTx, first: NormalizedVolumeCopy, promotions: readonl
   const sealed = relativesOf(tx, first).filter((copy) => diskStateOf(copy) === VolumeDisk_State.SEALED);
   const unrelated = tx.volumes.byName(first.name).filter((copy) => isReplica(first) && isHome(copy) && copy.hasData);
   return [
-    ...unrelated.map(
-      (copy) =>
+    ...unrelated.map((copy) =>
+      asWarning(
+        "failover-risk",
         `the replica is not known to be a copy of the home on ${hostOf(tx, copy)}, and may be of an earlier volume ${copy.name}`,
+      ),
     ),
-    ...sealed.map(
-      (copy) =>
+    ...sealed.map((copy) =>
+      asWarning(
+        "failover-risk",
         `node ${hostOf(tx, copy)} still has volume ${copy.name} as it was at the end of a move, so you can ${adviceText(choices(tx, [copy]))}`,
+      ),
     ),
-    ...(isUp ? [`the host of ${hostOf(tx, first)} ${state}`] : []),
+    ...(isUp ? [asWarning("failover-risk", `the host of ${hostOf(tx, first)} ${state}`)] : []),
     ...(promotions.length > 1
-      ? ["each volume is replicated separately, so their contents are from different times"]
+      ? [asWarning("failover-risk", "each volume is replicated separately, so their contents are from different times")]
       : []),
     ...fresher,
     ...linkedHomes(tx, first)
       .filter(({ id }) => !promotions.some(({ source }) => source.id === id))
-      .map(
-        ({ name }) =>
+      .map(({ name }) =>
+        asWarning(
+          "tasks-wait",
           `volume ${name} has no replica on the same node, so the tasks that are linked to both volumes wait until you restore or move it there`,
+        ),
       ),
   ];
 }

@@ -3,6 +3,7 @@
 import { StringDecoder } from "node:string_decoder";
 import type { BuildEvent, BuildResult } from "../../../../../agent/index.ts";
 import { errorText, isSwarmError } from "../../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../../proto/base/warning.ts";
 
 const QUIET_LENGTH_MAX = 1024 * 1024;
 
@@ -15,7 +16,13 @@ export async function* classicMessages({ events, result }: RunningBuild, leftOut
   for await (const stream of lines(events)) yield { stream };
   const { imageId, tags } = await result;
   yield { aux: { ID: imageId } };
-  if (leftOut.length > 0) yield { stream: `[Warning] These limits do not apply to builds: ${leftOut.join(", ")}\n` };
+  if (leftOut.length > 0)
+    yield {
+      stream: asWarning(
+        "build-limits-ignored",
+        `[Warning] These limits do not apply to builds: ${leftOut.join(", ")}\n`,
+      ),
+    };
   yield { stream: `Successfully built ${shortId(imageId)}\n` };
   for (const tag of tags) yield { stream: `Successfully tagged ${tag}\n` };
 }

@@ -5,6 +5,7 @@
 import type { BuildEvent, BuildRequest, BuildResult } from "../../../../../agent/index.ts";
 import { abortable } from "../../../../../proto/base/abort.ts";
 import { invalid } from "../../../../../proto/base/errors.ts";
+import { labeled } from "../../../../../proto/base/warning.ts";
 import { singleMessage } from "../../../../../proto/buildkit/messages.ts";
 import { BRIDGE, CONTROL } from "../../../../../proto/buildkit/methods.ts";
 import { type GrpcCallContext, type Handler, streaming, unary } from "../../../../../proto/buildkit/server.ts";
@@ -156,7 +157,7 @@ function checkResult(found: readonly Warning[]): Plan {
   const sources = locations.map(({ info }) => ({ ...info, data: Buffer.from(info?.data ?? []).toString("base64") }));
   const metadata = {
     "result.json": Buffer.from(JSON.stringify({ warnings, sources })),
-    "result.txt": Buffer.from(found.map(({ text }) => `WARNING: ${text}\n`).join("")),
+    "result.txt": Buffer.from(found.map(({ text }) => `${labeled(text)}\n`).join("")),
     "result.statuscode": Buffer.from(found.length === 0 ? "0" : "1"),
     version: Buffer.from("1.0.0"),
   };

@@ -1,5 +1,6 @@
 // Changes a node's labels.
 
+import { asWarning } from "../../../../../proto/base/warning.ts";
 import { type NormalizedNode, normalizeNode, normalizeTask } from "../../../../../proto/model/objects.ts";
 import { meetsConstraints, parseConstraint } from "../../../../../proto/model/service/constraint.ts";
 import { isTerminal, wantsToRun } from "../../../../../proto/model/task/state.ts";
@@ -56,12 +57,17 @@ async function planLabels({ client }: ActionContext, { node: ref, remove, set }:
         !isTerminal(task.status.state) &&
         stopsMeeting(task.spec.placement.constraints),
     )
-    .map(
-      ({ serviceName }) => `The tasks of ${serviceName} must leave ${ref}, which no longer meets their constraints.`,
+    .map(({ serviceName }) =>
+      asWarning(
+        "plan-effect",
+        `The tasks of ${serviceName} must leave ${ref}, which no longer meets their constraints.`,
+      ),
     );
   const effects = [...new Set(evicted)].sort();
   if (stopsMeeting((await clusterSettings(client))?.router?.constraints))
-    effects.push(`${ref} stops serving routes, because it no longer meets the router constraints.`);
+    effects.push(
+      asWarning("plan-effect", `${ref} stops serving routes, because it no longer meets the router constraints.`),
+    );
   const had = new Map(Object.entries(before.spec.labels));
   return {
     changes: [

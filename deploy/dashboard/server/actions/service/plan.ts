@@ -1,6 +1,7 @@
 // Describes a change of a service, including what it does to an update that is on hold.
 
 import { plural } from "../../../../../proto/base/text.ts";
+import { asWarning } from "../../../../../proto/base/warning.ts";
 import { parseCanary } from "../../../../../proto/fields/text-forms.ts";
 import type { NormalizedService } from "../../../../../proto/model/objects.ts";
 import { sameRouteTargets } from "../../../../../proto/model/routes/targets.ts";
@@ -47,10 +48,17 @@ export async function describeChange(
   const stack = service.spec.labels[STACK_LABEL];
   const isUndone = stack !== undefined && isChange && action.kind !== "restart";
   const warnings = [
-    ...(released.length > 0 ? [[RELEASED, ...released].join("\n")] : []),
+    ...(released.length > 0 ? [asWarning("plan-effect", [RELEASED, ...released].join("\n"))] : []),
     ...(route?.warnings ?? []),
     ...found.warnings,
-    ...(isUndone ? [`The next deploy of stack ${stack} undoes this change, unless the stack file has it too.`] : []),
+    ...(isUndone
+      ? [
+          asWarning(
+            "plan-effect",
+            `The next deploy of stack ${stack} undoes this change, unless the stack file has it too.`,
+          ),
+        ]
+      : []),
   ];
   const summary = (isChange ? "" : "No settings change. ") + found.summary;
   return {

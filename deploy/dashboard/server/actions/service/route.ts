@@ -2,6 +2,7 @@
 
 import { type CsvField, parseCsvFields, printCsvField } from "../../../../../proto/base/csv.ts";
 import { invalid, notFound } from "../../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../../proto/base/warning.ts";
 import { RouteConfig } from "../../../../../proto/gen/route-specs.ts";
 import type { NormalizedService, NormalizedServiceSpec as Spec } from "../../../../../proto/model/objects.ts";
 import { withRoutes } from "../../../../../proto/model/routes/kept-options.ts";
@@ -82,9 +83,9 @@ export function describeRoute(
         : "",
     changes: [...(from === undefined ? [] : [`- route ${from}`]), ...(to === undefined ? [] : [`+ route ${to}`])],
     warnings: [
-      ...(loses(hasLogin) ? ["The route no longer asks visitors to sign in."] : []),
+      ...(loses(hasLogin) ? [asWarning("plan-effect", "The route no longer asks visitors to sign in.")] : []),
       ...(loses((route) => isInMaintenance({ maintenance }, route))
-        ? ["The route's maintenance ends, because its address changes."]
+        ? [asWarning("plan-effect", "The route's maintenance ends, because its address changes.")]
         : []),
     ],
   };

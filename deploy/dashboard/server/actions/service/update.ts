@@ -2,6 +2,7 @@
 
 import { errorText, invalid, isSwarmError } from "../../../../../proto/base/errors.ts";
 import { parseBytes, parseCpus } from "../../../../../proto/base/units.ts";
+import { type WarningText, asWarning } from "../../../../../proto/base/warning.ts";
 import { parseAutoscale } from "../../../../../proto/fields/autoscale.ts";
 import { CONTAINER } from "../../../../../proto/fields/container.ts";
 import { LIMITS, RESERVATIONS } from "../../../../../proto/fields/resources.ts";
@@ -23,7 +24,10 @@ export const LIMIT_SETTERS: Readonly<Record<Limit, (spec: Spec, text: string) =>
   "reserve-memory": (spec, text) => RESERVATIONS.set(spec, { memoryBytes: parseBytes(text) }),
 };
 
-export function updateOf(change: ServiceEdit | Completed, warn: (text: string) => void): Omit<UpdateRequest, "ref"> {
+export function updateOf(
+  change: ServiceEdit | Completed,
+  warn: (text: WarningText) => void,
+): Omit<UpdateRequest, "ref"> {
   switch (change.kind) {
     case "scale":
       return {
@@ -51,11 +55,12 @@ function withPolicy(policy: string): Pick<UpdateRequest, "edit"> {
   return { edit: (spec) => ({ ...spec, autoscale }) };
 }
 
-function withVariables(spec: Spec, change: ServiceEdit & { kind: "env" }, warn: (text: string) => void): Spec {
+function withVariables(spec: Spec, change: ServiceEdit & { kind: "env" }, warn: (text: WarningText) => void): Spec {
   if (change.set.length + change.remove.length === 0) return spec;
   const env = new Map(spec.task.container.env.map((entry) => [splitVariable(entry)[0], entry]));
   for (const name of change.remove)
-    if (!env.delete(name)) warn(`--env-rm ${name}: not found in service ${spec.name}, nothing was removed`);
+    if (!env.delete(name))
+      warn(asWarning("nothing-to-do", `--env-rm ${name}: not found in service ${spec.name}, nothing was removed`));
   for (const [name, value] of change.set) env.set(name, `${name}=${value}`);
   return CONTAINER.set(spec, { env: [...env.values()] });
 }

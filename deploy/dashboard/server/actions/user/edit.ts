@@ -1,6 +1,7 @@
 // Creates a user, or changes their settings.
 
 import { invalid } from "../../../../../proto/base/errors.ts";
+import { asWarning } from "../../../../../proto/base/warning.ts";
 import { UserRole } from "../../../../../proto/gen/users.ts";
 import { normalizeGrant } from "../../../../../proto/model/users/normalize-grant.ts";
 import type { OnProgress } from "../../../../client/operation.ts";
@@ -35,7 +36,9 @@ export const USER_EDIT: ActionHandler<UserEdit> = {
     const before = kind === "user-create" ? undefined : await getUser(client, name);
     const spec = before === undefined ? newSpec(name, change) : changedSpec(before.spec, change);
     const warnings = [
-      ...(change.role === UserRole.ADMIN ? ["An admin can do everything that root can, on every node."] : []),
+      ...(change.role === UserRole.ADMIN
+        ? [asWarning("access-granted", "An admin can do everything that root can, on every node.")]
+        : []),
       ...(await matcherWarnings(client, { ...spec, sso: change.sso ?? change.ssoAdd ?? [] })),
       ...(await patternWarnings(client, name, change.stack ?? change.stackAdd)),
       ...(before === undefined ? [] : await lockoutWarnings(client, { before, after: { ...before, spec } })),

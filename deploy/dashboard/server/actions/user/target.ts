@@ -1,6 +1,7 @@
 // Reads the user that an action changes, and finds out who would be locked out.
 
 import { invalid, unlessCode } from "../../../../../proto/base/errors.ts";
+import { type WarningText, asWarning } from "../../../../../proto/base/warning.ts";
 import { UserRole } from "../../../../../proto/gen/users.ts";
 import { userNameProblem } from "../../../../../proto/model/users/name.ts";
 import { normalizeMatcher } from "../../../../../proto/model/users/sso.ts";
@@ -34,7 +35,7 @@ export async function checkNewName(client: OperationClient, name: string): Promi
 export async function lockoutWarnings(
   client: OperationClient,
   { after, before }: { readonly before: NormalizedUser; readonly after?: NormalizedUser },
-): Promise<readonly string[]> {
+): Promise<readonly WarningText[]> {
   const isAdmin = (user: NormalizedUser | undefined): boolean =>
     user?.spec.role === UserRole.ADMIN && userStatus(user, client.now()) === "active";
   if (!isAdmin(before)) return [];
@@ -43,13 +44,24 @@ export async function lockoutWarnings(
   const isSelf = (await currentUser(control, signal))?.id === before.id;
   if (isAdmin(after)) {
     const lost = isSelf ? before.spec.sso.filter((matcher) => after?.spec.sso.includes(matcher) !== true) : [];
-    return lost.map((matcher) => `This is your own user. If you sign in through ${matcher}, you lock yourself out.`);
+    return lost.map((matcher) =>
+      asWarning("access-lost", `This is your own user. If you sign in through ${matcher}, you lock yourself out.`),
+    );
   }
   const { users } = await collectPages(control.listUsers({}, { signal }));
   const isLast = !users.some((user) => user.id !== before.id && isAdmin(normalizeUser(user)));
   return [
-    ...(isSelf ? ["This is your own user. You lose admin access at once, and cannot undo that yourself."] : []),
-    ...(isLast ? ["No other admin is active. Only root on a manager will be able to manage users."] : []),
+    ...(isSelf
+      ? [
+          asWarning(
+            "access-lost",
+            "This is your own user. You lose admin access at once, and cannot undo that yourself.",
+          ),
+        ]
+      : []),
+    ...(isLast
+      ? [asWarning("access-lost", "No other admin is active. Only root on a manager will be able to manage users.")]
+      : []),
   ];
 }
 
@@ -57,14 +69,24 @@ export async function lockoutWarnings(
 export async function matcherWarnings(
   client: OperationClient,
   { name, role, sso }: NormalizedUser["spec"],
-): Promise<readonly string[]> {
+): Promise<readonly WarningText[]> {
   const added = sso.map(normalizeMatcher);
   if (added.length === 0) return [];
   const { signal } = client;
   const control = await client.control();
   if ((await control.getSso({}, { signal })).spec === undefined)
-    return ["Single sign-on is not set up yet. It works once an admin has run `tsswarm sso set`."];
+    return [
+      asWarning(
+        "sso-incomplete",
+        "Single sign-on is not set up yet. It works once an admin has run `tsswarm sso set`.",
+      ),
+    ];
   const person = (await currentUser(control, signal))?.person ?? "";
   if (role === UserRole.ADMIN || !added.includes(`email=${person}`)) return [];
-  return [`${person} is your own address, and it overrides your groups. You become ${name} and lose admin access.`];
+  return [
+    asWarning(
+      "access-lost",
+      `${person} is your own address, and it overrides your groups. You become ${name} and lose admin access.`,
+    ),
+  ];
 }

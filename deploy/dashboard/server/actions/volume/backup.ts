@@ -2,6 +2,7 @@
 
 import { preconditionError } from "../../../../../proto/base/errors.ts";
 import { printDecimalBytes } from "../../../../../proto/base/units.ts";
+import { labeled } from "../../../../../proto/base/warning.ts";
 import { shortBackupId } from "../../../../../proto/model/volume/backup-health.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import { backupVolume } from "../../../../client/operations/volume/backup.ts";
@@ -31,7 +32,7 @@ export const VOLUME_BACKUP: VolumeHandler<"volume-backup"> = {
   run: async (context, action) => {
     const { sizeBytes, snapshotId, warnings } = await backupVolume(context.client, action, jobReporter(context));
     context.print(`Created backup ${shortBackupId(snapshotId)} (${printDecimalBytes(sizeBytes)}).`);
-    for (const warning of warnings) context.print(`WARNING: ${warning}`);
+    for (const warning of warnings) context.print(labeled(warning));
     return { kind: "done" };
   },
 };

@@ -3,6 +3,7 @@
 import { notFound, preconditionError } from "../../../../../proto/base/errors.ts";
 import { printUtc } from "../../../../../proto/base/timestamp.ts";
 import { printDecimalBytes } from "../../../../../proto/base/units.ts";
+import { asWarning } from "../../../../../proto/base/warning.ts";
 import type { ListedBackup } from "../../../../../proto/gen/backup-control.ts";
 import { shortBackupId } from "../../../../../proto/model/volume/backup-health.ts";
 import { checkVolumeName } from "../../../../../proto/model/volume/volume.ts";
@@ -91,17 +92,27 @@ async function planReplacement(client: OperationClient, action: VolumeAction, ba
     ],
     warnings: [
       ...(isLost && copy !== undefined
-        ? [`Node ${copy.hostname} is unavailable, so another node gets the volume.`]
+        ? [asWarning("chosen-copy", `Node ${copy.hostname} is unavailable, so another node gets the volume.`)]
         : []),
       ...(fresher === undefined
         ? []
-        : [`The replica on ${fresher.hostname} is newer than this backup: a failover loses less.`]),
+        : [
+            asWarning(
+              "chosen-copy",
+              `The replica on ${fresher.hostname} is newer than this backup: a failover loses less.`,
+            ),
+          ]),
       ...(node === "" || backup.node === copy?.hostname
         ? []
-        : [`This backup holds the data of another node, ${backup.node}.`]),
+        : [asWarning("chosen-copy", `This backup holds the data of another node, ${backup.node}.`)]),
       ...(backup.series === "" || backup.series === (copy?.origin ?? backup.series)
         ? []
-        : ["This backup is of another series than the current data, so older writes may be lost too."]),
+        : [
+            asWarning(
+              "chosen-copy",
+              "This backup is of another series than the current data, so older writes may be lost too.",
+            ),
+          ]),
     ],
     dependsOn: [isLost, hasData, copy?.origin],
     loss: {

@@ -4,6 +4,7 @@ import { abortable } from "../../../../../proto/base/abort.ts";
 import { systemClock } from "../../../../../proto/base/clock.ts";
 import { isSwarmError } from "../../../../../proto/base/errors.ts";
 import { MergedStream } from "../../../../../proto/base/merge.ts";
+import { asWarning } from "../../../../../proto/base/warning.ts";
 import type { LogsMessage, TaskLogLine } from "../../../../../proto/gen/control.ts";
 import type { LogsTarget } from "../../../../client/queries/log-search.ts";
 import type { LogBatch, LogStreams } from "../../../api/logs.ts";
@@ -41,7 +42,7 @@ export async function* streamLogs(
     } catch (error) {
       // One service that was just removed does not end the logs of the others.
       if (names.length < 2 || !isSwarmError(error, "NotFound")) throw error;
-      yield { lines: [], warning: error.message };
+      yield { lines: [], warning: asWarning("records-missing", error.message) };
     }
   }
   const open = (attempt: AbortSignal): AsyncIterable<LogsMessage> => {

@@ -1,0 +1,47 @@
+// The warnings about Compose files, `up` and `migrate`.
+
+import type { WarningTable } from "./table.ts";
+
+export const COMPOSE: WarningTable = {
+  harmless: {
+    "compose-hint-ignored": "The setting is a hint, is for another platform, or describes what happens anyway.",
+    "unused-declaration": "No service uses what is declared, so no data depends on it.",
+    "dependency-ignored": "It only orders starts, and a dependency that waits for health or completion is rejected.",
+    "other-file-ignored": "The directory's files have the same precedence as in Compose.",
+    "plan-skips-build": "A plan changes nothing, and says which part it cannot show.",
+    "project-files": "Sockets and devices hold no data, and permissions stay as they are locally.",
+    "orphans-kept": "Keeping the services is the safe outcome.",
+    "kept-without-source": "The user deploys without the source, so the service keeps what was last deployed.",
+    "migrate-route": "Routes are only proposed, and one that would drop a protection is left out.",
+  },
+  limit: {
+    "loopback-port": "A loopback address exists only on its own host.",
+    "health-check-own-name": "The task never becomes healthy, so the deploy fails.",
+    "migrate-ports": "Forwarding ports between two orchestrators can fail, and the services run either way.",
+  },
+  requested: {
+    "setting-dropped": "The deploy is rejected unless `--ignore` names the setting.",
+    "read-as-written": "The value is used exactly as the file's format defines it.",
+    "path-on-node": "An absolute path means the node's own directory.",
+    "bridge-network": "The file asks for a bridge, which is local to a node.",
+    "migrate-difference": "The migration's plan lists it, and Docker's services and data are kept for the way back.",
+    "migrate-return": "The user asked to return to Docker's stack, and tsswarm's copies of the data are kept.",
+  },
+  leak: {
+    "strict-check-off": "The user turned off the check that rejects a file's access to this host.",
+    "port-address-ignored": "The address is not applied, so a deploy rejects it unless it means all addresses.",
+    "migrate-firewall": "A firewall rule for Docker's chains may not protect the moved ports.",
+  },
+  unsafe: {
+    "documents-ignored": "The deploy succeeds without the later documents' services: require `--ignore`.",
+    "backup-key-misspelled": "Data that seems to be backed up is not: require `--ignore`.",
+    "unknown-key": "A misspelled key has no effect: require `--ignore`.",
+    "propagation-ignored": "The service does not see mounts that it expects: require `--ignore`.",
+    "variable-unset": "A password or a path becomes empty: require `--ignore`, or a default in the file.",
+    "relative-bind": "A node without the path may mount an empty directory: reject it in a cluster of several nodes.",
+    "bind-source-missing":
+      "A misspelled path gives the service an empty directory: reject it if the mount is read-only.",
+    "assumes-one-host": "Services that need one host can be placed apart: place them together.",
+    "local-edits-not-sent": "`up` succeeds while the service runs with older files: fail, or send the edits.",
+  },
+};

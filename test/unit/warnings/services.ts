@@ -1,0 +1,56 @@
+// The warnings about services, their networks and routes.
+
+import type { WarningTable } from "./table.ts";
+
+export const SERVICES: WarningTable = {
+  harmless: {
+    "setting-has-no-meaning": "The setting cannot mean anything in its place, so there is no behavior to lose.",
+    "network-setting-ignored":
+      "The network carries the same traffic without it, and options that would block traffic are rejected.",
+    "log-option-ignored": "The option tunes or labels the log, whose lines are still stored.",
+    "logs-without-redis": "The lines stay on the nodes, where `service logs` reads them.",
+    "sidecar-follows": "A sidecar lives with the task whose network it shares, as its file says.",
+    "rebalance-skips": "Leaving tasks with their data is the safe outcome.",
+    "unchanged-but-failing": "The deploy changes nothing in that service, and only reports its earlier state.",
+    "stack-files-not-stored": "The deploy itself is complete, and the user still has the files.",
+    "stack-drift": "It describes the cluster to a command that only reads.",
+    "deployer-confined": "The service runs with less access, under its own name.",
+    "certificate-pair": "Routers keep serving the working certificate until both halves match.",
+    "credentials-expire": "Running tasks keep their image, and a pull that fails later is reported as a task's error.",
+  },
+  limit: {
+    "tasks-wait":
+      "A task that has no suitable node stays pending instead of running wrongly, and `why` gives the reason.",
+    "host-port-limit": "Two tasks cannot listen on one port of one host.",
+    "network-full": "A subnet has a fixed number of addresses, and tasks wait when none is left.",
+    "port-conflict": "Another program on the node has the port, which only its owner can resolve.",
+    "route-not-served":
+      "The route needs a router or a resource that is missing now, and `route ls` shows that until it exists.",
+    "certificate-chain":
+      "Only the user has the missing intermediate, and clients that trust the CA directly do not need it.",
+  },
+  requested: {
+    "autoscale-limit": "The service scales exactly as its policy and replica count say.",
+    "canary-ends": "A newer update supersedes the one on trial.",
+    "internal-network": "The user put the service on internal networks, whose purpose is to have no external access.",
+    "log-driver-unusable": "It is an error unless `--ignore logging` is given or the service already had the driver.",
+  },
+  leak: {
+    "alias-capture": "A deployer who owns a network can answer for names that other services on it look up.",
+    "route-guard-bypass": "Clients can reach the task without passing the route's allow list or sign-in.",
+    "route-plain-http": "Requests travel unencrypted until the host has a certificate.",
+    "userns-lost": "A redeploy removes a user namespace that was added with a flag.",
+  },
+  unsafe: {
+    "health-check-never-runs": "Broken tasks count as healthy: reject a new or changed test that cannot run.",
+    "host-entry-ignored": "The name resolves to another address or none: reject a new entry without an address.",
+    "port-not-published":
+      "The service starts, and its port is unreachable: reject a new or changed port, unless the task already listens on it.",
+    "network-differs":
+      "The deploy succeeds without the file's network settings: reject it, unless `--ignore` names the network.",
+    "replicas-ignored":
+      "An update of an autoscaled service drops the requested count: reject it, unless a stack deploy sends it.",
+    "api-service-field-ignored":
+      "The task runs without its devices or profile: reject these fields unless they equal the stored ones.",
+  },
+};
