@@ -9,9 +9,11 @@ import { isIngressPort } from "../../../proto/model/network/port.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { parseConstraint, parseSpread } from "../../../proto/model/service/constraint.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
+import { healthTestProblem } from "../../../proto/model/task/health-test.ts";
 import { DEFAULT_BRIDGE, clusterAttachments } from "../../../proto/model/task/networks.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { isNameless, namelessText } from "../validate/inert-settings.ts";
 
 const LISTED_MAX = 5;
 
@@ -80,24 +82,13 @@ function placementWarnings({ placement }: NormalizedTaskSpec): WarningText[] {
   return [...constraints, ...preferences];
 }
 
+/** Only a service that had these settings before they were rejected still has them. */
 function containerWarnings({ container }: NormalizedTaskSpec): WarningText[] {
-  const [kind = "NONE", ...command] = container.healthcheck?.test ?? [];
-  const nameless = container.hosts.filter((line) => !/\S\s+\S/.test(line));
-  return [
-    ...nameless.map((line) =>
-      asWarning(
-        "host-entry-ignored",
-        `host entry ${JSON.stringify(line)} has no effect: it must be "IP NAME [NAME...]"`,
-      ),
-    ),
-    ...warnIf(
-      kind !== "NONE" && (!["CMD", "CMD-SHELL"].includes(kind) || command.length === 0),
-      asWarning(
-        "health-check-never-runs",
-        'the health check never runs: its test must be ["CMD", PROGRAM, ARG...] or ["CMD-SHELL", COMMAND]',
-      ),
-    ),
+  const problems = [
+    ...container.hosts.filter(isNameless).map(namelessText),
+    healthTestProblem(container.healthcheck?.test),
   ];
+  return problems.flatMap((text) => (text === undefined ? [] : asWarning("inert-setting-kept", text)));
 }
 
 function attachmentWarnings(view: ReadTx, { aliases, driverOptions, target }: NetworkAttachmentConfig): WarningText[] {

@@ -20,6 +20,7 @@ import { checkedBackups } from "../backups/schedule.ts";
 import { routeWarnings } from "../routes/sources.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkHostSysctls } from "../validate/host-sysctls.ts";
+import { checkInertSettings } from "../validate/inert-settings.ts";
 import { validateServiceSpec } from "../validate/service.ts";
 import { checkFailover } from "../validate/failover.ts";
 import { checkVolumeOptions } from "../validate/volume-options.ts";
@@ -73,6 +74,7 @@ export function checkAgainstCluster(
   { id, spec }: Pick<NormalizedService, "id" | "spec">,
   before?: NormalizedService,
 ): void {
+  checkInertSettings(spec, before?.spec);
   checkConflicts(view, id, spec);
   checkAnonymousVolumes(spec, before?.spec);
   checkSidecars(view, spec, before?.spec);

@@ -33,10 +33,6 @@ export const COMPOSE: WarningTable = {
     "migrate-firewall": "A firewall rule for Docker's chains may not protect the moved ports.",
   },
   unsafe: {
-    "documents-ignored": "The deploy succeeds without the later documents' services: require `--ignore`.",
-    "backup-key-misspelled": "Data that seems to be backed up is not: require `--ignore`.",
-    "unknown-key": "A misspelled key has no effect: require `--ignore`.",
-    "propagation-ignored": "The service does not see mounts that it expects: require `--ignore`.",
     "variable-unset": "A password or a path becomes empty: require `--ignore`, or a default in the file.",
     "relative-bind": "A node without the path may mount an empty directory: reject it in a cluster of several nodes.",
     "bind-source-missing":

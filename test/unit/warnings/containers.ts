@@ -28,7 +28,8 @@ export const CONTAINERS: WarningTable = {
     "build-fetch": "A build can reach the node's local addresses, or send a secret over an unverified connection.",
   },
   unsafe: {
-    "container-setting-discarded": "The container runs without a limit, device or masked path: reject the setting.",
+    "container-setting-discarded":
+      "A new container runs without a disk limit or a masked path: reject those, as an update does.",
     "image-unpinned": "Nodes can run different images under one name: fail unless `--resolve-image never` is given.",
     "image-may-be-stale": "A create succeeds with an older image than the registry's: exit with 1, as an update does.",
   },

@@ -33,6 +33,7 @@ export const SERVICES: WarningTable = {
     "autoscale-limit": "The service scales exactly as its policy and replica count say.",
     "canary-ends": "A newer update supersedes the one on trial.",
     "internal-network": "The user put the service on internal networks, whose purpose is to have no external access.",
+    "inert-setting-kept": "A new one is rejected, and a service that already has it keeps running as it did.",
     "log-driver-unusable": "It is an error unless `--ignore logging` is given or the service already had the driver.",
   },
   leak: {
@@ -42,8 +43,6 @@ export const SERVICES: WarningTable = {
     "userns-lost": "A redeploy removes a user namespace that was added with a flag.",
   },
   unsafe: {
-    "health-check-never-runs": "Broken tasks count as healthy: reject a new or changed test that cannot run.",
-    "host-entry-ignored": "The name resolves to another address or none: reject a new entry without an address.",
     "port-not-published":
       "The service starts, and its port is unreachable: reject a new or changed port, unless the task already listens on it.",
     "network-differs":

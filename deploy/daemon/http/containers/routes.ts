@@ -6,7 +6,7 @@ import { requestedConfigOf, updatedDescription } from "../../../docker/json/cont
 import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import { withUpdatedLimits } from "../../../docker/json/container/read-limits.ts";
 import { graceMsOf, readSignal } from "../../../docker/json/container/read-process.ts";
-import { checkUnsupported, discarded } from "../../../docker/json/container/unsupported.ts";
+import { checkUpdatable } from "../../../docker/json/container/unsupported.ts";
 import { Fields } from "../../../docker/json/fields.ts";
 import type { Responses } from "../../../docker/json/responses.ts";
 import { empty, json, jsonStream } from "../server/response.ts";
@@ -72,12 +72,11 @@ const update: CheckedRoute<"POST /containers/{ref}/update"> = async (request, { 
   const sent = await request.json();
   // Before API 1.40, the limit cannot be updated, and clients always send 0.
   const body = request.version < 40 ? Fields.of({ ...sent.json, PidsLimit: undefined }) : sent;
-  const fixed = ["Devices", "Ulimits"].filter((key) => body.objects(key).length > 0);
-  const warnings = [...checkUnsupported(body), ...fixed.map((key) => discarded(`an update of ${key}`))];
+  checkUpdatable(body);
   await components.engine
     .find(request.ref)
     .update((config) => ({ ...withUpdatedLimits(config, body), description: updatedDescription(config, body) }));
-  return json({ Warnings: listOrNull([...warnings, ...memoryWarnings(body, components)]) });
+  return json({ Warnings: listOrNull(memoryWarnings(body, components)) });
 };
 
 export const CONTAINER_ROUTES: Routes = {

@@ -13,7 +13,6 @@ import { RUNTIME } from "../../../docker/json/container/unsupported.ts";
 import { driverStatus, hostInfoJson } from "../../../docker/json/info.ts";
 import { type JsonObject, isoTime } from "../../../docker/json/value.ts";
 import { genericJson } from "../../../docker/json/spec.ts";
-
 import { json } from "../server/response.ts";
 import type { CheckedRoute } from "../route.ts";
 import { knowsApi52 } from "../server/versions.ts";

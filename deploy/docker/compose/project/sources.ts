@@ -3,7 +3,6 @@
 
 import { relative, sep } from "node:path";
 import { exhausted } from "../../../../proto/base/errors.ts";
-import { asWarning } from "../../../../proto/base/warning.ts";
 import { type SourceLocation, errorAt, withErrorContext } from "../location.ts";
 import { type Files, type ReadContext, valuesMaxOf } from "../read-context.ts";
 import type { Field } from "../schema/field.ts";
@@ -46,10 +45,10 @@ export class Sources {
       );
     const isCut = reading.dialect === "stack" && second !== undefined;
     if (isCut)
-      reading.hints.add(
-        second.at,
-        asWarning("documents-ignored", "documents after --- are ignored: move them to separate files"),
-      );
+      reading.losses.add(second.at, {
+        setting: "documents",
+        message: "documents after --- are ignored: move them to separate files",
+      });
     return (isCut ? [first] : all).map((document) => ({ node: document.root(), path: [], reading }));
   }
 

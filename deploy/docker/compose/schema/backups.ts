@@ -1,6 +1,5 @@
 // The `x-tsswarm` key of a top-level volume, which holds its backup schedules.
 
-import { asWarning } from "../../../../proto/base/warning.ts";
 import { zoneOffset } from "../../../../proto/model/service/cron-next.ts";
 import { nextBackupAtMs } from "../../../../proto/model/volume/backup-schedule.ts";
 import { withErrorContext } from "../location.ts";
@@ -63,9 +62,9 @@ export const volumeExtension: Reader<VolumeExtension> = fields({ backup: orNull(
 /** Any other `x-` key is valid and ignored, so a misspelled one would silently schedule nothing. */
 export function otherVolumeExtension(field: Field): unknown {
   if (member(field, "backup") !== undefined)
-    field.reading.warnings.add(
-      field.node.at,
-      asWarning("backup-key-misspelled", `${pathOf(field)} schedules no backups: did you mean x-tsswarm?`),
-    );
+    field.reading.losses.add(field.node.at, {
+      setting: String(field.path.at(-1)),
+      message: `${pathOf(field)} schedules no backups: did you mean x-tsswarm?`,
+    });
   return anything(field);
 }

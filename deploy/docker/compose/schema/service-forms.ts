@@ -53,10 +53,10 @@ export function hosts(field: Field): readonly string[] {
   const entry = (written: string): readonly string[] => {
     const at = written.indexOf(written.includes("=") ? "=" : ":");
     if (at >= 0) return [`${written.slice(0, at)}:${written.slice(at + 1).replace(/^\[(.+)\]$/, "$1")}`];
-    field.reading.hints.add(
-      field.node.at,
-      asWarning("host-entry-ignored", `extra host "${written}" is ignored: use NAME:ADDRESS`),
-    );
+    field.reading.losses.add(field.node.at, {
+      setting: "extra_hosts",
+      message: `extra host "${written}" is ignored: use NAME:ADDRESS`,
+    });
     return [];
   };
   if (field.node.kind === "list") return texts(field).flatMap(entry);

@@ -212,13 +212,11 @@ export function anything(field: Field): unknown {
   }
 }
 
-/** For unknown keys in mappings where `docker stack` ignores them. */
+/** For unknown keys in mappings where `docker stack` ignores them. A misspelled one, such as `subpath`, would be lost. */
 export function ignoredKey(field: Field): undefined {
+  const key = String(field.path.at(-1));
   if (field.reading.dialect === "compose") extension(anything)(field);
-  else
-    field.reading.hints.add(
-      field.node.at,
-      asWarning("unknown-key", `${field.path.at(-1) ?? ""} is ignored: unknown key`),
-    );
+  else if (!key.startsWith("x-"))
+    field.reading.losses.add(field.node.at, { setting: key, message: `${key} is ignored: unknown key` });
   return undefined;
 }

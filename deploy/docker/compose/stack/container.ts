@@ -7,6 +7,7 @@ import { HEALTH } from "../../../../proto/fields/health.ts";
 import type { ContainerSpec, HealthConfig } from "../../../../proto/gen/specs.ts";
 import { familiarReference, parseImageReference } from "../../../../proto/model/image/reference.ts";
 import type { LogFields } from "../../../../proto/model/task/log-driver.ts";
+import { healthTestProblem } from "../../../../proto/model/task/health-test.ts";
 import { serviceLogConfig } from "../../../../proto/model/task/log-warnings.ts";
 import { locationOf, errorAt, sortedBy, withErrorContext } from "../location.ts";
 import type { Service } from "../types.ts";
@@ -39,7 +40,7 @@ export function containerOf(key: string, service: Service, scope: StackScope): C
         ? { name, soft: limit, hard: limit }
         : { name, soft: limit.soft ?? 0, hard: limit.hard ?? 0 },
     ),
-    healthcheck: orDefault(scope, service, healthOf),
+    healthcheck: orDefault(scope, service, (each) => healthOf(each, scope)),
     ...loggingOf(service, scope),
   });
 }
@@ -102,9 +103,16 @@ function capabilitiesOf(service: Service, scope: StackScope): Pick<ContainerSpec
   return { capabilityAdd, capabilityDrop: names("cap_drop").filter((name) => !capabilityAdd.includes(name)) };
 }
 
-function healthOf(service: Service): HealthConfig | undefined {
-  if (service.healthcheck === undefined) return undefined;
-  return service.healthcheck.disable === true ? { ...HEALTH.empty, test: ["NONE"] } : messageOf(HEALTH, service, {});
+function healthOf(service: Service, { reading }: StackScope): HealthConfig | undefined {
+  const { healthcheck } = service;
+  if (healthcheck === undefined) return undefined;
+  const disabled = { ...HEALTH.empty, test: ["NONE"] };
+  if (healthcheck.disable === true) return disabled;
+  const config = messageOf(HEALTH, service, {});
+  const message = healthTestProblem(config.test);
+  if (message === undefined) return config;
+  reading.losses.add(locationOf(healthcheck, "test"), { setting: "healthcheck", message });
+  return disabled;
 }
 
 function loggingOf({ logging = {} }: Service, { notes, reading }: StackScope): LogFields {

@@ -192,10 +192,10 @@ function reportBind(
   const { kind } = inspect(path);
   const at = locationOf(bind);
   if (/shared|slave/.test(bind.bind?.propagation ?? ""))
-    notes.add(
-      at,
-      asWarning("propagation-ignored", `the propagation of ${path} is ignored: it needs a bind with an absolute path`),
-    );
+    planner.reading.losses.add(at, {
+      setting: "propagation",
+      message: `the propagation of ${path} is ignored: it needs a bind with an absolute path`,
+    });
   if (kind !== "missing" || existing.includes(volume?.root ?? "") || planner.volumesIn(path).length > 0) return;
   if (bind.bind?.create_host_path !== true)
     obstacles.add(at, `${path} does not exist: create it, or set bind.create_host_path`);

@@ -37,10 +37,22 @@ export function checkUnsupported(host: Fields): WarningText[] {
     invalid(`${host.name(what)} is not supported: ${reason}`);
   for (const [key, harmless, reason] of REJECTED)
     if (!["", ...harmless].includes(host.string(key))) throw refused(`${key} "${host.string(key)}"`, reason);
+  return ignoredKeys(host).map(discarded);
+}
+
+/** Throws InvalidArgument. An update does nothing but apply its settings, so it must not succeed without one. */
+export function checkUpdatable(update: Fields): void {
+  checkUnsupported(update);
+  const fixed = ["Devices", "Ulimits"].filter((key) => update.objects(key).length > 0);
+  const keys = [...ignoredKeys(update), ...fixed];
+  if (keys.length > 0) throw invalid(`an update of ${keys.join(", ")} is not supported: leave it out`);
+}
+
+function ignoredKeys(host: Fields): readonly string[] {
   return [
     ...[...IGNORED_NUMBERS, "KernelMemory", "KernelMemoryTCP"].filter((key) => host.integer(key) !== 0),
     ...IGNORED_LISTS.filter((key) => host.objects(key).length > 0),
-  ].map(discarded);
+  ];
 }
 
 export function discarded(what: string): WarningText {

@@ -8,7 +8,25 @@ import { IpamConfig } from "../../../../proto/gen/specs.ts";
 import { ACCEPTED_SERVICES, serviceBody } from "../../../support/fixtures/accepted-services.ts";
 import { LOCAL, make, refusal, set, spec } from "../../../support/clusters/network-control.ts";
 
-for (const [title, { change, warning }] of Object.entries(ACCEPTED_SERVICES))
+const CASES = Object.entries(ACCEPTED_SERVICES);
+
+for (const [title, { change, warning = /^$/ }] of CASES.filter(([, { isRejected }]) => isRejected))
+  test(`${title} is rejected, unless the service already has it`, async () => {
+    const { control, store } = await set();
+    const inert = readServiceSpec(Fields.of(serviceBody("web", change)));
+    const rejection = refusal("InvalidArgument", new RegExp(warning.source.slice(1)));
+    await assert.rejects(control.createService({ spec: inert }, LOCAL), rejection);
+    await control.createService({ spec: readServiceSpec(Fields.of(serviceBody("web", {}))) }, LOCAL);
+    const [stored] = store.view().services.all();
+    assert.ok(stored);
+    const update = { id: stored.id, spec: { ...inert, labels: { changed: "yes" } } };
+    await assert.rejects(control.updateService(update, LOCAL), rejection);
+    await store.update((tx) => tx.services.update({ ...stored, spec: inert }));
+    const { warnings } = await control.updateService(update, LOCAL);
+    assert.match(warnings.join(), warning);
+  });
+
+for (const [title, { change, warning }] of CASES.filter(([, { isRejected }]) => !isRejected))
   test(`a service is stored with ${title}`, async () => {
     const { control, store } = await set();
     await make(control, "app");

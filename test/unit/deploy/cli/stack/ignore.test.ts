@@ -52,3 +52,33 @@ test("a preview builds its images under names of its own", async (t) => {
   assert.match(await project.up("--plan"), /Would build shop-web:latest /);
   assert.match(await project.up("--plan", "--expires=never"), /Would build web:1 /);
 });
+
+const BACKUP = "volumes: {data: {x-tswarm: {backup: {destination: d, schedule: '@daily'}}}}\n";
+const MISTAKES: readonly (readonly [name: string, command: "stackDeploy" | "tryUp", web: object, rest?: string])[] = [
+  ["documents", "stackDeploy", {}, "---\nservices: {db: {image: db}}\n"],
+  ["sub_path", "stackDeploy", [{ type: "volume", target: "/data", volume: { sub_path: "a", "x-own": 1 } }]],
+  ["x-tswarm", "stackDeploy", ["data:/data"], BACKUP],
+  ["x-tswarm", "tryUp", ["data:/data"], BACKUP],
+  ["extra_hosts", "tryUp", { extra_hosts: ["db"] }],
+  ["healthcheck", "stackDeploy", { healthcheck: { test: ["curl", "localhost"] } }],
+  ["healthcheck", "tryUp", { healthcheck: { test: ["CMD"] } }],
+  ["propagation", "tryUp", ["./site:/site:ro,rslave"]],
+];
+
+for (const [name, command, web, rest] of MISTAKES)
+  test(`${command} needs --ignore ${name} for a setting that would have no effect`, async (t) => {
+    const project = new BoundProject(t, {}, { "site/index.html": "" });
+    project.edit({ web }, rest);
+    const rejected = await project[command]();
+    assert.equal(rejected.code, 1);
+    assert.match(rejected.err, new RegExp(`add --ignore ${name}$`, "m"));
+    assert.deepEqual(project.cluster.fake.view.deployments.all(), []);
+    const { code, err } = await project[command](`--ignore=${name}`);
+    assert.equal(code, 0, err);
+  });
+
+test("a file that only begins and ends with --- needs no flag", async (t) => {
+  const project = new BoundProject(t, {}, { "compose.yml": "---\nservices: {web: {image: web}}\n---\n" });
+  const { code, err } = await project.stackDeploy();
+  assert.equal(code, 0, err);
+});

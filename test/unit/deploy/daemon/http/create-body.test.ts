@@ -7,6 +7,7 @@ import { requestedConfigOf } from "../../../../../deploy/docker/json/container/r
 import { hostConfigJson } from "../../../../../deploy/docker/json/container/host-config.ts";
 import { type CreateRequest, readCreateRequest } from "../../../../../deploy/docker/json/container/read-create.ts";
 import { withLimits } from "../../../../../deploy/docker/json/container/read-limits.ts";
+import { checkUpdatable } from "../../../../../deploy/docker/json/container/unsupported.ts";
 import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import { isSwarmError } from "../../../../../proto/base/errors.ts";
 import { ContainerConfig } from "../../../../../proto/gen/containers.ts";
@@ -138,4 +139,10 @@ test("an endpoint copied from inspect keeps its MAC address only if a user chose
   assert.equal(macOf({ IPAddress: "172.18.0.5", MacAddress: "02:42:ac:12:00:05" }), "");
   assert.equal(macOf({ IPAddress: "172.18.0.6", MacAddress: "02:42:ac:12:00:05" }), "02:42:ac:12:00:05");
   assert.equal(macOf({ MacAddress: "02:42:ac:12:00:05" }), "02:42:ac:12:00:05");
+});
+
+test("an update is rejected if one of its settings cannot be applied", () => {
+  checkUpdatable(Fields.of({ Memory: 2 ** 26, BlkioWeight: 0, BlkioDeviceReadBps: null, Devices: [], Ulimits: null }));
+  const update = Fields.of({ Memory: 2 ** 26, BlkioWeight: 300, Ulimits: [{ Name: "nofile" }] });
+  assert.throws(() => checkUpdatable(update), /an update of BlkioWeight, Ulimits is not supported/);
 });

@@ -32,7 +32,7 @@ test("a schedule takes a time zone, and one under a misspelled key is reported",
   assert.deepEqual(schedules(printProject(projectOf(text))), ['shop_data to d at "@daily" (Asia/Tokyo), keeping all']);
   assert.throws(() => shop(text.replace("Asia/Tokyo", "Mars")), /compose\.yml:7.*invalid time zone/);
   assert.match(
-    projectOf(text.replace("x-tsswarm", "x-tswarm")).reading.warnings.lines().join(),
+    projectOf(text.replace("x-tsswarm", "x-tswarm")).reading.losses.lines().join(),
     /x-tswarm schedules no backups/,
   );
 });
