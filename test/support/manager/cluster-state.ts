@@ -21,14 +21,15 @@ import {
   normalizeTask,
   type NormalizedServiceSpec,
 } from "../../../proto/model/objects.ts";
+import type { FeatureFinder } from "../../../proto/model/feature-finder.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import type { LevelGate } from "../../../manager/store/level-gate.ts";
 import { Store } from "../../../manager/store/store.ts";
 
 /** Changes commit on the next tick, after an encoding round trip as in a real log. */
-export function memoryStore(clock: Clock, gate?: LevelGate): Store {
+export function memoryStore(clock: Clock, gate?: LevelGate, features?: FeatureFinder): Store {
   let index = 0;
-  const store = new Store({ now: () => clock.now() });
+  const store = new Store({ now: () => clock.now(), ...(features && { features }) });
   store.attach(
     {
       propose: async (changes, onCommit) => {

@@ -21,7 +21,8 @@ import {
   RegistryLogin,
 } from "../../../../proto/gen/specs.ts";
 import type { LevelGate } from "../../../../manager/store/level-gate.ts";
-import { VERSION } from "../../../../proto/model/levels.ts";
+import { type Feature, FeatureFinder } from "../../../../proto/model/feature-finder.ts";
+import { LEVEL, VERSION } from "../../../../proto/model/levels.ts";
 import { normalizeRegistryCredential } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
@@ -50,9 +51,10 @@ interface World {
 async function world(
   prepare: (store: Store) => Promise<void> = async (store) => addNode(store, "n1"),
   gate?: LevelGate,
+  features?: FeatureFinder,
 ): Promise<World> {
   const clock = new ManualClock();
-  const store = memoryStore(clock, gate);
+  const store = memoryStore(clock, gate, features);
   await addCluster(store);
   await prepare(store);
   const random = seededRandom(11);
@@ -465,4 +467,21 @@ test("a node has a registry's credentials while one of its tasks may need them, 
   assert.deepEqual(summary(await assignments.next()), [["remove", "r1"]]);
   assert.ok(await assignments.idle());
   await w.finish();
+});
+
+test("a node's field that the store had to omit is written as soon as the level rises", async () => {
+  const fields = ["Node.description.diskNearlyFull"];
+  const feature: Feature = { level: LEVEL, what: "a full disk", fields, otherwise: "leave out" };
+  let refusal: string | undefined = "a manager is too old";
+  const gate = { rejection: () => refusal };
+  const { clock, dispatcher, finish, store } = await world(undefined, gate, new FeatureFinder([feature]));
+  const request = { description: { ...DESCRIPTION, diskNearlyFull: true }, sessionId: "" };
+  const session = new Reader(dispatcher.handlers.session(request, as("n1")));
+  assert.equal((await session.next()).node?.description?.diskNearlyFull, false);
+  assert.ok(await session.idle());
+  refusal = undefined;
+  await store.update((tx) => tx.require(feature));
+  await clock.advance(200);
+  assert.equal(store.view().nodes.get("n1")?.description.diskNearlyFull, true);
+  await finish();
 });
