@@ -1,11 +1,14 @@
 // `tsswarm volume rm`.
 
 import { type Command, Option } from "commander";
-import { isSwarmError } from "../../../proto/base/errors.ts";
+import { isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { RemoveVolumeRequest_Scope as Scope } from "../../../proto/gen/local.ts";
+import { levelOfVersion } from "../../../proto/model/levels.ts";
 import { removeAllCopies } from "../../client/operations/volume/remove.ts";
 import { type Context, print } from "../context.ts";
 import { forEachRef } from "../refs.ts";
+
+const SCOPE_LEVEL = 5;
 
 interface RemoveOptions {
   readonly cluster?: boolean;
@@ -25,6 +28,7 @@ export function addRemoveCommand(command: Command, context: Context): void {
     .action(async (names: readonly string[], options: RemoveOptions) => {
       // An unknown context is not an error of one volume.
       await context.local();
+      if (options.cluster !== true) await checkScopeKnown(context, options);
       await forEachRef(context, names, async (name) => {
         await remove(context, name, options).catch((error: unknown) => {
           if (options.force !== true || !isSwarmError(error, "NotFound")) throw error;
@@ -32,6 +36,15 @@ export function addRemoveCommand(command: Command, context: Context): void {
         print(context, name);
       });
     });
+}
+
+/** A 0.4.0 daemon ignores the scope. It deletes its own copy for an admin, and every copy for a deployer, who is remote. */
+async function checkScopeKnown(context: Context, { local }: RemoveOptions): Promise<void> {
+  const { version } = await (await context.local()).version({}, { signal: context.signal });
+  if (levelOfVersion(version) >= SCOPE_LEVEL || (local === true && !(await context.isRemote()))) return;
+  throw preconditionError(
+    `the daemon runs ${version}, which does not check for other copies: use --cluster to delete all copies, or --local on the node itself to delete only its copy`,
+  );
 }
 
 async function remove(context: Context, name: string, options: RemoveOptions): Promise<void> {

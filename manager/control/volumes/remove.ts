@@ -125,7 +125,9 @@ function checkRemovable(
       levelOfVersion(view.nodes.get(copy.nodeId)?.description.engineVersion ?? "") < ANY_OWNER_LEVEL &&
       anyOwner === true
     )
-      throw preconditionError(`remove ${name}: upgrade node ${host} first, or run "tsswarm volume rm ${name}" there`);
+      throw preconditionError(
+        `remove ${name}: upgrade node ${host} first, or run "tsswarm volume rm ${name}" there with its own CLI`,
+      );
     if (anyOwner !== true)
       throw preconditionError(
         `remove ${name}: node ${host} has not reported which stack its copy belongs to: try again`,

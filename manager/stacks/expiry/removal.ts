@@ -70,7 +70,7 @@ function finishDeletion(turn: Turn, { id, meta, stack }: NormalizedExpiry): void
     ...describe(kept, "volumes that stay, because they are in use or not the stack's own"),
     ...describe(
       unlabeled,
-      'volumes that stay, because their nodes have not reported their stack (use "volume rm" there)',
+      'volumes that stay, because their nodes have not reported their stack (use "volume rm --local" there)',
     ),
   ];
   const deployment = withFailure(turn.deployment, compose(lines.join("\n")));

@@ -2,12 +2,11 @@
 
 import { isSwarmError, preconditionError, rewrap } from "../../../../proto/base/errors.ts";
 import { shortList } from "../../../../proto/base/text.ts";
+import { hostsWithCopy } from "../../../../proto/model/volume/listed-copies.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import type { OperationClient } from "../../operation.ts";
 
 const HOSTS_MAX = 10;
-/** The cluster remembers these copies, but no node has their files. */
-const GONE: readonly string[] = ["missing", "node removed"];
 
 /** Resolves only if no node has the volume afterwards. Otherwise the error names those that do. Throws NotFound. */
 export async function removeAllCopies(client: OperationClient, name: string): Promise<void> {
@@ -15,7 +14,7 @@ export async function removeAllCopies(client: OperationClient, name: string): Pr
   const control = await client.control();
   const whatIsLeft = async (): Promise<string | undefined> => {
     const { volumes } = await collectPages(control.listClusterVolumes({ filters: [], sizes: false }, { signal }));
-    const hosts = volumes.flatMap((copy) => (copy.name === name && !GONE.includes(copy.status) ? copy.hostname : []));
+    const hosts = hostsWithCopy(volumes, name);
     return hosts.length === 0 ? undefined : `volume ${name} is still on ${shortList(hosts, HOSTS_MAX)}`;
   };
   try {

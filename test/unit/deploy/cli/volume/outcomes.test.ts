@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 import { notFound, preconditionError, unavailable } from "../../../../../proto/base/errors.ts";
 import { BackupProgress, StartBackupResponse } from "../../../../../proto/gen/backup-control.ts";
-import { InfoResponse, ListVolumesResponse } from "../../../../../proto/gen/local.ts";
+import { InfoResponse, ListVolumesResponse, VersionResponse } from "../../../../../proto/gen/local.ts";
 import { ListClusterVolumesResponse } from "../../../../../proto/gen/volumes.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 
@@ -35,6 +35,22 @@ test("volume rm --cluster fails, even with --force, while any node has a copy", 
     assert.deepEqual([code, out], [1, ""]);
     assert.match(err, /volume data is still on w1, w2/);
   }
+});
+
+test("volume rm does not leave the choice of copies to a 0.4.0 daemon", async () => {
+  const removed: string[] = [];
+  const local = {
+    version: () => Promise.resolve(VersionResponse.fromPartial({ version: "0.4.0" })),
+    removeVolume: ({ name }: { readonly name: string }) => {
+      removed.push(name);
+      return Promise.resolve({});
+    },
+  };
+  const { code, err } = await runCommand(["volume", "rm", "-f", "data"], { local });
+  assert.match(err, /the daemon runs 0\.4\.0.*--cluster.*--local/);
+  assert.deepEqual([code, removed], [1, []]);
+  assert.equal((await runCommand(["volume", "rm", "--local", "data"], { local })).code, 0);
+  assert.deepEqual(removed, ["data"]);
 });
 
 test("the table of volume ls shows the cluster on a manager, and scripts get the node's volumes", async () => {
