@@ -7,7 +7,7 @@ export type { ReportHost } from "./session.ts";
 export { RedisSink } from "./redis/sink.ts";
 export { LogShipper } from "./task/shipping/shipper.ts";
 export { MASKED_PATHS, READ_ONLY_PATHS } from "./container/spec/spec.ts";
-export { isRetained } from "./volume/copy-rules.ts";
+export { retainedVolumes } from "./volume/prune.ts";
 export { directoryBytes } from "./volume/size.ts";
 export { type DockerHost, whyLiteral } from "./container/docker-paths.ts";
 export { createPreparer } from "./container/prepare.ts";

@@ -4,7 +4,8 @@ import { inBatches } from "../../proto/base/arrays.ts";
 import { unavailable } from "../../proto/base/errors.ts";
 import { plural } from "../../proto/base/text.ts";
 import type { PruneVolumesResponse } from "../../proto/gen/local.ts";
-import { isPrunable } from "./copy-rules.ts";
+import { VOLUME_PAGE_MAX } from "../../proto/model/volume/volume.ts";
+import { isPrunable, isRetained } from "./copy-rules.ts";
 import type { LocalVolumes, Volume } from "./local.ts";
 import { isAnonymous } from "./record.ts";
 import type { VolumeReporter } from "./reporter.ts";
@@ -42,6 +43,24 @@ export async function* pruneUnneeded(
   throw unavailable(
     `${what}: no manager is available to confirm which volumes the services need; try again later, or remove volumes by name with "tsswarm volume rm --local"`,
   );
+}
+
+/** Returns the names of the volumes that are needed although no container uses them, so that their space is not free. */
+export async function retainedVolumes(
+  { cluster, volumes }: { readonly cluster: ClusterLink; readonly volumes: LocalVolumes },
+  signal: AbortSignal,
+): Promise<ReadonlySet<string>> {
+  const unused = volumes.list().filter(({ containers }) => containers === 0);
+  const { kept = [], others = [] } = Object.groupBy(unused, (volume) => (isRetained(volume) ? "kept" : "others"));
+  const names = namesOf(kept).slice();
+  let isAnswering = true;
+  // Without a session there may be no cluster, and a report of disk usage does not wait for one.
+  for (const batch of inBatches(cluster.isConnected ? namesOf(others) : [], VOLUME_PAGE_MAX)) {
+    const answer: readonly string[] | "no leader" = isAnswering ? await cluster.needed(batch, signal) : "no leader";
+    isAnswering = answer !== "no leader";
+    names.push(...(answer === "no leader" ? batch : answer));
+  }
+  return new Set(names);
 }
 
 function namesOf(volumes: readonly Volume[]): readonly string[] {

@@ -5,7 +5,7 @@ import {
   type AgentComponents,
   containerUsage,
   directoryBytes,
-  isRetained,
+  retainedVolumes,
   volumeMessage,
 } from "../../../agent/index.ts";
 import { writableTree } from "../../../native/index.ts";
@@ -13,7 +13,7 @@ import { type ContainerUsage, DiskUsageResponse, ImageUsage } from "../../../pro
 import { batchesOf } from "../../../proto/rpc/pages.ts";
 
 export async function* diskUsage(
-  { engine, executor, files, images, logs, storage, volumes }: AgentComponents,
+  { engine, executor, files, images, logs, storage, volumeReporter, volumes }: AgentComponents,
   signal: AbortSignal,
 ): AsyncGenerator<DiskUsageResponse> {
   const usage = await images.usage();
@@ -44,8 +44,12 @@ export async function* diskUsage(
     );
     yield { ...empty, containers: [await withTree(container)] };
   }
+  const retained = await retainedVolumes({ cluster: volumeReporter, volumes }, signal);
   for (const volume of volumes.list()) {
     const size = await volumes.sizeBytes(volume, signal);
-    yield { ...empty, volumes: [{ volume: volumeMessage(volume), sizeBytes: size, isRetained: isRetained(volume) }] };
+    yield {
+      ...empty,
+      volumes: [{ volume: volumeMessage(volume), sizeBytes: size, isRetained: retained.has(volume.name) }],
+    };
   }
 }

@@ -1,6 +1,6 @@
 // GET /system/df. Measures only the requested types, because large volumes are slow to measure.
 
-import { isRetained, volumeMessage } from "../../../../agent/index.ts";
+import { retainedVolumes, volumeMessage } from "../../../../agent/index.ts";
 import { sum } from "../../../../proto/base/arrays.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { imageSummaryJson } from "../../../docker/json/image.ts";
@@ -88,17 +88,18 @@ async function containerUsage(request: ApiRequest, backend: Backend): Promise<Us
   return usageOf(summaries, ({ Id, SizeRw = 0 }) => ({ bytes: SizeRw, isActive: running.has(Id) }));
 }
 
-async function volumeUsage({ signal }: ApiRequest, { components: { volumes } }: Backend): Promise<Usage> {
+async function volumeUsage({ signal }: ApiRequest, { components }: Backend): Promise<Usage> {
+  const { volumeReporter: cluster, volumes } = components;
   const listed = volumes.list();
   const all = await Array.fromAsync(listed, async (volume) => {
     const message = volumeMessage(volume);
     const UsageData = { Size: await volumes.sizeBytes(volume, signal), RefCount: message.containers };
     return { ...(volumeJson(message) as JsonObject), UsageData };
   });
-  const retained = listed.map(isRetained);
+  const retained = await retainedVolumes({ cluster, volumes }, signal);
   return usageOf(all, ({ UsageData }, index) => ({
     bytes: UsageData.Size,
-    isActive: UsageData.RefCount > 0 || retained[index] === true,
+    isActive: UsageData.RefCount > 0 || retained.has(listed[index]?.name ?? ""),
   }));
 }
 

@@ -6,7 +6,7 @@ import { mkdtemp, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { LocalVolumes, VolumeReporter, createVolumeHandlers } from "../../../../agent/index.ts";
+import { LocalVolumes, VolumeReporter, createVolumeHandlers, retainedVolumes } from "../../../../agent/index.ts";
 import { GATE_WAIT_MS } from "../../../../agent/volume/replica-gate.ts";
 import { findNode } from "../../../../manager/control/nodes/nodes.ts";
 import { newStep } from "../../../../manager/control/stack/deployments.ts";
@@ -164,6 +164,16 @@ test("volume rm deletes an only copy, and does not guess if the volume is elsewh
   await assert.rejects(remove("data"), /is not on this node, but on .*--cluster data/);
   await assert.rejects(remove("unknown"), { code: "NotFound" });
   assert.deepEqual(node.names(), []);
+});
+
+test("the volume of a service without a container is not free space", async (t) => {
+  const node = await withHome(t);
+  await node.create("alone");
+  await node.connect({ neededVolumes: () => Promise.resolve({ names: ["data"] }) });
+  const retained = (): Promise<unknown> => retainedVolumes({ cluster: node.reporter, volumes: node.volumes }, signal);
+  assert.deepEqual(await retained(), new Set(["data"]));
+  await node.disconnect();
+  assert.deepEqual(await retained(), new Set());
 });
 
 test("a removal without a leader survives a restart, frees the files, and comes before the new volume", async (t) => {
