@@ -11,13 +11,14 @@ import { Action, type NormalizedStep, StepKind, stepTitle } from "../../../proto
 import { liveService } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { belongsTo } from "../stack/members.ts";
-import { type Neighbors, addedAccesses, isOwnVolume, ownerTitle } from "./neighbors.ts";
+import { type Neighbors, accessesOf, addedAccesses, isOwnVolume, ownerTitle } from "./neighbors.ts";
 import { sharedNetwork } from "./preview-names.ts";
 
 type Spec = NormalizedServiceSpec;
 
 export function checkPreview(neighbors: Neighbors, specs: readonly Spec[]): void {
-  const { stack } = neighbors;
+  const { others, stack } = neighbors;
+  const written = others.flatMap(accessesOf).filter(({ mount }) => !mount.readOnly);
   for (const access of addedAccesses(neighbors, specs)) {
     const { key, mount, spec } = access;
     // Even a reader creates a volume that is not external, and then owns it.
@@ -26,6 +27,13 @@ export function checkPreview(neighbors: Neighbors, specs: readonly Spec[]): void
       throw refusal(
         `service ${spec.name}`,
         `other stacks could use ${key}: use a volume without a fixed name, put ${stack} in the name or path, or mount it read-only, as an external volume if it is one`,
+      );
+    // A stack that is named after a branch, such as "db" or "data", finds its name in production's paths.
+    const writer = mount.readOnly || !key.includes("/") ? undefined : written.find((each) => each.key === key);
+    if (writer !== undefined)
+      throw refusal(
+        `service ${spec.name}`,
+        `${ownerTitle(writer.spec)} writes to ${key}: choose another path or stack name, or mount it read-only`,
       );
   }
   for (const spec of specs) {

@@ -23,7 +23,7 @@ export function checkVolumeOwners(neighbors: Neighbors, specs: readonly Normaliz
   for (const write of added) {
     const theirs = byKey.get(write.key) ?? [];
     if (isVolumeName(write)) checkVolume(neighbors, write, theirs);
-    // The paths of a preview have its name, which no declaration waives.
+    // No declaration waives the rules for a preview's paths, which preview.ts has.
     else if (!neighbors.isPreview) checkPath(neighbors, write, theirs);
   }
 }

@@ -109,6 +109,14 @@ test("the same service on another stack's host path or device needs shared_volum
   }
 });
 
+test("a preview whose name happens to be in production's path does not write there", async (t) => {
+  const project = new BoundProject(t, { db: ["/srv/data/pg:/db"] });
+  await project.up();
+  await assertRefused(project, "data", PREVIEW, /stack shop writes to \/srv\/data\/pg: choose another path/);
+  project.edit({ db: ["/srv/data/pg:/db:ro"] });
+  await assertDeployed(project, "data", ...PREVIEW);
+});
+
 test("a preview that comes first takes no name that production needs", async (t) => {
   const project = new BoundProject(t, {}, { key: "1" });
   for (const [service, rest, error] of [
