@@ -1,6 +1,7 @@
 // Finds the backups and replicas that a deploy would end although the data stays in use. That rarely shows in the file:
 // both belong to a volume's name, which changes when a volume or a bound directory is renamed.
 
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
@@ -13,6 +14,7 @@ import { deployedServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
 type Spec = NormalizedServiceSpec;
+type Change = Readonly<Record<"before" | "spec", Spec>>;
 
 /** By noun, whether a volume has that protection among these services. */
 const PROTECTIONS: Readonly<Record<string, (view: ReadTx, specs: readonly Spec[], volume: string) => boolean>> = {
@@ -33,8 +35,38 @@ export function endedProtection(
   { planned, view }: Readonly<Record<"planned" | "view", ReadTx>>,
   stack: string,
 ): readonly string[] {
-  const specsIn = (tx: ReadTx): readonly Spec[] => deployedServices(tx).map(({ spec }) => spec);
-  const [before, after] = [specsIn(view), specsIn(planned)];
+  return lossesOf(view, stack, { before: specsIn(view), after: specsIn(planned) });
+}
+
+/**
+ * `docker stack deploy` and `service update` cannot ask, so they may not put another volume in the place of a stack's
+ * protected one. Throws FailedPrecondition.
+ */
+export function checkProtectionKept(view: ReadTx, { before: old, spec }: Change): void {
+  const stack = spec.labels[STACK_LABEL];
+  const isReplaced = ({ source, target }: Mount): boolean =>
+    mountsOf([spec], source).length === 0 && heirsOf({ before: old, spec }, target).length > 0;
+  if (stack === undefined || !dataMountsOf(old.task.container.mounts).some(isReplaced)) return;
+  const before = specsIn(view);
+  const [loss] = lossesOf(view, stack, {
+    before,
+    after: before.map((each) => (each.name === spec.name ? spec : each)),
+  });
+  if (loss !== undefined)
+    throw preconditionError(
+      `${loss}: make this change with "tsswarm stack deploy" or "tsswarm up", which can confirm it`,
+    );
+}
+
+function specsIn(view: ReadTx): readonly Spec[] {
+  return deployedServices(view).map(({ spec }) => spec);
+}
+
+function lossesOf(
+  view: ReadTx,
+  stack: string,
+  { after, before }: Readonly<Record<"after" | "before", readonly Spec[]>>,
+): readonly string[] {
   const isOurs = ({ labels }: Spec): boolean => labels[STACK_LABEL] === stack;
   const lines = before.filter(isOurs).flatMap((old) =>
     dataMountsOf(old.task.container.mounts).flatMap(({ source, target, type }) =>
@@ -70,7 +102,7 @@ function successorOf(
 }
 
 /** The mount that now has the target. If there is none, the data may have moved to any new one, as in a major upgrade. */
-function heirsOf({ before, spec }: Readonly<Record<"before" | "spec", Spec>>, target: string): readonly Mount[] {
+function heirsOf({ before, spec }: Change, target: string): readonly Mount[] {
   const mounts = dataMountsOf(spec.task.container.mounts);
   const same = mounts.filter((mount) => mount.target === target);
   const stack = spec.labels[STACK_LABEL] ?? "";

@@ -49,6 +49,7 @@ import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 import { spreadWarnings, withDeclaredSharing } from "./split-data.ts";
 import { checkUnlistedSidecars } from "./sidecars.ts";
 import { changedMounts, checkNotSwitched } from "./data-changes.ts";
+import { checkProtectionKept } from "./ended-protection.ts";
 import { renewForService } from "../stack/expiry.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 
@@ -104,6 +105,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     // The stack may have left a volume that another has taken since, so this includes rollbacks.
     checkServiceOwnership(tx, spec);
     if (!change.isRollback) checkNotSwitched(tx, { before: before.spec, spec });
+    if (!change.isRollback) checkProtectionKept(tx, { before: before.spec, spec });
     const splitsTraffic = request.trafficCanary !== undefined;
     const after = changedService(tx, before, { ...change, spec, canary, splitsTraffic });
     const changed = withRequestedCanary(tx, { before, after }, request);
