@@ -1,7 +1,8 @@
-// Rejects a larger size for a volume that has no home, because only a home grows.
+// Rejects a larger size for a volume that has no home, because only a home grows, and more replicas than nodes.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { printBytes } from "../../../proto/base/units.ts";
+import type { Mount } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { isPrimary } from "../../../proto/model/volume/replica-health.ts";
@@ -11,9 +12,11 @@ import type { ReadTx } from "../../store/tx.ts";
 import { ownersOf } from "../../volumes/backups/users.ts";
 import { VolumeNames } from "../../volumes/names.ts";
 import { homedMounts } from "../../volumes/uses.ts";
+import { earlierVolumeMounts } from "../services/mounts.ts";
 
 /** Throws FailedPrecondition. The service's current and previous sizes are allowed, whatever its volumes have. */
 export function checkVolumeSizes(view: ReadTx, spec: NormalizedServiceSpec, before?: NormalizedService): void {
+  checkEnoughNodes(view, spec, before?.spec);
   if (before === undefined) return;
   const homed = homedMounts({ ...before, spec }).map(({ source }) => source);
   const had = before.previousSpec?.task.container.mounts ?? [];
@@ -37,4 +40,16 @@ export function checkVolumeSizes(view: ReadTx, spec: NormalizedServiceSpec, befo
       }
     }
   }
+}
+
+/** Nodes that are down, drained or excluded count, because replicas follow once they are available. */
+function checkEnoughNodes(view: ReadTx, spec: NormalizedServiceSpec, before: NormalizedServiceSpec | undefined): void {
+  if (spec.task.oneOff !== undefined) return;
+  const replicasOf = (mount: Mount): number => sizedOptionsOf(mount)?.replicas ?? 1;
+  const count = view.nodes.count();
+  for (const mount of spec.task.container.mounts)
+    if (replicasOf(mount) > Math.max(1, count, ...earlierVolumeMounts(mount, before).map(replicasOf)))
+      throw preconditionError(
+        `volume ${mount.source || mount.target} needs ${replicasOf(mount)} nodes for its replicas, but the cluster has ${count}: add nodes first, or lower the option replicas`,
+      );
 }

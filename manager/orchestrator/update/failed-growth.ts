@@ -9,6 +9,7 @@ import { isRollback } from "../../../proto/model/service/update-plan.ts";
 import { sizeOption } from "../../../proto/model/volume/sized.ts";
 import { quoted } from "../../../proto/model/note.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { isSwapping } from "../../volumes/conversion/jobs.ts";
 import { conversionErrorOf, conversionsOf } from "../../volumes/conversion/requests.ts";
 import { hostOf } from "../../volumes/copies.ts";
 import { growthErrorOf, growthsOf } from "../../volumes/replicas/growth.ts";
@@ -44,7 +45,11 @@ export function afterFailedGrowth(
   for (const use of conversionsOf(tx, service)) {
     const error = conversionErrorOf(tx, use, facts.now);
     if (error === undefined) continue;
-    const reason = `because volume ${use.copy.name} on ${hostOf(tx, use.copy)} could not be converted: ${error}`;
+    const volume = `volume ${use.copy.name} on ${hostOf(tx, use.copy)}`;
+    // Only a job that has failed is known not to swap. A node that is cut off does not hear of the abort.
+    const reason = isSwapping(tx, use.copy)
+      ? `because the conversion of ${volume} was aborted during its final copy, which the node may still finish without losing data: ${error}`
+      : `because ${volume} could not be converted: ${error}`;
     return undone(tx, service, { reason, mount: use.mount, change: { volumeStaysPlain: true } }, facts);
   }
   return undefined;

@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkVolumeOptions } from "../../../../manager/control/validate/volume-options.ts";
+import { checkVolumeSizes } from "../../../../manager/control/validate/volume-sizes.ts";
 import { finishVolumeJobs } from "../../../../manager/leader/dry-run-jobs.ts";
 import { PLAIN_VOLUMES } from "../../../../manager/migrations/plain-volumes.ts";
 import { migrateState } from "../../../../manager/migrations/run.ts";
@@ -97,6 +98,7 @@ for (const fate of ["disk error", "hang"])
     cluster.settle();
     assert.deepEqual([stateOf(cluster), sizeOf(cluster), jobsOf(cluster)], [ROLLBACK_COMPLETED, 0, 0]);
     assert.deepEqual(cluster.first("db").spec.container.mounts, [local("data")]);
+    assert.equal(/the node may still finish/.test(cluster.service("db").updateStatus?.reason ?? ""), fate === "hang");
   });
 
 test("a plan plays the conversion through", () => {
@@ -210,6 +212,19 @@ test("a service that 0.4.0 left on a plain volume keeps its task, and its next d
   cluster.jobFate = () => undefined;
   cluster.settle();
   assert.deepEqual([stateOf(cluster), sizeOf(cluster), listed()], [COMPLETED, GIB, []]);
+});
+
+test("more replicas than the cluster has nodes are rejected, unless the service already has them", () => {
+  const cluster = running();
+  const count = cluster.view.nodes.count();
+  const mount = (replicas: number, size = "1G"): Mount =>
+    local("new", { volumeOptions: { size, replicas: String(replicas) } });
+  const check = (each: Mount): void =>
+    checkVolumeSizes(cluster.view, withMounts(cluster.service("db").spec, [each]), cluster.service("db"));
+  check(mount(count));
+  assert.throws(() => check(mount(count + 1)), /volume new needs \d nodes for its replicas, but the cluster has \d/);
+  remount(cluster, mount(count + 1));
+  check(mount(count + 1, "2G"));
 });
 
 test("options that the volume would not get are rejected", () => {
