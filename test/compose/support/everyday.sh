@@ -18,6 +18,8 @@ if [ "$1" = run ]; then
   access run
   exit
 fi
+# The first task of a bad release writes and then fails.
+case $RELEASE in bad*) mkdir "/journal/$RELEASE" 2>/dev/null && access crash && exit 1 ;; esac
 trap 'access stop; exit' TERM
 access start
 sleep 3600 &

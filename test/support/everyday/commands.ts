@@ -9,7 +9,7 @@ import type { Testbed } from "./testbed.ts";
 export interface Settings {
   readonly replicas: number;
   /** A change replaces the tasks. */
-  readonly release: number;
+  readonly release: string;
   readonly isDeclared: boolean;
   /** Whether the named volume has a size. */
   readonly hasSize: boolean;

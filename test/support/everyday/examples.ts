@@ -24,6 +24,7 @@ export const EXAMPLES: Readonly<Record<string, Sequence>> = {
     sharing: "per-node",
     steps: [
       { command: "deploy" },
+      { command: "bad update" },
       { command: "update" },
       { command: "scale", replicas: 2 },
       { command: "roll back" },

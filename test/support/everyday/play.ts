@@ -43,7 +43,7 @@ class Player {
   readonly #drained = new Set<string>();
   /** Services that are tied to a node, and would keep a drain from finishing. */
   readonly #crowds: string[] = [];
-  #settings: Settings = { replicas: 1, release: 1, isDeclared: false, hasSize: false };
+  #settings: Settings = { replicas: 1, release: "first", isDeclared: false, hasSize: false };
   #spec: NormalizedServiceSpec | undefined;
   #lastNode: string | undefined;
 
@@ -86,7 +86,14 @@ class Player {
     const isSingleCopy = this.#settings.isDeclared && this.#sequence.sharing === "single-copy";
     const needsChoice = (replicasIn(this.#spec) === 1 || isSingleCopy) && this.#ledger.hasSeveralCopies();
     if (this.#drained.size > 0 || needsChoice) return;
-    assert.ok(code === 0 || (!isChanged && accesses.length === 0), "the command failed, but changed the service");
+    // A bad release has run, and as in Docker, every wait fails while its update is paused.
+    const isBad =
+      accesses.some(({ phase }) => phase === "crash") ||
+      this.#spec?.task.container.env.some((entry) => entry.startsWith("RELEASE=bad")) === true;
+    assert.ok(
+      code === 0 || isBad || (!isChanged && accesses.length === 0),
+      "the command failed, but changed the service",
+    );
     assert.equal(this.#running.size, replicasIn(this.#spec), "not all replicas run");
   }
 
@@ -114,8 +121,9 @@ class Player {
         return this.#spec === undefined ? change({ replicas }, (settings) => commands.create(settings)) : undefined;
       case "scale":
         return change({ replicas }, () => ["service", "scale", `${service}=${replicas}`]);
-      case "update": {
-        const release = this.transcript.length;
+      case "update":
+      case "bad update": {
+        const release = `${command === "update" ? "good" : "bad"}${this.transcript.length}`;
         return change({ release }, () => ["service", "update", `--env-add=RELEASE=${release}`, service]);
       }
       case "declare":

@@ -8,6 +8,7 @@ export interface Step {
     | "deploy"
     | "scale"
     | "update"
+    | "bad update"
     | "declare"
     | "add a size"
     | "roll back"
@@ -37,6 +38,7 @@ const WEIGHTS: Readonly<Record<Step["command"], number>> = {
   deploy: 2,
   scale: 7,
   update: 3,
+  "bad update": 2,
   declare: 2,
   // It applies to only one kind of mount.
   "add a size": 5,

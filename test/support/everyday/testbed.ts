@@ -8,8 +8,8 @@ export interface Access {
   readonly taskId: string;
   readonly node: string;
   readonly slot: number;
-  /** A one-off command has only "run". */
-  readonly phase: "start" | "stop" | "run";
+  /** A one-off command has only "run". The first task of a release that is named "bad..." has only "crash". */
+  readonly phase: "start" | "stop" | "run" | "crash";
   readonly file: string;
   readonly found: readonly string[];
   /** Undefined if the file is read-only. */

@@ -25,6 +25,7 @@ export class ModelCluster {
   readonly journal: Access[] = [];
   readonly #nodes = new Map<string, ModelNode>();
   readonly #reported = new Map<string, string>();
+  readonly #crashedReleases = new Set<string>();
   readonly #random: Random;
 
   constructor(random: Random) {
@@ -92,11 +93,14 @@ export class ModelCluster {
 
   #start(task: NormalizedTask): void {
     const node = this.#node(task.nodeId);
-    this.journal.push(...node.access(task, "start"));
+    const bad = task.spec.container.env.find((entry) => entry.startsWith("RELEASE=bad"));
+    const crashes = bad !== undefined && !this.#crashedReleases.has(bad);
+    if (crashes) this.#crashedReleases.add(bad);
+    this.journal.push(...node.access(task, crashes ? "crash" : "start"));
     const paths = node.anonymousPaths(task);
     const container = ContainerStatus.create(paths.length === 0 ? {} : { anonymousVolumes: { paths } });
     this.fake.commit((tx) => tx.tasks.update({ ...task, status: { ...task.status, container } }));
-    this.fake.report(task, TaskState.RUNNING);
+    this.fake.report(task, crashes ? TaskState.FAILED : TaskState.RUNNING);
   }
 
   #stop(task: NormalizedTask): void {
