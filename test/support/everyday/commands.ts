@@ -2,7 +2,7 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { MOUNTS, type MountKind, PLAIN_IMAGE, SEED_ROW, VOLUME_IMAGE, rowsFileOf } from "./mounts.ts";
+import { MOUNTS, type MountKind, PLAIN_IMAGE, SEED_ROW, type Scope, VOLUME_IMAGE, rowsFileOf } from "./mounts.ts";
 import type { Sequence } from "./sequences.ts";
 import type { Testbed } from "./testbed.ts";
 
@@ -49,7 +49,9 @@ export class Commands {
   }
 
   declare(): readonly string[] {
-    const updates = this.#onNodes().map((target) => `--mount-update=dst=${target},${this.#sequence.sharing}`);
+    const updates = this.#mounts.flatMap((mount) =>
+      this.#sharing(mount).map((option) => `--mount-update=dst=${mount.target},${option}`),
+    );
     return ["service", "update", ...updates, ...this.#keepFlags(), this.service];
   }
 
@@ -78,7 +80,8 @@ export class Commands {
     const { dirs } = this.#bed;
     const sources = this.#mounts.flatMap((mount) => (mount.source ? { mount, source: mount.source(dirs) } : []));
     const declared = {
-      [`${this.#sequence.sharing.replace("-", "_")}_volumes`]: this.#onNodes(),
+      [`${this.#sequence.sharing.replace("-", "_")}_volumes`]: this.#targets("node"),
+      shared_volumes: this.#targets("shared"),
       ...(this.#keepFlags().length > 0 && { anonymous_volumes: "keep" }),
     };
     const db = {
@@ -119,7 +122,7 @@ export class Commands {
       `dst=${mount.target}`,
       ...Object.entries(this.#options(mount, settings)).map(([key, value]) => `volume-opt=${key}=${value}`),
       ...(mount.isDeclaredShared ? ["shared-storage"] : []),
-      ...(settings.isDeclared && mount.scope === "node" ? [this.#sequence.sharing] : []),
+      ...(settings.isDeclared ? this.#sharing(mount) : []),
     ].join(",");
   }
 
@@ -140,8 +143,13 @@ export class Commands {
     return this.#mounts.includes(MOUNTS["image's VOLUME"]) ? VOLUME_IMAGE : PLAIN_IMAGE;
   }
 
-  #onNodes(): readonly string[] {
-    return this.#mounts.flatMap(({ scope, target }) => (scope === "node" ? target : []));
+  /** The option that lets several replicas use the mount, if it needs one. */
+  #sharing({ scope }: MountKind): readonly string[] {
+    return scope === "node" ? [this.#sequence.sharing] : scope === "shared" ? ["multi-writer"] : [];
+  }
+
+  #targets(wanted: Scope): readonly string[] {
+    return this.#mounts.flatMap(({ scope, target }) => (scope === wanted ? target : []));
   }
 
   #keepFlags(): readonly string[] {

@@ -17,6 +17,7 @@ interface Write {
   readonly row: string;
   readonly mount: MountName;
   readonly taskId: string;
+  readonly phase: Access["phase"];
   /** Every task that does not have a copy of its own must find it. */
   readonly isCommon: boolean;
   /** Set if the tasks of that slot or node must find it. */
@@ -30,6 +31,8 @@ export class Ledger {
   readonly #sequence: Sequence;
   /** The mounts that several replicas used before a single one had, which keeps Docker's meaning. */
   readonly #spread = new Set<MountName>();
+  /** The mounts that only one-off commands had written to when the service was created. */
+  #homeless = new Set<MountName>();
   #writes: readonly Write[] = [];
 
   constructor(sequence: Sequence) {
@@ -43,7 +46,9 @@ export class Ledger {
     assert.ok(name !== undefined, `task ${taskId} has the unknown file ${file}`);
     const mount = MOUNTS[name];
     const hasCommon = this.#writes.some((write) => write.mount === name && write.isCommon);
-    if (!hasCommon && (!situation.isAlone || this.hasSeveralCopies())) this.#spread.add(name);
+    const hasHome = hasCommon && !this.#homeless.has(name);
+    if (!hasHome && (!situation.isAlone || this.hasSeveralCopies())) this.#spread.add(name);
+    if (situation.isAlone) this.#homeless.delete(name);
     // A one-off command runs on any of several copies, and does not choose one for the service.
     const isAlone = situation.isAlone && !(phase === "run" && !hasCommon && this.hasSeveralCopies());
     const isCommon = isAlone || !this.#hasSeparateCopies(name, situation);
@@ -58,7 +63,8 @@ export class Ledger {
     const rows = [...(mount.projectFile === undefined ? [] : [SEED_ROW]), ...due.map(({ row }) => row)];
     const lost = rows.filter((row) => !found.includes(row));
     assert.ok(lost.length === 0, `at its ${phase} on ${node}, task ${taskId} lacks ${lost.join(", ")} in its ${name}`);
-    if (wrote !== undefined) this.#writes = [...this.#writes, { row: wrote, mount: name, taskId, isCommon, ...own }];
+    if (wrote !== undefined)
+      this.#writes = [...this.#writes, { row: wrote, mount: name, taskId, phase, isCommon, ...own }];
     return due.some((write) => write.taskId !== taskId) ? name : undefined;
   }
 
@@ -74,6 +80,8 @@ export class Ledger {
   /** As in Docker, `service create` does not bring back the anonymous volumes of a removed service. */
   createService(): void {
     this.#spread.clear();
+    const homed = this.#writes.flatMap(({ isCommon, mount, phase }) => (isCommon && phase !== "run" ? mount : []));
+    this.#homeless = new Set(this.#sequence.mounts.filter((mount) => !homed.includes(mount)));
     if (this.#sequence.tool === "service")
       this.#writes = this.#writes.filter(({ mount }) => MOUNTS[mount].scope !== "anonymous");
   }

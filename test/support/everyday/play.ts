@@ -81,10 +81,13 @@ class Player {
     for (const access of accesses)
       this.#check(access, access.phase === "stop" ? Math.max(most, replicasIn(before)) : most);
     this.occurred.push(`${step.command} ${code === 0 ? "succeeded" : "failed"}`);
-    if (code === 0) this.#checkHappened(step, action, accesses);
+    // Unlike `up`, `stack deploy` does not wait for a service that it has not changed.
+    const isIdle = action.words[0] === "stack" && !isChanged;
+    if (code === 0) this.#checkHappened({ ...step, isDetached: isIdle || step.isDetached === true }, action, accesses);
     // A drain stays in effect when its wait fails, and so does a change whose tasks wait for their data.
     const isSingleCopy = this.#settings.isDeclared && this.#sequence.sharing === "single-copy";
-    const needsChoice = (replicasIn(this.#spec) === 1 || isSingleCopy) && this.#ledger.hasSeveralCopies();
+    const isSingleReplica = replicasIn(this.#spec) === 1 || action.settings?.replicas === 1;
+    const needsChoice = (isSingleReplica || isSingleCopy) && this.#ledger.hasSeveralCopies();
     if (this.#drained.size > 0 || needsChoice) return;
     // A bad release has run, and as in Docker, every wait fails while its update is paused.
     const isBad =

@@ -29,7 +29,7 @@ export interface Step {
 export interface Sequence {
   readonly tool: "service" | "stack" | "up";
   readonly mounts: readonly MountName[];
-  /** What "declare" says about the mounts. */
+  /** What "declare" says about the mounts that are on a node. */
   readonly sharing: "single-copy" | "per-node";
   readonly steps: readonly Step[];
 }
