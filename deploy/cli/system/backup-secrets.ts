@@ -30,10 +30,18 @@ export async function readPassphrase(context: Context, path: string | undefined,
   return limit === undefined ? passphrase : withinLimit(passphrase, limit, name);
 }
 
-export async function* takeBackup(context: Context, passphrase: string): AsyncGenerator<BackupChunk> {
+/** The daemon warns only about files that the backup lacks, so each of its warnings calls `onIncomplete`. */
+export async function* takeBackup(
+  context: Context,
+  passphrase: string,
+  onIncomplete: () => void,
+): AsyncGenerator<BackupChunk> {
   for await (const piece of (await context.local()).backup({ passphrase }, { signal: context.signal })) {
     if (piece.warning === undefined) yield piece;
-    else warn(context, labeled(reworded(piece.warning, (text) => `${text}.`)));
+    else {
+      warn(context, labeled(reworded(piece.warning, (text) => `${text}.`)));
+      onIncomplete();
+    }
   }
   if (passphrase === "" && (await (await context.local()).info({}, { signal: context.signal })).redis !== undefined)
     warn(

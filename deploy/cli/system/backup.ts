@@ -27,13 +27,17 @@ export function addBackup(command: Command, context: Context): void {
     )
     .option("--passphrase-file <file>", "Encrypt with the passphrase in this file (required to include secrets)")
     .addOption(new Option("--unencrypted", "Do not warn that the backup is not encrypted").conflicts("passphraseFile"))
-    .action((options: BackupFlags) => backUp(context, options));
+    .action((options: BackupFlags) => backUp(context, options, () => context.exit(1)));
 }
 
-export async function backUp(context: Context, options: BackupFlags): Promise<void> {
+export async function backUp(
+  context: Context,
+  options: BackupFlags,
+  onIncomplete: () => void = () => undefined,
+): Promise<void> {
   const passphrase = await readPassphrase(context, options.passphraseFile);
   const chunks = async function* (): ReturnType<typeof takeBackup> {
-    yield* takeBackup(context, passphrase);
+    yield* takeBackup(context, passphrase, onIncomplete);
     if (passphrase === "" && options.unencrypted !== true) warn(context, UNENCRYPTED);
   };
   if (options.output === "-") return pipeBackup(context.stdout, chunks());

@@ -14,6 +14,7 @@ export const BACKUPS: WarningTable = {
   limit: {
     "backup-damaged": "The repository has lost data, and a restore either uses an intact backup or fails.",
     "backup-lacks-image": "No reachable node has the image, so the command exits with 1.",
+    "backup-lacks-files": "A manager cannot back up files that it does not have, so `system backup` exits with 1.",
     "backup-lacks-metadata":
       "The installed restic cannot store these attributes, and the files' contents are complete.",
     "backup-will-fail": "The volume cannot be backed up at present, and each failed run raises an alert.",
@@ -40,6 +41,5 @@ export const BACKUPS: WarningTable = {
     "retention-lowered": "The next run deletes backups: ask first.",
     "backup-lacks-secrets":
       "A state backup without a passphrase exits with 0 and cannot restore secrets: require a passphrase or `--unencrypted`.",
-    "backup-lacks-files": "A state backup without some project files exits with 0: exit with 1, as for an image.",
   },
 };
