@@ -19,8 +19,8 @@ import { hasLocalDevice, isFileServerType, isHostPath, localDeviceOf } from "./h
  */
 export type StorageKind = "local" | "host" | "shared" | "none";
 
-/** Nodes report the sockets that have other names. */
-const NOT_DATA = /(^|[/._-])sock(et)?$|^\/(dev\/log|etc\/localtime|etc\/timezone)$/;
+/** A name such as web-socket may be a directory with data, so nodes report the sockets that lack this extension. */
+const NOT_DATA = /\.sock(et)?$|^\/(dev\/log|etc\/localtime|etc\/timezone)$/;
 const SYSTEM_TREES =
   /^\/(dev|proc|sys|(var\/)?run(?!\/media)|(usr\/)?lib\/modules|usr\/share\/zoneinfo|var\/lib\/docker\/containers)(\/|$)/;
 const SYSTEM_FILES =

@@ -23,7 +23,7 @@ const START_FIRST = { update: UpdateConfig.create({ order: UpdateConfig_Order.ST
 
 test("writable volumes and binds are data, but sockets, the time zone, memory and per-task directories are not", () => {
   const isData = (mount: Mount): boolean => hasExclusiveData(specOf("db", [mount]));
-  for (const mount of [local("data"), NFS, { ...NFS, source: "" }, bind("/srv/db"), bind("/srv/socks")])
+  for (const mount of [local("data"), NFS, { ...NFS, source: "" }, bind("/srv/db"), bind("/srv/web-socket")])
     assert.ok(isData(mount), mount.source);
   const tmpfs = local("cache", { volumeOptions: { type: "tmpfs", device: "tmpfs" } });
   const others = ["/var/run/docker.sock", "/run/dbus/system_bus_socket", "/etc/localtime", "/srv/{{.Task.ID}}"].map(
