@@ -20,7 +20,7 @@ services:
     deploy:
       mode: replicated-job
       placement:
-        # Without a constraint, each run could write to a different node's volume.
+        # Chooses the node that keeps the dumps.
         constraints: [node.labels.backup == true]
       restart_policy:
         condition: on-failure
