@@ -1,5 +1,5 @@
 // Upgrades a cluster of the preceding release node by node under client load. No call fails, no task is replaced, every
-// spec reads the same, and both CLI versions work throughout.
+// spec reads the same, and both CLI versions work throughout. Services that rely on its defaults keep their data.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -7,12 +7,13 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import { Load } from "./support/load.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
+import { OLD_DEFAULTS, ON_ONE_NODE, WRITERS, composeFile, relyOnOldDefaults } from "./support/old-defaults.ts";
 
 const mixed = await MixedLab.open({ name: "roll", managers: 3, workers: 1 });
 const { lab } = mixed;
 const ANSWERS_MIN = 1_000;
 const SERVICES = { web: 4, near: 4, host: 4, client: 4, kept: 1 } as const;
-const NAMES = Object.keys(SERVICES) as (keyof typeof SERVICES)[];
+const NAMES = Object.keys(SERVICES);
 const NIGHTLY = "nightly";
 /** Calls both services by name once both have answered. Logs each failed call with its start and end time. */
 const CLIENT = `
@@ -41,7 +42,7 @@ async function makeServices(): Promise<void> {
   const store = ["--mount", "type=volume,source=rows,target=/rows"];
   await create("kept", ...limits, ...store, DEMO, "sh", "-c", "echo 1 >>/rows/starts; exec sleep 100000");
   await create(NIGHTLY, "--mode", "replicated-job", "--schedule", "* * * * *", DEMO, "true");
-  for (const name of NAMES) await lab.untilRunning(name, SERVICES[name]);
+  await relyOnOldDefaults(mixed);
 }
 
 /** The running containers by task, which must not change. */
@@ -49,7 +50,8 @@ async function running(): Promise<readonly string[]> {
   const facts = ({ id, serviceName, status }: NormalizedTask): string =>
     `${serviceName} ${id} ${status.container?.containerId ?? ""} ${status.container?.pid ?? 0}`;
   const all: string[] = [];
-  for (const name of NAMES) all.push(...(await lab.untilRunning(name, SERVICES[name])).map(facts));
+  for (const [name, count] of Object.entries({ ...SERVICES, ...OLD_DEFAULTS }))
+    all.push(...(await lab.untilRunning(name, count)).map(facts));
   return all.sort();
 }
 
@@ -143,3 +145,46 @@ test("no call failed, by published port or by name", async (t) => {
   );
   assert.deepEqual(unexplained, [], JSON.stringify({ unexplained, gaps: mixed.gaps }));
 });
+
+test("doctor lists the volume whose size the earlier release ignored", async () => {
+  const { stdout } = await lab.tsswarm("m1", ["doctor", "--cluster"]);
+  assert.match(stdout, /service sized requests a size, but volume sized on m3 is still a plain directory/);
+});
+
+test("stacks still share their volume, and up asks before it discards what was written to a bound file", async () => {
+  await mixed.current(
+    "m1",
+    "stack",
+    "deploy",
+    "-d",
+    "--resolve-image=never",
+    "-c",
+    composeFile(mixed, "guest"),
+    "guest",
+  );
+  const up = await lab.tsswarm("m1", ["up", "--resolve-image=never", "-f", composeFile(mixed, "blog")]);
+  assert.notEqual(up.code, 0);
+  assert.match(up.stderr, /app\.ini.*--yes/s);
+  assert.equal(await mixed.current("m1", "exec", "blog_app.1", "cat", "/app.ini"), "color=red\n");
+  assert.deepEqual(await running(), first.running);
+});
+
+test(
+  "after a forced update, a service that relied on an old default has its data",
+  { concurrency: true },
+  async (t) => {
+    const update = async (name: string, count: number): Promise<void> => {
+      const before = await lab.untilRunning(name, count);
+      const anywhere = name === "pair" ? [] : ["--constraint-rm", ON_ONE_NODE];
+      await mixed.current("m1", "service", "update", "-q", "--force", ...anywhere, name);
+      for (const { id, nodeId, slot } of await lab.untilRunning(name, count)) {
+        const old = before.find((task) => task.slot === slot);
+        assert.ok(old !== undefined && old.id !== id, "the task was replaced");
+        // A lab's nodes share the host's paths, so only the node shows that those have a home.
+        assert.equal(nodeId, old.nodeId);
+        assert.match(await mixed.current("m1", "exec", `${name}.${slot}`, "cat", WRITERS), new RegExp(old.id));
+      }
+    };
+    await Promise.all(Object.entries(OLD_DEFAULTS).map(([name, count]) => t.test(name, () => update(name, count))));
+  },
+);

@@ -1,0 +1,96 @@
+// Services that rely on the defaults of 0.4.0 that 0.5.0 changed. Every task appends its ID to /data/writers, so that
+// its successor can show whose data it has.
+
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { DEMO } from "../../cluster/support/network-probes.ts";
+import type { MixedLab } from "./mixed-lab.ts";
+
+/** The services and their replicas. */
+export const OLD_DEFAULTS = {
+  pair: 2,
+  hostpath: 1,
+  device: 1,
+  declared: 1,
+  unnamed: 1,
+  overlap: 1,
+  sized: 1,
+  blog_app: 1,
+  owner_app: 1,
+  guest_app: 1,
+} as const;
+
+/** All but `pair` start on this node, so that the scheduler prefers any other once the constraint is removed. */
+const NODE = "m3";
+export const ON_ONE_NODE = `node.hostname==${NODE}`;
+export const WRITERS = "/data/writers";
+const COMMAND = ["sh", "-c", `echo $TASK >>${WRITERS}; exec sleep 100000`];
+const FLAGS = ["--env=TASK={{.Task.ID}}", "--stop-signal=SIGKILL", "--update-monitor=100ms"];
+const APP = {
+  image: DEMO,
+  command: COMMAND.map((word) => word.split("$").join("$$")),
+  environment: { TASK: "{{.Task.ID}}" },
+  stop_signal: "SIGKILL",
+  deploy: { placement: { constraints: [ON_ONE_NODE] }, update_config: { monitor: "100ms" } },
+};
+
+export function composeFile({ lab }: MixedLab, stack: string): string {
+  return `${lab.scratch}/${stack}/compose.yml`;
+}
+
+export async function relyOnOldDefaults(mixed: MixedLab): Promise<void> {
+  await Promise.all([createServices(mixed), ignoreSize(mixed), shareVolume(mixed), bindFile(mixed)]);
+}
+
+function create({ earlier }: MixedLab, name: string, flags: readonly string[], image = DEMO): Promise<string> {
+  const placement = name === "pair" ? [] : ["--constraint", ON_ONE_NODE];
+  return earlier(NODE, "service", "create", "-d", "--name", name, ...FLAGS, ...placement, ...flags, image, ...COMMAND);
+}
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, text);
+}
+
+async function createServices(mixed: MixedLab): Promise<void> {
+  const { scratch } = mixed.lab;
+  for (const dir of ["hostpath", "device"]) mkdirSync(`${scratch}/${dir}`);
+  const device = `volume-opt=type=none,volume-opt=o=bind,volume-opt=device=${scratch}/device`;
+  await create(mixed, "pair", ["--replicas=2", "--mount=source=pair,target=/data"]);
+  await create(mixed, "hostpath", [`--mount=type=bind,source=${scratch}/hostpath,target=/data`]);
+  await create(mixed, "device", [`--mount=source=device,target=/data,${device}`]);
+  await create(mixed, "unnamed", ["--mount=type=volume,target=/data"]);
+  await create(mixed, "overlap", ["--update-order=start-first", "--mount=source=overlap,target=/data"]);
+  write(`${scratch}/image/Dockerfile`, `FROM ${DEMO}\nVOLUME /data\n`);
+  await mixed.earlier(NODE, "build", "-t", "declared:1", `${scratch}/image`);
+  await create(mixed, "declared", [], "declared:1");
+}
+
+/** The volume exists before it gets a size, so it stays a plain directory. */
+async function ignoreSize(mixed: MixedLab): Promise<void> {
+  const mount = "source=sized,target=/data";
+  await create(mixed, "sized", ["--mount", mount]);
+  await mixed.lab.untilRunning("sized", 1);
+  await mixed.earlier(NODE, "service", "update", "-q", "--mount-add", `${mount},volume-opt=size=256M`, "sized");
+}
+
+/** Two stacks write to one volume without `external`. The first has a log driver and a health check without effect. */
+async function shareVolume(mixed: MixedLab): Promise<void> {
+  const ignored = { logging: { driver: "awslogs" }, healthcheck: { test: ["wget", "http://127.0.0.1/"] } };
+  for (const [stack, settings] of Object.entries({ owner: ignored, guest: {} })) {
+    const app = { ...APP, ...settings, volumes: ["common:/data"] };
+    write(composeFile(mixed, stack), JSON.stringify({ services: { app }, volumes: { common: { name: "common" } } }));
+    await mixed.earlier(NODE, "stack", "deploy", "-d", "--resolve-image=never", "-c", composeFile(mixed, stack), stack);
+    await mixed.lab.untilRunning(`${stack}_app`, 1);
+  }
+}
+
+/** A project with a writable bound file and a bound directory. */
+async function bindFile(mixed: MixedLab): Promise<void> {
+  const file = composeFile(mixed, "blog");
+  write(file, JSON.stringify({ services: { app: { ...APP, volumes: ["./data:/data", "./app.ini:/app.ini"] } } }));
+  write(`${dirname(file)}/data/seed`, "of the project\n");
+  write(`${dirname(file)}/app.ini`, "color=blue\n");
+  await mixed.earlier(NODE, "up", "--resolve-image=never", "-f", file);
+  await mixed.earlier(NODE, "exec", "blog_app.1", "sh", "-c", "echo color=red >/app.ini");
+}
