@@ -2,6 +2,7 @@
 // release can be restored.
 
 import { BACKUP_SCHEDULES } from "./backup-states.ts";
+import { BOUND_FILES } from "./bound-files.ts";
 import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
 import type { Migration } from "./migration.ts";
 import { STATUS_REASONS } from "./status-reasons.ts";
@@ -17,4 +18,5 @@ export const MIGRATIONS: readonly Migration[] = [
   BACKUP_SCHEDULES,
   TASK_LOGS,
   PLAIN_VOLUMES,
+  BOUND_FILES,
 ];

@@ -146,9 +146,10 @@ test("no call failed, by published port or by name", async (t) => {
   assert.deepEqual(unexplained, [], JSON.stringify({ unexplained, gaps: mixed.gaps }));
 });
 
-test("doctor lists the volume whose size the earlier release ignored", async () => {
+test("doctor lists the services that keep an old behavior", async () => {
   const { stdout } = await lab.tsswarm("m1", ["doctor", "--cluster"]);
   assert.match(stdout, /service sized requests a size, but volume sized on m3 is still a plain directory/);
+  assert.match(stdout, /file-not-kept\/blog_app: .* \/app\.ini is lost/);
 });
 
 test("stacks still share their volume, and up asks before it discards what was written to a bound file", async () => {

@@ -68,6 +68,8 @@ for (const { commit: release, level } of RELEASES) {
     assert.equal(spec.addressPools[0]?.base === "10.0.0.0/8", level < 3);
     const risks = [...oldBehaviorRisks(store.view())].map(({ id }) => id);
     assert.equal(risks.includes("network-isolation-off"), level < 3);
+    const files = risks.filter((id) => id.startsWith("file-not-kept/"));
+    assert.deepEqual(files, level === 4 ? ["file-not-kept/blog_app"] : []);
     for (const { dueAtMs, schedules } of store.view().backupStates.all())
       assert.equal(schedules.length > 0, dueAtMs > 0);
     const { version } = store;
