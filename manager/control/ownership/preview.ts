@@ -13,6 +13,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { belongsTo } from "../stack/members.ts";
 import { type Neighbors, accessesOf, addedAccesses, isOwnVolume, ownerTitle } from "./neighbors.ts";
 import { sharedNetwork } from "./preview-names.ts";
+import { traefikClaims } from "./traefik.ts";
 
 type Spec = NormalizedServiceSpec;
 
@@ -38,6 +39,7 @@ export function checkPreview(neighbors: Neighbors, specs: readonly Spec[]): void
   }
   for (const spec of specs) {
     checkRoutes(neighbors, spec);
+    checkTraefik(neighbors, spec);
     checkPorts(neighbors, spec);
     checkAliases(neighbors, spec);
   }
@@ -74,6 +76,24 @@ function checkRoutes({ others, own, stack }: Neighbors, spec: Spec): void {
           `route ${site} would take requests from ${ownerTitle(other)}: put ${stack} in its host or path`,
         );
     }
+}
+
+function checkTraefik({ others, own, stack }: Neighbors, spec: Spec): void {
+  const had = own.flatMap(traefikClaims);
+  const added = traefikClaims(spec).filter(
+    ({ key, rule }) =>
+      !had.some((each) => each.key === key && each.rule === rule) && !includesStackName(rule ?? "", stack),
+  );
+  if (added.length === 0) return;
+  const owners = new Map(others.flatMap((other) => traefikClaims(other).map(({ key }) => [key, other] as const)));
+  for (const { key, title } of added) {
+    const other = owners.get(key);
+    if (other !== undefined)
+      throw refusal(
+        `service ${spec.name}`,
+        `${ownerTitle(other)} also has the Traefik ${title}: put ${stack} in the names of the routers and services, and in each rule's host or path`,
+      );
+  }
 }
 
 /** Two services may publish one port in mode host, but each then keeps the other off its nodes. */

@@ -149,6 +149,34 @@ test("a preview takes no requests or ports from another stack", async (t) => {
   await assertDeployed(project, "pr-1", ...PREVIEW);
 });
 
+test("a preview's Traefik labels take no requests from another stack", async (t) => {
+  const labels = (router: string, rule: string, service = router): object => ({
+    [`traefik.http.routers.${router}.rule`]: rule,
+    [`traefik.http.services.${service}.loadbalancer.server.port`]: "80",
+  });
+  const [shop, own] = ["Host(`shop.test`)", "Host(`pr-1.shop.test`)"];
+  const project = new BoundProject(t, { web: { deploy: { labels: labels("web", shop) } } });
+  await assertDeployed(project, "shop");
+  for (const [taken, error] of [
+    [labels("web", own, "pr-1"), /stack shop also has the Traefik router web/],
+    [labels("pr-1", own, "web"), /stack shop also has the Traefik service web/],
+    [labels("pr-1", shop), /stack shop also has the Traefik rule Host/],
+    [labels("pr-1", "Host(`Shop.test`) && PathPrefix(`/api`)"), /stack shop also has the Traefik host shop.test/],
+  ] as const)
+    for (const web of [{ deploy: { labels: taken } }, { labels: taken }]) {
+      project.edit({ web });
+      await assertRefused(project, "pr-1", PREVIEW, error);
+    }
+  for (const free of [
+    { ...labels("web", shop), "traefik.enable": "false" },
+    labels("${COMPOSE_PROJECT_NAME}", own),
+    labels("pr-1", `${shop} && PathPrefix(\`/pr-1\`)`),
+  ]) {
+    project.edit({ web: { deploy: { labels: free } } });
+    await assertDeployed(project, "pr-1", ...PREVIEW);
+  }
+});
+
 test("a preview has no aliases on a shared network, and looks up its own services first", async (t) => {
   const project = new BoundProject(t, {});
   project.cluster.fake.createNetwork("back", {});
