@@ -5,8 +5,9 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
+import { backupSchedulesOf, unschedulableReason } from "../../../proto/model/volume/backup-schedule.ts";
 import { inFirstSlot, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
 import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { dataMountsOf } from "../../../proto/model/volume/storage.ts";
@@ -16,19 +17,34 @@ import type { ReadTx } from "../../store/tx.ts";
 type Spec = NormalizedServiceSpec;
 type Change = Readonly<Record<"before" | "spec", Spec>>;
 
-/** By noun, whether a volume has that protection among these services. */
-const PROTECTIONS: Readonly<Record<string, (view: ReadTx, specs: readonly Spec[], volume: string) => boolean>> = {
-  backups: (view, specs, volume) =>
-    [...specs.flatMap(backupSchedulesOf), ...view.backupDestinations.all().flatMap(({ schedules }) => schedules)].some(
-      (schedule) => schedule.volume === volume,
-    ),
-  replicas: (view, specs, volume) => {
-    const requested = mountsOf(specs, volume).flatMap((mount) => sizedOptionsOf(mount)?.replicas ?? []);
-    // Without options, a volume keeps the number that it was created with.
-    const own = view.volumes.byName(inFirstSlot(volume)).map(({ disk }) => disk?.replicas ?? 0);
-    return (requested.length > 0 ? requested : own).some((replicas) => replicas > 1);
-  },
+/** Whether a volume has the protection among these services. */
+type Protection = (view: ReadTx, specs: readonly Spec[], volume: string) => boolean;
+
+const isScheduled: Protection = (view, specs, volume) =>
+  [...specs.flatMap(backupSchedulesOf), ...view.backupDestinations.all().flatMap(({ schedules }) => schedules)].some(
+    (schedule) => schedule.volume === volume,
+  );
+
+/** A schedule outlives a change that gives each node its own copy, but no backup can then hold the service's data. */
+const isBackedUp: Protection = (view, specs, volume) =>
+  isScheduled(view, specs, volume) &&
+  specs
+    .filter((spec) => !isJob(spec) && mountsOf([spec], volume).some(({ readOnly }) => !readOnly))
+    .every((writer) => unschedulableReason(writer, volume) === undefined);
+
+const isReplicated: Protection = (view, specs, volume) => {
+  const requested = mountsOf(specs, volume).flatMap((mount) => sizedOptionsOf(mount)?.replicas ?? []);
+  // Without options, a volume keeps the number that it was created with.
+  const own = view.volumes.byName(inFirstSlot(volume)).map(({ disk }) => disk?.replicas ?? 0);
+  return (requested.length > 0 ? requested : own).some((replicas) => replicas > 1);
 };
+
+/** A schedule counts by itself too, because its backups succeed for as long as only one node has a copy. */
+const PROTECTIONS: readonly (readonly [noun: string, has: Protection])[] = [
+  ["backups", isScheduled],
+  ["backups", isBackedUp],
+  ["replicas", isReplicated],
+];
 
 /** Returns one line for each loss. `planned` has the services as they are after the deploy. */
 export function endedProtection(
@@ -70,7 +86,7 @@ function lossesOf(
   const isOurs = ({ labels }: Spec): boolean => labels[STACK_LABEL] === stack;
   const lines = before.filter(isOurs).flatMap((old) =>
     dataMountsOf(old.task.container.mounts).flatMap(({ source, target, type }) =>
-      Object.entries(type === Mount_Type.VOLUME ? PROTECTIONS : {}).flatMap(([noun, has]) => {
+      (type === Mount_Type.VOLUME ? PROTECTIONS : []).flatMap(([noun, has]) => {
         if (!has(view, before, source)) return [];
         const name = inFirstSlot(source);
         const isKept = has(view, after, source);

@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { VolumeSupport } from "../../../../../proto/gen/objects.ts";
+import { BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
 import { BackupDestination } from "../../../../../proto/gen/backups.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { BoundProject } from "./support/bound-project.ts";
@@ -71,4 +72,18 @@ test("a file that lacks the override with the backups or replicas asks", async (
   const other = await deployed(t, "db:/db", `db: ${REPLICAS}`);
   other.edit({ db: ["db:/db"] }, "volumes: {db: {driver_opts: {size: 1g}}}");
   await assertAsks(other, /volume shop_db is still in use, but its replicas end/);
+});
+
+test("giving each node its own copy asks about the backups that the CLI has scheduled", async (t) => {
+  const project = await deployed(t, "db:/db", "db: {}");
+  const schedules = [BackupSchedule.create({ volume: "shop_db", destination: "offsite", cron: "0 3 * * *" })];
+  project.cluster.fake.commit((tx) => {
+    for (const each of tx.backupDestinations.all()) tx.backupDestinations.update({ ...each, schedules });
+  });
+  const scaled = (key: string): void =>
+    project.edit({ db: { volumes: ["db:/db"], scale: 2, "x-tsswarm": { [key]: ["db"] } } }, "volumes: {db: {}}");
+  scaled("single_copy_volumes");
+  await project.up();
+  scaled("per_node_volumes");
+  await assertAsks(project, /volume shop_db is still in use, but its backups end/);
 });
