@@ -27,6 +27,7 @@ import {
   anonymousVolumeName,
   checkNoFailover,
   checkSameDriver,
+  checkSameOptions,
   checkStack,
   mayBeOnPlugin,
 } from "./request.ts";
@@ -127,12 +128,14 @@ export class LocalVolumes {
       await this.#withLock(removal.name, () => this.#catalog.removals.drop(removal), signal);
   }
 
-  /** Returns the volume, and creates it if it does not exist. Throws InvalidArgument for an invalid request. */
+  /** Creates the volume if needed. Throws InvalidArgument, or FailedPrecondition if it exists with other options. */
   async create(request: VolumeRequest, signal: AbortSignal): Promise<Volume> {
     checkNoFailover(request);
     const ownName = Buffer.from(this.#options.random.bytes(32)).toString("hex");
     const named = request.name === "" ? anonymous(request, ownName) : request;
-    await this.#withLock(named.name, () => this.#ensure(named, "", signal), signal);
+    const create = async (): Promise<void> =>
+      checkSameOptions((await this.#ensure(named, "", signal)).record, named.options);
+    await this.#withLock(named.name, create, signal);
     return this.get(named.name);
   }
 

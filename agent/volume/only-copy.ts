@@ -5,6 +5,7 @@ import { preconditionError } from "../../proto/base/errors.ts";
 import { shortList } from "../../proto/base/text.ts";
 import { isExternal } from "./backends.ts";
 import type { LocalVolumes } from "./local.ts";
+import type { PluginVolume } from "./plugins/plugins.ts";
 import type { ClusterLink } from "./prune.ts";
 import { isAnonymous } from "./record.ts";
 
@@ -32,5 +33,25 @@ export async function checkOnlyCopy(
     own === undefined
       ? `remove ${name}: the volume is not on this node, but on ${others}: ${all}`
       : `remove ${name}: the volume also has a copy on ${others}: ${here}, and ${all}`,
+  );
+}
+
+/**
+ * A plugin may delete the data for all nodes, and knows only of this node's containers. Throws FailedPrecondition unless
+ * the leader confirms that no service needs the volume.
+ */
+export async function checkPluginVolumeUnneeded(
+  cluster: ClusterLink,
+  { driver, name }: PluginVolume,
+  signal: AbortSignal,
+): Promise<void> {
+  const needed = await cluster.needed([name], signal);
+  if (needed !== "no leader" && !needed.includes(name)) return;
+  const [problem, fix] =
+    needed === "no leader"
+      ? ["the leader is unavailable, so a service may still use it", "try again later"]
+      : ["a service mounts it, or would after a rollback", "remove the service first"];
+  throw preconditionError(
+    `remove ${name}: ${problem}, and plugin ${driver} may delete the data for all nodes: ${fix}, or accept that with "tsswarm volume rm --local ${name}"`,
   );
 }

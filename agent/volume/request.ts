@@ -1,12 +1,13 @@
 // What callers request of a node's volumes, and the checks of an existing volume against a request.
 
+import { isDeepStrictEqual } from "node:util";
 import type { ImageDirectory } from "../../native/index.ts";
-import { SwarmError, invalid, preconditionError } from "../../proto/base/errors.ts";
+import { SwarmError, invalid, preconditionError, unlessInvalid } from "../../proto/base/errors.ts";
 import { sha256Hex } from "../../proto/base/sha256.ts";
 import type { MountedImage } from "../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
-import { FAILOVER_OPTION, hasOnlySizedOptions } from "../../proto/model/volume/sized.ts";
+import { FAILOVER_OPTION, hasOnlySizedOptions, sizedOptions } from "../../proto/model/volume/sized.ts";
 import { ANONYMOUS_LABEL, VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
 import type { VolumeRecord } from "./record.ts";
 
@@ -64,6 +65,16 @@ export function checkSameDriver({ driver = VOLUME_DRIVER, name }: VolumeRecord, 
   if (requested === "" || requested === driver) return;
   throw preconditionError(
     `volume ${name} already exists on this node with driver ${driver}, not ${requested}: use another name, or remove it with "tsswarm volume rm --local ${name}"`,
+  );
+}
+
+/** An existing volume keeps its options. No options accept any, and the error omits them because they can hold passwords. */
+export function checkSameOptions({ driver, name, options }: VolumeRecord, requested: VolumeRequest["options"]): void {
+  const meaningOf = (each: VolumeRequest["options"]): object =>
+    (driver === undefined ? unlessInvalid(() => sizedOptions(each)) : undefined) ?? { ...each };
+  if (Object.keys(requested).length === 0 || isDeepStrictEqual(meaningOf(options), meaningOf(requested))) return;
+  throw preconditionError(
+    `volume ${name} already exists on this node with other options: use another name, or, to add a size or replicas, set them in the mount of its service`,
   );
 }
 

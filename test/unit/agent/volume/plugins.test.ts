@@ -16,6 +16,7 @@ import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../../../proto/base/log.ts";
 import { systemRandom as random } from "../../../../proto/base/random.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
+import { RemoveVolumeRequest_Scope as Scope } from "../../../../proto/gen/local.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { MockPlugin } from "../../../support/servers/mock-plugin.ts";
@@ -155,6 +156,28 @@ test("a volume that another node created is listed, used and removed, but not gi
   await assert.rejects(node.hold("c6", { driver: "local" }), /with driver mock, not local/);
   await node.handlers.removeVolume({ name: "other" }, CALL);
   assert.ok(!node.mock.volumes.has("other"));
+});
+
+test("a volume that a service mounts is not removed, even through a node that never used it", async (t) => {
+  const node = await open(t);
+  await node.volumes.create(USE, signal);
+  node.mock.volumes.set("other", {});
+  const remove = async (name: string, needed: readonly string[] | "no leader", scope?: Scope): Promise<unknown> =>
+    createVolumeHandlers(node.volumes, () => ({
+      isConnected: true,
+      flush: () => Promise.resolve(),
+      needed: () => Promise.resolve(needed),
+      elsewhere: () => Promise.resolve([]),
+    })).removeVolume({ name, scope }, CALL);
+  for (const name of ["data", "other"])
+    for (const scope of [undefined, Scope.DOCKER_API]) {
+      await assert.rejects(remove(name, [name], scope), /a service mounts it.*plugin mock may delete/);
+      await assert.rejects(remove(name, "no leader", scope), /the leader is unavailable/);
+    }
+  assert.deepEqual([...node.mock.volumes.keys()], ["data", "other"]);
+  await remove("other", []);
+  await remove("data", ["data"], Scope.THIS_NODE);
+  assert.equal(node.mock.volumes.size, 0);
 });
 
 test("a volume that the plugin has lost is created again or can be removed, and one that it keeps stays", async (t) => {

@@ -166,6 +166,18 @@ test("volume rm deletes an only copy, and does not guess if the volume is elsewh
   assert.deepEqual(node.names(), []);
 });
 
+test("volume create fails if the volume exists with other options", async (t) => {
+  const node = await open(t);
+  const create = async (name: string, options: Record<string, string>): Promise<unknown> =>
+    node.handlers.createVolume({ ...PLAIN, name, options }, CALL);
+  const nfs = { type: "nfs", device: ":/export" };
+  for (const options of [nfs, { device: nfs.device, type: nfs.type }, {}]) await create("nfs", options);
+  await assert.rejects(create("nfs", { ...nfs, device: ":/other" }), /nfs already exists .* other options/);
+  await node.create("plain");
+  await assert.rejects(create("plain", { size: "1g" }), { code: "FailedPrecondition" });
+  assert.deepEqual([node.volumes.optionsOf("nfs"), node.volumes.optionsOf("plain")], [nfs, {}]);
+});
+
 test("the volume of a service without a container is not free space", async (t) => {
   const node = await withHome(t);
   await node.create("alone");
