@@ -222,7 +222,6 @@ export class Dispatcher {
     const session = this.#sessions.register(nodeId, request.sessionId);
     const owner = keyOwner(store.view(), nodeId, keysOf(description.tunnel))?.id;
     if (owner !== undefined) logger.warn("ignoring a WireGuard key that another node has", { node: nodeId, owner });
-    session.tunnel = description.tunnel;
     session.runsVolumeJobs = description.volumeSupport !== undefined;
     const wantsTasks = this.#restoreReports.begin(session);
     const stream = session.open("session", signal);
@@ -389,8 +388,8 @@ export class Dispatcher {
     return this.#paths.of(this.#sessions.values());
   }
 
-  tunnelOf(nodeId: string): Pick<NodeTunnel, "support" | "entry" | "applied" | "error"> {
-    return { ...this.#feed().tunnelOf(nodeId), support: this.#sessions.get(nodeId)?.tunnel };
+  tunnelOf(nodeId: string): Pick<NodeTunnel, "entry" | "applied" | "error"> {
+    return this.#feed().tunnelOf(nodeId);
   }
 
   hasSession(nodeId: string): boolean {

@@ -3,7 +3,6 @@
 import { type ChildAbort, childSignal } from "../../proto/base/abort.ts";
 import { type SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
-import type { TunnelSupport } from "../../proto/gen/tunnel.ts";
 
 /** A stream's signal aborts when the caller cancels, the session ends, or a new stream replaces it. */
 export interface SessionStream {
@@ -25,8 +24,6 @@ export class Session {
   readonly dirty: Set<string> = new Set();
   /** Whether the agent described its volume support. */
   runsVolumeJobs = false;
-  /** As the agent described it, even if the store cannot hold it yet. */
-  tunnel: TunnelSupport | undefined;
   /** Rises whenever the node's volume jobs may have changed. */
   volumeJobsVersion = 0;
   readonly #ended = new AbortController();

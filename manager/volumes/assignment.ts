@@ -91,19 +91,16 @@ function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner 
     return here.stale && here.hasData
       ? asWarning("starts-without-data", `the task uses a stale copy of ${dataTitle(name)} on ${host}`)
       : undefined;
-  return leftBehind(tx, here, left);
+  return asWarning("starts-without-data", leftBehind(tx, here, left));
 }
 
 function replicaWarning(tx: ReadTx, { service, task, node }: Placed): WarningText | "" {
   const left = unusedData(tx, service, task);
   if (left[0] === undefined || left.some(({ nodeId }) => nodeId === node.id)) return "";
-  return leftBehind(tx, copyOn(tx, node, left[0].name), left);
+  return asWarning("replica-leaves-copy", leftBehind(tx, copyOn(tx, node, left[0].name), left));
 }
 
-function leftBehind(tx: ReadTx, here: NormalizedVolumeCopy, left: readonly NormalizedVolumeCopy[]): WarningText {
+function leftBehind(tx: ReadTx, here: NormalizedVolumeCopy, left: readonly NormalizedVolumeCopy[]): string {
   const uses = here.hasData ? "another copy" : "a new, empty volume";
-  return asWarning(
-    "starts-without-data",
-    `the data of ${dataTitle(here.name)} stayed on ${nodesOf(tx, left)}; the task uses ${uses} on ${hostOf(tx, here)}`,
-  );
+  return `the data of ${dataTitle(here.name)} stayed on ${nodesOf(tx, left)}; the task uses ${uses} on ${hostOf(tx, here)}`;
 }

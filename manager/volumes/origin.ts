@@ -39,14 +39,14 @@ export function withReportedOrigin(
   const isOther = isComparable ? createdAtMs !== before.createdAtMs : before.missing;
   if (removed || isOther || (before.disk?.epoch ?? 0) > 0) return withNewOrigin(dated, now);
   if (isComparable || createdAtMs === undefined || !before.reported) return dated;
-  // It may have been created again while its node or the leader ran 0.3.0.
+  // The stored record has no creation time to compare, so only its age shows that the volume was created again.
   const isYounger = createdAtMs > beganAtMs(originOf(before)) + CREATION_DELAY_MS;
   return isYounger ? withNewOrigin(dated, Math.min(now, createdAtMs)) : dated;
 }
 
 /** Backups from before this time may hold other data, even if they name the copy's origin. */
 export function sameDataSinceMs({ createdAtMs, disk }: NormalizedVolumeCopy): UnixMs {
-  // A 0.3.0 node reports no creation time, so only the loss of an epoch reveals a volume that it created again.
+  // Without an epoch or a creation time, the volume may have been created again after any backup.
   if (disk === undefined || disk.epoch === 0) return createdAtMs ?? Infinity;
   // A former replica is younger than its data.
   return disk.capacityBytes > 0 ? 0 : (createdAtMs ?? 0);

@@ -1,10 +1,9 @@
 // Reports each node's end of the WireGuard tunnel, from the store and the leader's sessions.
 
 import type { TunnelStatus } from "../../../proto/gen/tunnel-control.ts";
-import type { TunnelEntry, TunnelSupport } from "../../../proto/gen/tunnel.ts";
+import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
 import { tunnelProblem, usesTunnel } from "../../../proto/model/network/tunnel-use.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
-import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { hasRegistered } from "../../../proto/model/registered.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
@@ -12,8 +11,6 @@ import { compareText } from "../text.ts";
 export interface TunnelDeps {
   /** What the leader knows about a node besides the store. */
   readonly tunnelOf?: (nodeId: string) => {
-    /** As reported in the node's session. The store omits it until the cluster needs format level 3. */
-    readonly support: TunnelSupport | undefined;
     readonly entry: TunnelEntry | undefined;
     readonly applied: boolean;
     readonly error: string;
@@ -24,15 +21,13 @@ export function tunnelStatus(view: ReadTx, { tunnelOf }: TunnelDeps): TunnelStat
   const nodes = view.nodes
     .all()
     .filter(hasRegistered)
-    .map((stored) => {
-      const live = tunnelOf?.(stored.id);
-      const support = stored.description.tunnel ?? live?.support;
-      const node: NormalizedNode = { ...stored, description: { ...stored.description, tunnel: support } };
+    .map((node) => {
+      const live = tunnelOf?.(node.id);
       return {
         nodeId: node.id,
         name: nodeName(node),
         down: isDown(node),
-        support,
+        support: node.description.tunnel,
         entry: live?.entry,
         problem: tunnelProblem(node) ?? "",
         applied: live?.applied ?? false,

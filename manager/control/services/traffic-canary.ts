@@ -110,5 +110,5 @@ function sizeObstacle(service: NormalizedService, canary: TrafficCanary): string
   if (isCanaryInPlace(service))
     return `with per-slot volumes or static addresses, the canary takes over a replica, and there is only one: scale to 2 or more first, or omit ${FLAG}`;
   const source = singleWriterMounts(service.spec)[0]?.source ?? "";
-  return `its single replica must be the only writer of ${source}: mount that read-only, scale to 2 or more first, or omit ${FLAG}`;
+  return `its single replica must be the only writer of ${source}: mount that read-only, add the mount option multi-writer if several tasks may write at once, scale to 2 or more first with single-copy or per-node, or omit ${FLAG}`;
 }

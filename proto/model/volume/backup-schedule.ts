@@ -97,5 +97,5 @@ function mountReason(spec: NormalizedServiceSpec, mount: Mount): string | undefi
   if (isJob(spec)) return "the service is a job";
   if (isGlobal(spec) || isPerNode(mount)) return "each node has its own copy of it";
   if (isSingleReplica(spec) || isPerSlot(mount) || isSingleCopy(spec, mount)) return undefined;
-  return "the service's replicas have one copy of it on each node; use one replica, or put {{.Task.Slot}} in its name";
+  return "the service's replicas have one copy of it on each node; use one replica, put {{.Task.Slot}} in its name, or share one copy with the mount option single-copy (in a stack file, x-tsswarm.single_copy_volumes)";
 }

@@ -36,6 +36,8 @@ export const VOLUMES: WarningTable = {
     "drain-forced": "`--force` stops tasks that cannot move, and their data stays.",
   },
   unsafe: {
+    "replica-leaves-copy":
+      "Under default settings, replicas can all start away from the copies with data: make one wait, unless the mount is `per-node`.",
     "services-apart":
       "Services that mount one name see different data: reject a new mount or constraint that separates them, unless it is `per-node`.",
     "second-writer": "Two services can corrupt one volume: reject a new writer unless the mounts are `multi-writer`.",

@@ -43,7 +43,7 @@ const REJECTIONS: Readonly<Record<string, Rejection>> = {
   },
   "one replica with a writable bind mount": {
     created: [routed, replicas(1), mounting({ source: "/srv/data", type: Mount_Type.BIND })],
-    message: /must be the only writer of \/srv\/data/,
+    message: /must be the only writer of \/srv\/data: .*multi-writer.*single-copy/,
   },
   "more tasks than replicas": { created: [routed], request: { canary: 4 }, message: /--canary 4: use at most 3/ },
   "all requests": { created: [routed], request: { trafficCanary: { share: 1 } }, message: /between 1% and 99%/ },

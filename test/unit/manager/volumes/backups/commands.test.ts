@@ -131,7 +131,7 @@ test("a service's schedules are checked, kept by other updates, and restart no t
   await assert.rejects(update({ ...spec, ...daily("data", "tape") }), /backup destination tape does not exist/);
   await assert.rejects(update({ ...spec, ...daily("other") }), /the service does not mount it/);
   const wide = specOf("web", [local("files")], { replicas: 2, ...daily("files") });
-  await assert.rejects(control.createService({ spec: wide }, LOCAL), /one copy of it on each node/);
+  await assert.rejects(control.createService({ spec: wide }, LOCAL), /one copy of it on each node.*single-copy/);
   assert.equal(await update({ ...spec, ...daily("data") }), 1);
   assert.equal(await update(spec), 1);
   assert.equal(await update({ ...spec, backups: { schedules: [] } }), undefined);
