@@ -14,7 +14,7 @@ import type { Context } from "../../../../deploy/cli/context.ts";
 import { addVolume } from "../../../../deploy/cli/volume/volume.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
-import { InfoResponse, type LocalService } from "../../../../proto/gen/local.ts";
+import { InfoResponse, type LocalService, VersionResponse } from "../../../../proto/gen/local.ts";
 import type { Client } from "../../../../proto/rpc/methods.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 
@@ -49,6 +49,7 @@ async function run(words: readonly string[], input = ""): Promise<Said> {
         Promise.resolve({
           ...(Object.fromEntries(calls) as Client<typeof LocalService>),
           info: () => Promise.resolve(InfoResponse.create()),
+          version: () => Promise.resolve(VersionResponse.create({ version: "0.5.0" })),
         }),
       control: () => Promise.reject(new Error("volumes are the node's own")),
       http: () => Promise.reject(new Error("nothing is asked of Docker's API")),
