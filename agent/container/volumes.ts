@@ -13,9 +13,10 @@ import type { ContainerImage, ContainerVolumes } from "./deps.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ResolvedMount } from "./spec/mounts.ts";
 import type { ImageConfig } from "./spec/process.ts";
-import { READ_ONLY_LABEL, isKeepable } from "../../proto/model/volume/anonymous.ts";
+import { READ_ONLY_LABEL, isKeepable, isKeptVolume } from "../../proto/model/volume/anonymous.ts";
 import { isWithin } from "../../proto/base/path.ts";
 import { checkHostPaths } from "../volume/host-storage.ts";
+import type { Origin } from "../volume/refill.ts";
 
 /**
  * Returns the request with each volume replaced by its directory. The volumes are prepared, and held until the
@@ -38,7 +39,7 @@ export async function withVolumes<
   const ofImage = imageVolumes(requested, declared);
   const mounts = request.isOneOff === true ? withoutStandIns(spec, ofImage) : [...requested, ...ofImage];
   const ofVolumes = mounts.filter(({ type }) => type === Mount_Type.VOLUME);
-  const uses = ofVolumes.map((mount) => useOf(mount, image));
+  const uses = ofVolumes.map((mount) => useOf(mount, image, mounts));
   const dirs = await volumes.hold({ containerId: id, task: title, uses, required }, signal);
   const withDirs = mounts.map((mount): ResolvedMount => {
     const dir = dirs[ofVolumes.indexOf(mount)];
@@ -94,9 +95,20 @@ export function imageVolumes(requested: readonly Mount[], paths: readonly string
   return uncoveredPaths(requested, paths).map((target) => ({ ...Mount.create(), type: Mount_Type.VOLUME, target }));
 }
 
-function useOf(mount: Mount, { layers, seeds }: ContainerImage): VolumeUse {
+/** The image's files for the volume at `target`, in a container with these mounts. */
+export function originOf(
+  { id, layers }: ContainerImage,
+  { mounts, target }: { readonly mounts: readonly Mount[]; readonly target: string },
+): Origin {
+  return { imageId: id, layers, path: posix.resolve(target), targets: mounts.map((mount) => mount.target) };
+}
+
+function useOf(mount: Mount, image: ContainerImage, mounts: readonly Mount[]): VolumeUse {
+  const { layers, seeds } = image;
   const { source: name, target, volumeDriver: driver, volumeLabels: labels, volumeOptions: options } = mount;
   const { volumeSeed: seed } = mount;
+  const isFilled = !mount.volumeNoCopy && seed === undefined;
+  const follows = isFilled && isKeptVolume(mount) && !mount.volumeSubpath;
   return {
     name,
     target,
@@ -108,7 +120,8 @@ function useOf(mount: Mount, { layers, seeds }: ContainerImage): VolumeUse {
     stack: mount.volumeStack,
     createsSubpath: mount.volumeCreateSubpath,
     seed: seed && { ...seed, layers: seeds?.get(seed.digest)?.layers },
-    image: mount.volumeNoCopy || seed !== undefined ? undefined : { layers, path: posix.resolve(target) },
+    image: isFilled ? { layers, path: posix.resolve(target) } : undefined,
+    origin: follows ? originOf(image, { mounts, target }) : undefined,
   };
 }
 

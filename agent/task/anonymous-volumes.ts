@@ -6,7 +6,7 @@ import { cleanPath } from "../../proto/base/path.ts";
 import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isKeepable, isKeptVolume } from "../../proto/model/volume/anonymous.ts";
-import { imageVolumes, hasAnonymousVolume } from "../container/volumes.ts";
+import { imageVolumes, hasAnonymousVolume, originOf } from "../container/volumes.ts";
 import type { TaskDeps } from "./deps.ts";
 import { expandTask } from "./templates.ts";
 
@@ -20,26 +20,34 @@ export function anonymousPathsOf({ volumes }: TaskDeps, task: NormalizedTask, de
     .slice(0, IMAGE_VOLUMES_MAX);
 }
 
-/** Renames those that the leader has named. It takes their locks at once, so a successor cannot come first. */
+/**
+ * Renames those that the leader has named. It takes their locks at once, so a successor cannot come first. `imageId` is
+ * that of the container, whose files they were filled with.
+ */
 export async function keepAnonymousVolumes(
-  { node, volumes }: TaskDeps,
+  { images, node, volumes }: TaskDeps,
   task: NormalizedTask,
   signal: AbortSignal,
+  imageId?: string,
 ): Promise<void> {
   if (!task.spec.container.mounts.some(isKeptVolume)) return;
   const containerId = containerIdOf(task.id);
   // A task with an invalid template is rejected before it has volumes.
-  const kept = unlessInvalid(() => expandTask(task, node).spec.container.mounts.filter(isKeptVolume)) ?? [];
+  const mounts = unlessInvalid(() => expandTask(task, node).spec.container.mounts) ?? [];
   await Promise.all(
-    kept.map(({ source: name, target, volumeLabels: labels }) =>
-      volumes.keepAnonymous({ containerId, target, name, labels }, signal),
-    ),
+    mounts.filter(isKeptVolume).map(({ source: name, target, volumeLabels: labels }) => {
+      const origin =
+        imageId === undefined
+          ? undefined
+          : async () => originOf(await images.provide({ image: imageId }, () => undefined, signal), { mounts, target });
+      return volumes.keepAnonymous({ containerId, target, name, labels, origin }, signal);
+    }),
   );
 }
 
 /** After a failure, the task's removal tries again before it would delete the volumes. */
-export function startKeeping(deps: TaskDeps, task: NormalizedTask): void {
-  keepAnonymousVolumes(deps, task, new AbortController().signal).catch((error: unknown) =>
+export function startKeeping(deps: TaskDeps, task: NormalizedTask, imageId: string | undefined): void {
+  keepAnonymousVolumes(deps, task, new AbortController().signal, imageId).catch((error: unknown) =>
     deps.logger.error("failed to keep an anonymous volume", { task: task.id, error: errorText(error) }),
   );
 }

@@ -97,7 +97,7 @@ export class ContainerController implements Controller {
     this.#sidecars = options.sidecars;
     this.#task = task;
     this.#imageVolumes = options.imageVolumes ?? [];
-    startKeeping(this.#deps, task);
+    startKeeping(this.#deps, task, found.record?.imageId);
     this.#ports = task.routeTargets && new PortWatch(deps, task);
     this.#health = found.health;
     this.#onClose = options.onClose;
@@ -177,7 +177,7 @@ export class ContainerController implements Controller {
 
   update(task: NormalizedTask): void {
     this.#task = task;
-    startKeeping(this.#deps, task);
+    startKeeping(this.#deps, task, this.#unit.record?.imageId);
     this.#engineView?.reconfigured();
   }
 

@@ -1,18 +1,20 @@
 // Prepares a standby whose host ports may still be held by the task that it replaces. A trial container is created
 // without networks and then removed, which reveals problems with the image, mounts, user or disk space. The real
 // container is created when the task starts. A sidecar has a trial too, because it chooses its target only then.
+// So has a task with a kept volume, which can follow a new image only after the previous task has stopped.
 
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isFixedPort } from "../../proto/model/network/port.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
+import { hasKeptVolumes } from "../../proto/model/volume/anonymous.ts";
 
 export function needsTrial(task: NormalizedTask): boolean {
   return task.desiredState === TaskState.READY && mayHaveTrial(task);
 }
 
-/** Does not change during the task's life, so it also works after a daemon restart. */
+/** Never turns false during the task's life, so it also works after a daemon restart. */
 export function mayHaveTrial({ ports, replaces, spec }: NormalizedTask): boolean {
-  return replaces !== "" && (ports.some(isFixedPort) || spec.networkOf !== undefined);
+  return replaces !== "" && (ports.some(isFixedPort) || spec.networkOf !== undefined || hasKeptVolumes({ task: spec }));
 }
 
 export function withoutNetworks(task: NormalizedTask): NormalizedTask {

@@ -8,6 +8,7 @@ import { checkVolumeName } from "../../proto/model/volume/volume.ts";
 import type { VolumeCatalog } from "./catalog.ts";
 import { exists } from "./content.ts";
 import { writeRecord } from "./record.ts";
+import type { Origin } from "./refill.ts";
 import { anonymousVolumeName } from "./request.ts";
 import type { VolumeUsers } from "./users.ts";
 
@@ -17,6 +18,8 @@ export interface KeepRequest {
   readonly target: string;
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
+  /** Returns what the volume was filled with. */
+  readonly origin?: (() => Promise<Origin>) | undefined;
 }
 
 /** Call it under the lock of the new name. Repeating it finishes an attempt that a crash interrupted. */

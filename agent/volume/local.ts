@@ -18,6 +18,7 @@ import { LocalCopies } from "./copies.ts";
 import { checkMountable, diskOf, isPrunable, isSpare } from "./copy-rules.ts";
 import type { VolumePlugins } from "./plugins/plugins.ts";
 import { DATA, type VolumeRecord, copyOf, hasDataDir, isAnonymous } from "./record.ts";
+import { Refills } from "./refill.ts";
 import type { Removal } from "./removals.ts";
 import {
   type HoldRequest,
@@ -70,6 +71,7 @@ export class LocalVolumes {
   readonly #catalog: VolumeCatalog;
   readonly #content: VolumeContent;
   readonly #users: VolumeUsers;
+  readonly #refills: Refills;
   #sized: Promise<SizedVolumes> | undefined;
 
   constructor(options: LocalVolumesOptions) {
@@ -88,6 +90,7 @@ export class LocalVolumes {
     this.gate = new ReplicaGate(options);
     this.changed = this.#catalog.changed;
     this.staging = new StagedCopies(this.#catalog, options.clock);
+    this.#refills = new Refills({ ...options, catalog: this.#catalog, staging: this.staging, tool: this.tool });
     this.copies = new LocalCopies({
       catalog: this.#catalog,
       clock: options.clock,
@@ -267,7 +270,11 @@ export class LocalVolumes {
   /** Gives a container's anonymous volume a name, so that it outlives the container. Idempotent. */
   keepAnonymous(request: KeepRequest, signal: AbortSignal): Promise<void> {
     const deps = { catalog: this.#catalog, users: this.#users, nowMs: this.#options.clock.now() };
-    return this.#withLock(request.name, () => keepAnonymous(deps, request), signal);
+    const keep = async (): Promise<void> => {
+      await keepAnonymous(deps, request);
+      if (request.origin !== undefined) await this.#refills.adopt(request.name, request.origin, signal);
+    };
+    return this.#withLock(request.name, keep, signal);
   }
 
   /** Unmounts the volumes that only this exited container was using. Idempotent. */
@@ -383,7 +390,7 @@ export class LocalVolumes {
     { containerId, owner }: { readonly containerId: string; readonly owner: string },
     signal: AbortSignal,
   ): Promise<string> {
-    const { image, stack, subpath = "" } = use;
+    const { image, name, origin, stack, subpath = "" } = use;
     const labels = stack === undefined ? use.labels : { ...use.labels, [STACK_LABEL]: stack };
     const fileSeed = FILE_LABEL in labels ? use.seed : undefined;
     const volume = await this.#ensure({ ...use, labels, ...(fileSeed && { seed: undefined }) }, owner, signal);
@@ -400,6 +407,8 @@ export class LocalVolumes {
     const data = mountpoint ?? join(path, DATA);
     const { isMounted } = backend;
     if (fileSeed !== undefined) await updateBoundFile(data, fileSeed, signal);
+    const isShared = this.#users.of(name).some((user) => !user.hasEnded && user.containerId !== containerId);
+    if (origin !== undefined) await this.#refills.follow({ name, origin, isShared }, signal);
     if (use.createsSubpath === true && subpath !== "") await this.tool.createSubpath({ data, subpath }, signal);
     await this.#content.fill(
       record,

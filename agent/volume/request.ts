@@ -10,6 +10,7 @@ import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { FAILOVER_OPTION, hasOnlySizedOptions, sizedOptions } from "../../proto/model/volume/sized.ts";
 import { ANONYMOUS_LABEL, VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
 import type { VolumeRecord } from "./record.ts";
+import type { Origin } from "./refill.ts";
 
 export interface VolumeRequest {
   /** Empty for an anonymous volume. */
@@ -38,6 +39,8 @@ export interface VolumeUse extends VolumeRequest {
   readonly stack?: string | undefined;
   /** The image directory from which that directory is populated if it is empty. */
   readonly image: ImageDirectory | undefined;
+  /** For a kept anonymous volume: the files that it gets if no task has changed it. */
+  readonly origin?: Origin | undefined;
 }
 
 export interface HoldRequest {

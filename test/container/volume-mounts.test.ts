@@ -1,7 +1,17 @@
 // Volumes as tasks see them, with real containers and real volumes.
 
 import assert from "node:assert/strict";
-import { chownSync, existsSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { ContainerExecutor } from "../../agent/task/executor.ts";
@@ -15,6 +25,8 @@ import { systemRandom } from "../../proto/base/random.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
+import { KEPT_LABEL } from "../../proto/model/volume/anonymous.ts";
 import { makeTask } from "../support/fixtures/tasks.ts";
 import { makeExecutor } from "./support/executor.ts";
 import { bound } from "./support/harness.ts";
@@ -118,6 +130,90 @@ test("a named volume outlives its task, and the slot's next task finds it whatev
   assert.equal(await run(taskOf("test ! -e /var/db/schema", [nothing])), 0);
   const readOnly = mount("data-1", "/var/db", { readOnly: true });
   assert.equal(await run(taskOf("cat /var/db/mine && ! echo x > /var/db/mine", [readOnly])), 0);
+});
+
+/** Creates a task of an image whose VOLUME /site has a page with that version, and a file of that name. */
+async function siteTask(version: string, task: NormalizedTask): Promise<Controller> {
+  const layer = join(bed.base, `site-${version}`);
+  if (!existsSync(layer)) {
+    mkdirSync(join(layer, "site"), { recursive: true });
+    writeFileSync(join(layer, "site/page"), version);
+    writeFileSync(join(layer, "site", version), "");
+    for (const path of ["site", "site/page"]) chownSync(join(layer, path), 1000, 1001);
+    utimesSync(join(layer, "site/page"), 1_000, 1_000);
+  }
+  const image = {
+    id: `sha256:${version}`,
+    config: { config: { Volumes: { "/site": {} } } },
+    layers: [layer, bed.layer],
+  };
+  const controller = await makeExecutor(bed, { image, volumes: node.volumes }).controller(task, bound());
+  await controller.prepare(bound());
+  return controller;
+}
+
+async function succeeds(controller: Controller): Promise<void> {
+  await controller.start(bound());
+  await controller.wait(bound());
+  assert.equal(controller.status().container?.exitCode, 0);
+  await controller.remove(bound());
+}
+
+function keptSite(name: string): Mount {
+  return mount(name, "/site", { volumeLabels: { [KEPT_LABEL]: "image" } });
+}
+
+test("a kept volume that no task has changed follows the image once its last task has stopped, and on a rollback", async () => {
+  const inner = mount("", "/site/var/tmp", { type: Mount_Type.TMPFS });
+  const mounts = [keptSite("site"), inner];
+  const page = (): string => readFileSync(join(dir, "site/_data/page"), "utf8");
+  const first = taskOf("sleep 600", [inner]);
+  const old = await siteTask("v1", first);
+  await old.start(bound());
+  old.update({ ...first, spec: { ...first.spec, container: { ...first.spec.container, mounts } } });
+
+  const next = taskOf("grep v2 /site/page && test -e /site/v2 -a ! -e /site/v1", mounts);
+  const standby = await siteTask("v2", { ...next, replaces: first.id, desiredState: TaskState.READY });
+  assert.equal(page(), "v1");
+  await old.shutdown(bound());
+  await succeeds(standby);
+  await old.remove(bound());
+
+  node = await openNode();
+  await succeeds(await siteTask("v1", taskOf("grep v1 /site/page && test ! -e /site/v2", mounts)));
+  assert.equal(page(), "v1");
+  await node.volumes.remove("site", bound());
+});
+
+test("a kept volume stays whole after any change, also one from before it was named", async () => {
+  const changes: Readonly<Record<string, (data: string) => void>> = {
+    added: (data) => writeFileSync(join(data, "page-wal"), ""),
+    deleted: (data) => rmSync(join(data, "v1")),
+    directory: (data) => mkdirSync(join(data, "uploads")),
+    disguised: (data) => {
+      writeFileSync(join(data, "page"), "me");
+      utimesSync(join(data, "page"), 1_000, 1_000);
+    },
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    const data = join(dir, name, "_data");
+    await succeeds(await siteTask("v1", taskOf("true", [keptSite(name)])));
+    change(data);
+    const before = [readdirSync(data).sort(), readFileSync(join(data, "page"), "utf8")];
+    await succeeds(await siteTask("v2", taskOf("true", [keptSite(name)])));
+    assert.deepEqual([readdirSync(data).sort(), readFileSync(join(data, "page"), "utf8")], before, name);
+    await node.volumes.remove(name, bound());
+  }
+
+  const mounts = [keptSite("early")];
+  const first = taskOf("echo mine > /site/page");
+  const old = await siteTask("v1", first);
+  await old.start(bound());
+  await old.wait(bound());
+  old.update({ ...first, spec: { ...first.spec, container: { ...first.spec.container, mounts } } });
+  await succeeds(await siteTask("v2", taskOf("grep mine /site/page && test ! -e /site/v2", mounts)));
+  await old.remove(bound());
+  await node.volumes.remove("early", bound());
 });
 
 test("a volume used by a running task cannot be removed, also after a daemon restart", async () => {
