@@ -14,7 +14,9 @@ export function needsTrial(task: NormalizedTask): boolean {
 
 /** Never turns false during the task's life, so it also works after a daemon restart. */
 export function mayHaveTrial({ ports, replaces, spec }: NormalizedTask): boolean {
-  return replaces !== "" && (ports.some(isFixedPort) || spec.networkOf !== undefined || hasKeptVolumes({ task: spec }));
+  // A task that replaces none may still wait for an earlier one that is stopping.
+  if (hasKeptVolumes({ task: spec })) return true;
+  return replaces !== "" && (ports.some(isFixedPort) || spec.networkOf !== undefined);
 }
 
 export function withoutNetworks(task: NormalizedTask): NormalizedTask {
