@@ -84,8 +84,11 @@ export class Refills {
     try {
       const origin = await originOf();
       await mkdir(join(path, DATA), { recursive: true, mode: 0o755 });
-      const fingerprint = await this.#copy(path, origin, signal).finally(() => catalog.discard(path));
-      await catalog.save(withOrigin(record, origin, fingerprint));
+      try {
+        await catalog.save(withOrigin(record, origin, await this.#copy(path, origin, signal)));
+      } finally {
+        await catalog.discard(path);
+      }
     } catch (error) {
       // Without an origin the volume counts as changed, which loses nothing.
       signal.throwIfAborted();
