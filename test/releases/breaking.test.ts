@@ -16,7 +16,8 @@ const EXIT_FINDINGS = 100;
 
 /** Compatible changes that buf reports. They are listed here because buf can only ignore a rule for an entire file. */
 const ACCEPTED = [
-  // The new type has the only field of the old one, with the same number.
+  // Each new type has the only field of the old one, with the same number.
+  'RPC "NeededVolumes" on service "Dispatcher" changed response type from "tsswarm.v1.VolumeNames" to "tsswarm.v1.NeededVolumesResponse".',
   'RPC "RemoveNode" on service "Control" changed response type from "tsswarm.v1.RemoveResponse" to "tsswarm.v1.RemoveNodeResponse".',
 ];
 
