@@ -2,6 +2,7 @@
 // log and agents are simulated, and each task state change takes one second.
 
 import assert from "node:assert/strict";
+import { networkMetadataJson } from "../../../deploy/docker/json/network.ts";
 import { createControl } from "../../../manager/control/create-control.ts";
 import { authoredStore, withAuthors } from "../../../manager/events/authors.ts";
 import type { HistoryStore, HistoryStoreOptions } from "../../../manager/history/history-store.ts";
@@ -21,6 +22,7 @@ import { withStatus } from "../../../proto/model/task/times.ts";
 import { addCluster } from "../../support/manager/cluster-state.ts";
 import { openTestHistory } from "../../support/manager/history.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
+import type { ApiCall } from "../../support/cli/scripted-api.ts";
 import { type CommandOutcome, type CommandSetup, runCommand } from "../../support/cli/run-command.ts";
 
 const STEP_MS = 1_000;
@@ -68,7 +70,16 @@ export class FastCluster {
       log: { readBarrier: () => Promise.resolve() },
     });
     const info = (): Promise<InfoResponse> => Promise.resolve(InfoResponse.create({ isManager: true }));
-    this.#stage = { control: askedLocally(withAuthors(control)), local: { ...askedLocally(queries), info } };
+    // A manager without networks of its own.
+    const engine = ({ route }: ApiCall): object => {
+      if (route === "HEAD /_ping") return { headers: { swarm: "active/manager" } };
+      if (route !== "GET /networks") return { status: 404, message: "not found" };
+      return store
+        .view()
+        .networks.all()
+        .map((network) => networkMetadataJson(network));
+    };
+    this.#stage = { control: askedLocally(withAuthors(control)), local: { ...askedLocally(queries), info }, engine };
     store.subscribe(({ events }) => {
       this.#runner.observe(events);
       for (const { kind, object } of events) {

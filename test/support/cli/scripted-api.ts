@@ -12,7 +12,7 @@ export interface ApiCall {
   readonly body: unknown;
 }
 
-/** If the response has a `status` field, it is used as the HTTP status. */
+/** The response's fields `status` and `headers`, if it has them, are used for HTTP. */
 export type ScriptedApi = (call: ApiCall) => object;
 
 export async function serveScript(script: ScriptedApi): Promise<{ readonly path: string; close(): void }> {
@@ -22,7 +22,8 @@ export async function serveScript(script: ScriptedApi): Promise<{ readonly path:
     const route = `${request.method ?? ""} ${pathname.replace(/^\/v[\d.]+/, "")}`;
     void text(request).then((body) => {
       const answer = script({ route, query: Object.fromEntries(searchParams), body: JSON.parse(body || "null") });
-      return response.writeHead("status" in answer ? Number(answer.status) : 200).end(JSON.stringify(answer));
+      const { headers, status = 200 } = answer as { headers?: Record<string, string>; status?: number };
+      return response.writeHead(status, headers).end(JSON.stringify(answer));
     });
   });
   await once(server.listen(path), "listening");
