@@ -1,4 +1,5 @@
 // Checks that dockerd and tsswarmd both accept the unusual services of the unit tests, and reject the same others.
+// tsswarm also rejects those with a setting that Docker accepts and does not apply.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,9 +14,10 @@ for (const name of ["docker", "tsswarm"] as const) {
   test(`${name} accepts unusual services`, async () => {
     await api.ok("POST /networks/create", { Name: "app", Driver: "overlay" });
     await api.ok("POST /networks/create", { Name: "inner", Driver: "overlay", Internal: true });
-    for (const [title, { change }] of Object.entries(ACCEPTED_SERVICES)) {
-      assert.equal((await api.call("POST /services/create", serviceBody("web", change))).status, 201, title);
-      await api.ok("DELETE /services/web");
+    for (const [title, { change, isRejected }] of Object.entries(ACCEPTED_SERVICES)) {
+      const expected = name === "tsswarm" && isRejected === true ? 400 : 201;
+      assert.equal((await api.call("POST /services/create", serviceBody("web", change))).status, expected, title);
+      if (expected === 201) await api.ok("DELETE /services/web");
     }
   });
 
