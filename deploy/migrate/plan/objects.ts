@@ -87,7 +87,8 @@ export async function planObjects(
   });
   for (const { message, subject: what } of obstacles)
     findings.obstacles.add(`${what.replace(/^service /, "")}: ${message}`);
-  for (const warning of warnings) findings.differences.add(reworded(warning, (text) => text.replace(/^service /, "")));
+  for (const warning of warnings)
+    findings.differences.add(reworded(warning, (message) => message.replace(/^service /, "")));
   return networks;
 }
 
