@@ -260,7 +260,15 @@ export class SimAgent {
     const atMs = session.manager.process.clock.now();
     const updates = steps.map(({ task, state }) => ({
       taskId: task.id,
-      status: { ...TaskStatus.create(), ...task.status, state, atMs, message: "", ...portStatus(task, state) },
+      status: {
+        ...TaskStatus.create(),
+        ...task.status,
+        state,
+        atMs,
+        message: "",
+        ...portStatus(task, state),
+        ...volumeStatus(task, state),
+      },
     }));
     this.#ask(session, async () => {
       await handlers.updateTaskStatus({ sessionId: session.id, updates }, this.#context(session));
@@ -318,6 +326,13 @@ export class SimAgent {
     const caller = { kind: "node", nodeId, role: "worker", clusterId, addr: `${nodeId}:1234` } as const;
     return { signal: abort.signal, caller };
   }
+}
+
+/** The image "volume" has a VOLUME, which is anonymous unless the task mounts something. */
+function volumeStatus({ spec }: Task, state: TaskState): Partial<TaskStatus> {
+  const { image = "", mounts = [] } = spec?.container ?? {};
+  if (!image.startsWith("volume:") || mounts.length > 0 || state < TaskState.STARTING) return {};
+  return { container: ContainerStatus.create({ anonymousVolumes: { paths: ["/data"] } }) };
 }
 
 /** A routed task does not listen while it is starting. */

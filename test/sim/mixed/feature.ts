@@ -31,6 +31,8 @@ export interface Feature extends Pick<Workload, "disturb" | "fill" | "isRetrying
   readonly commands?: readonly Command[];
   /** Runs about every two seconds during the faults, for commands that depend on the state. */
   readonly react?: Command;
+  /** While it returns true, no feature has a turn. */
+  readonly needsQuiet?: () => boolean;
   /** Adds the feature's settings to a service of the stack, before every deploy. */
   readonly configure?: (spec: NormalizedServiceSpec) => NormalizedServiceSpec;
   /** Creates the feature's part of a worker. */

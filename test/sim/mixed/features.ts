@@ -6,6 +6,7 @@ import { deploys } from "./deploys.ts";
 import { drains } from "./drains.ts";
 import { failovers } from "./failovers.ts";
 import type { Feature, World } from "./feature.ts";
+import { keptVolumes } from "./kept-volumes.ts";
 import { links } from "./links.ts";
 import { moves } from "./moves.ts";
 import { remedies } from "./remedies.ts";
@@ -16,7 +17,7 @@ import { previews } from "./previews.ts";
 
 export function createFeatures(world: World): readonly Feature[] {
   const features: readonly Feature[] = [
-    ...[drains, moves, failovers, links, backups, updates, upkeep, previews, soleWriters].map((create) =>
+    ...[drains, moves, failovers, links, backups, updates, upkeep, previews, soleWriters, keptVolumes].map((create) =>
       create(world),
     ),
     ...controlFeatures(world, (view) => {

@@ -7,7 +7,7 @@ import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Mount } from "../../../proto/gen/specs.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { NFS, local, specOf } from "../../support/clusters/volume-cluster.ts";
-import { pick } from "../updates/specs.ts";
+import { SHORT_UPDATE, pick } from "../updates/specs.ts";
 import type { Command, Feature, World } from "./feature.ts";
 
 const SCALED = "solo";
@@ -28,7 +28,7 @@ export function soleWriters({ fail, fork, hosts, seed, trace }: World): Feature 
       const replicas = pick(random, counts());
       // A drain can move the volume, so write-checks.ts follows its data instead of hosts.ts.
       const base = specOf(name, [mount], { replicas, labels: { exempt: "empty" } });
-      const spec = { ...base, task: { ...base.task, forceUpdate: random.int(0, 2) } };
+      const spec = { ...base, update: SHORT_UPDATE, task: { ...base.task, forceUpdate: random.int(0, 2) } };
       if (found !== undefined && random.float() < 0.15) return control.removeService({ ref: name }, LOCAL);
       trace(`${name} is given ${replicas} replicas`);
       try {

@@ -61,8 +61,9 @@ export function mixedWorkload(deps: WorkloadDeps): Workload {
       for (const { disturb } of features) disturb?.(agents);
     },
     act: async (running) => {
+      const isQuiet = features.some(({ needsQuiet }) => needsQuiet?.());
       const due = features.flatMap(({ commands }) =>
-        commands !== undefined && random.float() < COMMAND_RATE ? [pick(random, commands)] : [],
+        !isQuiet && commands !== undefined && random.float() < COMMAND_RATE ? [pick(random, commands)] : [],
       );
       due.push(...features.flatMap(({ react }) => react ?? []));
       await Promise.all(due.map((command) => send(command, running).catch(traceRejection)));

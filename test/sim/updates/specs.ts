@@ -20,6 +20,8 @@ import {
 } from "../../../proto/model/objects.ts";
 
 export const MONITOR_MS = 2_000;
+/** With the default deadline, an update whose task has no node would outlast the run. */
+export const SHORT_UPDATE: UpdateConfig = UpdateConfig.create({ monitorMs: MONITOR_MS, progressDeadlineMs: 8_000 });
 export const STACK = "app";
 /** This service is also updated by `stack deploy`. */
 export const IN_STACK = "app_web";

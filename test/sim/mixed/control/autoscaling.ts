@@ -16,13 +16,17 @@ const REQUESTS_PER_TASK = 300;
 /** In tasks. */
 const LOADS = [0, 0, 0.5, 1.5, 6];
 const FINAL_LOAD = 1.5;
+const QUIET_MAX_MS = 60_000;
 
-export function autoscaling({ fail, fork, trace }: World, routers: readonly Router[]): Feature {
+export function autoscaling({ fail, fork, now, seed, trace }: World, routers: readonly Router[]): Feature {
   const random = fork();
-  const min = random.int(0, 2);
+  // Updates and elections hold back most scale-downs, so some runs begin by waiting for one.
+  const startsIdle = seed % 8 === 5;
+  const min = startsIdle ? 0 : random.int(0, 2);
   const delays = { downDelayMs: 2_000, idleMs: min === 0 ? 2_000 : undefined };
   const autoscale = AutoscalePolicy.create({ min, max: MAX, requestsPerSecond: REQUESTS_PER_TASK, ...delays });
   let before: NormalizedService | undefined;
+  const awaitsStop = (): boolean => startsIdle && before?.scaling === undefined && now().atMs < QUIET_MAX_MS;
   const setLoad = (tasks: number): Promise<void> => {
     trace(`the load needs ${tasks} tasks`);
     for (const router of routers) router.requestsPerSecond = (tasks * REQUESTS_PER_TASK) / routers.length;
@@ -30,7 +34,9 @@ export function autoscaling({ fail, fork, trace }: World, routers: readonly Rout
   };
   return {
     configure: (spec) => (spec.name === WEB ? { ...spec, autoscale } : spec),
-    commands: [() => setLoad(pick(random, LOADS))],
+    commands: [() => setLoad(awaitsStop() ? 0 : pick(random, LOADS))],
+    needsQuiet: () => awaitsStop() && before !== undefined && !isUpdating(before),
+    ...(startsIdle && { isRare: true }),
     repair: () => setLoad(FINAL_LOAD),
     restored: (view) => void (before = webOf(view)),
     look: (view) => {
