@@ -7,6 +7,7 @@ import type { NormalizedServiceSpec, NormalizedVolumeCopy } from "../../../proto
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isPerNode } from "../../../proto/model/volume/storage.ts";
+import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { VolumeNames } from "../../volumes/names.ts";
 import { type Write, overlapsOf } from "../../volumes/shared-data.ts";
@@ -51,8 +52,7 @@ function checkVolume({ isPreview, stack, view }: Neighbors, write: Write, theirs
 
 function copiesOf(view: ReadTx, { key, mount, spec }: Write): readonly NormalizedVolumeCopy[] {
   if (!isPerNode(mount)) return view.volumes.byName(key);
-  const task = { ...spec.task, container: { ...spec.task.container, mounts: [mount] } };
-  const names = new VolumeNames(view, () => [], [{ id: "", spec: { ...spec, task } }]);
+  const names = new VolumeNames(view, () => [], [{ id: "", spec: withMounts(spec, [mount]) }]);
   const byNode = new Map(view.nodes.all().map((node) => [node.id, names.on(node)]));
   return view.volumes.all().filter(({ name, nodeId }) => (byNode.get(nodeId)?.(name).length ?? 0) > 0);
 }

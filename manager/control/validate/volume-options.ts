@@ -17,6 +17,7 @@ import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { isPlugin } from "../../../proto/model/volume/drivers.ts";
 import { sizeOption, sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { rejectsMount } from "../../../proto/model/volume/storage.ts";
+import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isPlain } from "../../volumes/conversion/jobs.ts";
 import { convertibleUsesOf, whyNotConvertible } from "../../volumes/conversion/requests.ts";
@@ -77,9 +78,7 @@ function hasLocalOptions({ source, type, volumeDriver, volumeOptions }: Mount): 
 
 /** The current copies that the mount could get. */
 function copiesFor(view: ReadTx, service: NormalizedService, mount: Mount): readonly NormalizedVolumeCopy[] {
-  const { task } = service.spec;
-  const spec = { ...service.spec, task: { ...task, container: { ...task.container, mounts: [mount] } } };
-  const names = new VolumeNames(view, () => [], [{ id: service.id, spec }]);
+  const names = new VolumeNames(view, () => [], [{ id: service.id, spec: withMounts(service.spec, [mount]) }]);
   return view.nodes
     .all()
     .filter((node) => meetsPlacement(node, service.spec.task.placement))
