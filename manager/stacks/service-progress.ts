@@ -3,7 +3,7 @@
 // not checked separately.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { type WarningText, asWarning } from "../../proto/base/warning.ts";
+import type { WarningText } from "../../proto/base/warning.ts";
 import { NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { isDown } from "../../proto/model/node.ts";
@@ -18,6 +18,7 @@ import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { isPeriodic } from "../../proto/model/task/early-exit.ts";
 import { errorOfTask, isSlowToStart } from "../../proto/model/task/status.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { surplusOf, surplusWarning } from "../../proto/model/service/surplus.ts";
 import { awaitedReplicas } from "../../proto/model/service/autoscale.ts";
 import { awaitsPorts, isRoutedAndHealthy } from "../../proto/model/routes/closed-ports.ts";
 import { PortDeadline, WRONG_PORT_MS } from "../../proto/model/routes/port-deadline.ts";
@@ -84,7 +85,8 @@ export function serviceProgressOf(
     judgePortsAtMs !== undefined && ports.wrongAt(current) <= judgePortsAtMs;
   const hopeless = waiting.filter((slot) => hasWrongPort(slot) || hasFailedPermanently(slot, service));
   const replicas = awaitedReplicas(spec, spec.autoscale === undefined ? [] : tx.tasks.byService(service.id));
-  const surplus = surplusOf(tx, service, replicas ?? 0);
+  // A deploy cannot add such replicas, and does not wait for those that a service already has.
+  const surplus = spec.task.placement.maxReplicasPerNode === 0 ? 0 : surplusOf(tx.nodes.all(), spec, replicas ?? 0);
   return {
     wanted: isIdle ? 0 : (nodes?.size ?? replicas ?? completionsOf(spec) ?? 0) - surplus,
     fresh: fresh.length,
@@ -94,9 +96,7 @@ export function serviceProgressOf(
     trouble: troubles(waiting),
     warning:
       running.map(({ current }) => volumeWarningOf(current)).find((warning) => warning !== undefined) ??
-      (surplus > 0
-        ? asWarning("tasks-wait", `${surplus} more will start when there are more nodes (max_replicas_per_node)`)
-        : undefined),
+      surplusWarning(surplus),
     failure: troubles(hopeless),
     failingSinceMs: latest(hopeless, (slot) =>
       judgePortsAtMs !== undefined && hasWrongPort(slot) ? judgePortsAtMs - WRONG_PORT_MS : failingSince(slot, service),
@@ -114,18 +114,6 @@ export function serviceProgressOf(
 export function countText({ ready, wanted, completed }: ServiceProgress, { spec }: NormalizedService): string {
   if (scheduleOf(spec) !== undefined) return "scheduled";
   return `${Math.min(ready, wanted)}/${wanted} ${isJob(spec) || completed > 0 ? "completed" : "running"}`;
-}
-
-/**
- * The replicas that the limit per node leaves no room for, even with every node up and active. They stay pending, and a
- * deployment does not wait for them.
- */
-function surplusOf(tx: ReadTx, service: NormalizedService, replicas: number): number {
-  const { placement } = service.spec.task;
-  if (placement.maxReplicasPerNode === 0) return 0;
-  const nodes = tx.nodes.all().filter((node) => hasRegistered(node) && meetsPlacement(node, placement));
-  const room = placement.maxReplicasPerNode * nodes.length;
-  return room === 0 ? 0 : Math.max(0, replicas - room);
 }
 
 /** Nodes in state UNKNOWN count, because all nodes are briefly unknown after an election. */

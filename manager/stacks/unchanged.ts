@@ -1,4 +1,4 @@
-// The last check of a deployment: its unchanged services with Compose's lifecycle must run too.
+// The last check of a deployment: its unchanged services must run too.
 
 import { compose } from "../../proto/model/note.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
@@ -14,7 +14,7 @@ import { type Turn, updateDeployment, updateStep } from "./turn.ts";
 /** Returns whether the step is fine. A failure rolls nothing back, so that one lost node does not block all changes. */
 export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
   const service = step.action === Action.KEEP ? liveService(turn.tx, step.objectId) : undefined;
-  if (service?.spec.task.composeLifecycle !== true || isJob(service.spec)) return true;
+  if (service === undefined || isJob(service.spec)) return true;
   const progress = serviceProgressOf(turn.tx, service);
   const count = countText(progress, service);
   if (progress.ready >= progress.wanted) {

@@ -8,13 +8,12 @@ import type { StackService } from "../../../proto/gen/stacks.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
-import { isJob } from "../../../proto/model/service/mode.ts";
+import { checkRoom, surplusOf, surplusWarning } from "../../../proto/model/service/surplus.ts";
 import { Action, StepKind } from "../../../proto/model/service/stack.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { deployedServices, liveServiceNamed } from "../../store/lookups.ts";
 import { currentWrites, overlapsOf } from "../../volumes/shared-data.ts";
 import { mapReferences } from "../secrets/references.ts";
-import { serviceWithCounts } from "../services/counts.ts";
 import { compareText } from "../text.ts";
 import { backupWarnings, removalWarnings } from "../backups/schedule.ts";
 import { aliasWarnings } from "../services/alias-warnings.ts";
@@ -87,6 +86,7 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
     if (change.before === undefined) checkNotSplit(draft.view, change, { isStackComplete: true });
     checkGroup(draft, service, checked);
     const before = change.before?.spec;
+    checkRoom(draft.view.nodes.all(), { before, spec: service.spec });
     const warnings = [
       ...warningsOf(draft.view, service.spec, requested.imageVolumes),
       ...spreadWarnings(change),
@@ -121,14 +121,8 @@ function addChange(
 ): number {
   const info = { kind, action, name: spec.name, objectId: before?.id ?? "", ...waits };
   if (before === undefined || action !== Action.KEEP) return draft.add({ ...info, service: spec }, { differences });
-  const { runningTasks, desiredTasks } = serviceWithCounts(draft.real, before);
-  if (runningTasks < desiredTasks && !isJob(spec) && spec.task.composeLifecycle !== true)
-    draft.warnings.push(
-      asWarning(
-        "unchanged-but-failing",
-        `service ${spec.name} is unchanged, and runs ${runningTasks} of ${desiredTasks} tasks`,
-      ),
-    );
+  const surplus = surplusWarning(surplusOf(draft.real.nodes.all(), spec));
+  if (surplus !== undefined) draft.warnings.push(labeled(surplus, titleOf({ spec })));
   if (runsOnce(spec) && !hasCompleted(draft, before))
     draft.warnings.push(
       asWarning(

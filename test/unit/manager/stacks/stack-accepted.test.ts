@@ -9,6 +9,7 @@ import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NetworkSpec, NodeSpec_Availability, Resources } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { PORTS_MAX } from "../../../../proto/model/network/port.ts";
+import { withReplicas } from "../../../../proto/model/service/mode.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 
@@ -43,9 +44,22 @@ function running(cluster: StackCluster): ReturnType<StackCluster["fake"]["runnin
   return cluster.fake.running(cluster.service("shop_web").id);
 }
 
-test("a deploy does not wait for replicas that the limit per node has no room for", async () => {
+test("a deploy cannot add replicas that the limit per node has no room for", async () => {
+  const cluster = new StackCluster();
+  const task = { Placement: { MaxReplicas: 1 } };
+  const message = /service shop_web: only 3 of 5 replicas can run, .*max_replicas_per_node/;
+  await assert.rejects(cluster.send(stack({ replicas: 5, task })), message);
+  await deploy(cluster, { replicas: 3, task });
+  await assert.rejects(cluster.send(stack({ replicas: 5, task })), message);
+});
+
+test("a service that already has such replicas can be updated, and the deploy does not wait for them", async () => {
   const cluster = new StackCluster();
   const web = { replicas: 5, task: { Placement: { MaxReplicas: 1 } } };
+  await deploy(cluster, { ...web, image: "good:0", replicas: 3 });
+  const service = cluster.service("shop_web");
+  const spec = { ...service.spec, mode: withReplicas(service.spec.mode, 5) };
+  await cluster.fake.store.update((tx) => tx.services.update({ ...service, spec }));
   for (const image of ["good:1", "good:2"]) {
     await deploy(cluster, { ...web, image });
     assert.deepEqual(
@@ -55,6 +69,9 @@ test("a deploy does not wait for replicas that the limit per node has no room fo
     const messages = stepsOf(cluster.fake.view, cluster.deployment.id).map(({ message }) => message);
     assert.match(messages.join(), /3\/3 running; WARNING: 2 more will start when there are more nodes/);
   }
+  const { warnings } = await cluster.send(stack({ ...web, image: "good:2" }));
+  assert.match(warnings.join(), /service shop_web: 2 more will start/);
+  assert.equal(cluster.finish().state, DeploymentState.COMPLETE);
   const { state } = await cluster.deploy(stack({ ...web, image: "sick:3" }), { timeoutMs: 120_000 });
   assert.equal(state, DeploymentState.ROLLED_BACK);
 });

@@ -201,9 +201,13 @@ test("without rollback, a failed service stays, blocks no other service, and can
     (await cluster.deploy(stack(service("a"), BROKEN("a")), { noRollback: true })).state,
     DeploymentState.FAILED,
   );
-  const { warnings } = await cluster.send(stack(service("a", { image: "good:2" }), BROKEN("a")));
-  assert.deepEqual(warnings, ["service broken is unchanged, and runs 0 of 1 tasks"]);
-  assert.equal(cluster.finish().state, DeploymentState.COMPLETE);
+  // The second deploy changes nothing.
+  for (let round = 0; round < 2; round += 1) {
+    const { reason, state } = await cluster.deploy(stack(service("a", { image: "good:2" }), BROKEN("a")));
+    assert.equal(state, DeploymentState.FAILED);
+    assert.match(reason, /^service broken is unchanged, and has 0\/1 running/);
+    assert.equal(cluster.fake.running(cluster.service("a").id)[0]?.spec.container.image, "good:2");
+  }
   assert.equal((await cluster.deploy(stack(service("broken")))).state, DeploymentState.COMPLETE);
 });
 
