@@ -109,7 +109,10 @@ test("a task that crashes starts again on its volume, and a drain leaves it runn
   const drain = await lab.tsswarm("m1", ["node", "drain", "--wait", host]);
   assert.equal(drain.code, 1);
   assert.match(drain.stderr, reason);
-  assert.match(drain.stderr, /not complete: 1 task remains\n.*\n.*drain --force/);
+  assert.match(drain.stderr, /would leave 1 task behind\n.*\n.*drain --force/);
+  assert.equal(await lab.run("node", "inspect", "-f", "{{.Spec.Availability}}", host), "active\n");
+  await lab.run("node", "drain", host);
+  await obstacleOf("db");
   assert.match(await lab.run("why", "db"), reason);
   assert.equal((await running("db")).task.id, second.task.id);
 

@@ -144,7 +144,7 @@ function responses(
     watchDeployment: () => DeploymentProgress.create({ deployment: isDone ? { state: ended } : {} }),
     getNode: ({ ref = "" }) => Node.create({ id: ref, status: isDone ? { state: NodeStatus_State.READY } : {} }),
     networkDoctor: () => NetworkDoctorResponse.create({ nodes: [{ id: "w1" }] }),
-    planDrain: () => ({ moves: { volumes: [] } }),
+    planDrain: () => ({ tasks: [], moves: { volumes: [] } }),
     moveVolume: () => ({ move }),
     getFailover: () => ({ waitingFor: isDone ? "" : "the task" }),
     startBackup: () => ({ started: true, state: job.state }),

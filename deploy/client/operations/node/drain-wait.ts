@@ -70,7 +70,7 @@ export async function untilDrained(
     }
     if (quietMs < (view.isStuck && elapsedMs >= graceEndMs ? STUCK_MS : STALLED_MS)) return undefined;
     last.extraMs ??= await retry(client, () => longestWaitMs(client, view), { outageError });
-    if (view.isStuck || quietMs >= STALLED_MS + last.extraMs) throw failure(view, [...names.values()]);
+    if (view.isStuck || quietMs >= STALLED_MS + last.extraMs) throw failure(view);
     return undefined;
   });
 }
@@ -127,17 +127,12 @@ function forcedText({ blocked, stopped }: DrainView): string {
   ].join("\n");
 }
 
-function failure({ blocked, isStuck, left, stopped }: DrainView, refs: readonly string[]): SwarmError {
+function failure({ blocked, isStuck, left, stopped }: DrainView): SwarmError {
   const counts = left === 0 ? [] : [count(left, "task remains", "tasks remain")];
   if (stopped.length > 0)
     counts.push(`${count(stopped.length, "stopped task is", "stopped tasks are")} not running elsewhere`);
   const since = isStuck ? "" : `, and nothing changed for ${STALLED_MS / 1_000} s`;
-  const force = left === 0 ? "" : `, or stop the remaining tasks with "tsswarm node drain --force ${refs.join(" ")}"`;
-  const lines = [
-    `the drain is not complete: ${counts.join(" and ")}${since}`,
-    ...indented(blocked),
-    `The drain continues in the background. Remove the cause or make room on another node${force}.`,
-  ];
+  const lines = [`the drain is not complete: ${counts.join(" and ")}${since}`, ...indented(blocked)];
   return preconditionError(lines.join("\n"));
 }
 

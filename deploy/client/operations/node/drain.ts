@@ -1,17 +1,20 @@
 // Takes nodes out of service, or plans to.
 
-import { preconditionError } from "../../../../proto/base/errors.ts";
+import { isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { printDuration } from "../../../../proto/base/units.ts";
 import type { WarningText } from "../../../../proto/base/warning.ts";
 import type { PlanServiceResponse } from "../../../../proto/gen/control.ts";
 import type { ListRoutesResponse } from "../../../../proto/gen/routes.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { DRAINED_NODES_MAX } from "../../../../proto/model/service/move-plan.ts";
 import { drainMovesVolumes } from "../../../../proto/model/volume/move.ts";
+import { isFromDaemon } from "../../errors.ts";
 import { poll } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type MovesProgress, untilDrainMoved } from "../volume/move.ts";
 import { changeNode } from "./change.ts";
+import { cancelDrain, checkDrainable } from "./drain-undo.ts";
 import { type TasksMoved, untilDrained } from "./drain-wait.ts";
 import { nodeRef } from "./ref.ts";
 
@@ -20,7 +23,7 @@ export interface DrainRequest {
   /** Stops the tasks without waiting for their replacements. */
   readonly force?: boolean;
   readonly moveVolumes?: boolean;
-  /** Waits until the tasks run elsewhere. */
+  /** Waits until the tasks run elsewhere. If they cannot, the nodes keep their availability. */
   readonly wait?: boolean;
 }
 
@@ -46,6 +49,11 @@ export async function drainNodes(
   const { force = false, moveVolumes = false, refs, wait = false } = request;
   const names = new Map<string, string>();
   let movesVolumes = moveVolumes;
+  const before: NormalizedNode[] = [];
+  // A plan for volumes would measure them first, which can take minutes.
+  if (wait && !force && !moveVolumes)
+    await checkDrainable(client, refs, () => planDrain(client, { refs: refs.slice(0, DRAINED_NODES_MAX) }));
+  if (wait) for (const ref of refs) before.push((await changeNode(client, { ref }, () => undefined)).node);
   for (const [index, ref] of refs.entries()) {
     // The first node's update drains its whole batch. The others only yield their nodes.
     const batch = index % DRAINED_NODES_MAX === 0 ? refs.slice(index, index + DRAINED_NODES_MAX) : [];
@@ -62,9 +70,15 @@ export async function drainNodes(
     onProgress({ kind: "accepted", ref });
   }
   if (!wait) return;
-  const moves = movesVolumes ? await untilDrainMoved(client, names, onProgress) : 0;
-  await untilDrained(client, { names, force, hasMovedVolumes: moves > 0 }, onProgress);
-  await untilRoutersDrained(client, names, onProgress);
+  try {
+    const moves = movesVolumes ? await untilDrainMoved(client, names, onProgress) : 0;
+    await untilDrained(client, { names, force, hasMovedVolumes: moves > 0 }, onProgress);
+    await untilRoutersDrained(client, names, onProgress);
+  } catch (error) {
+    // Force has stopped the tasks already, and has told the cluster that they no longer write.
+    if (force || !isSwarmError(error, "FailedPrecondition") || isFromDaemon(error)) throw error;
+    throw await cancelDrain(client, { before, refs }, error);
+  }
 }
 
 /** Call it before the drain, which may stop the tasks immediately. */

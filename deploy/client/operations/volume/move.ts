@@ -64,7 +64,6 @@ export async function untilDrainMoved(
   const lines = [
     `the drain is not complete: ${failures.length} of ${moves.length} volume ${plural(moves.length, "move")} failed`,
     ...failures.slice(0, LINES_MAX).map((move) => `  ${moveFailureText(move)}`),
-    `Remove the cause, and run "tsswarm node drain --move-volumes ${[...names.values()].join(" ")}" again.`,
   ];
   throw preconditionError(lines.join("\n"));
 }

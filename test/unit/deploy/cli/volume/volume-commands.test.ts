@@ -53,14 +53,12 @@ test("drain --plan shows what would happen to each task, and changes nothing", a
   assert.equal(cluster.view.version, version);
 });
 
-test("drain --wait fails once only blocked tasks are left, and with --force reports what is not running", async () => {
+test("drain --wait changes nothing if a task cannot move, and with --force reports what is not running", async () => {
   const { cluster, run } = setUp(VolumePolicy.WAIT);
+  const { version } = cluster.view;
   const drain = await run("node drain --wait host-a");
-  assert.equal(drain.code, 1);
-  assert.match(
-    drain.err,
-    /not complete: 1 task remains\n {2}db\.1 on host-a: volume data is on host-a.*\n.*drain --force host-a"/,
-  );
+  assert.deepEqual([drain.code, cluster.view.version], [1, version]);
+  assert.match(drain.err, /would leave 1 task behind\n {2}db\.1: volume data is on host-a.*\n.*drain --force host-a"/);
   assert.equal(cluster.first("db").nodeId, "a");
   const forced = await run("node drain --wait --force host-a");
   assert.equal(forced.code, 0);

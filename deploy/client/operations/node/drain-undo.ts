@@ -1,0 +1,63 @@
+// Keeps a drain that cannot complete from having a later effect: it is rejected before it starts, or else cancelled.
+
+import { equalValues } from "../../../../proto/base/equal.ts";
+import { type SwarmError, preconditionError, rewrap, unlessCode } from "../../../../proto/base/errors.ts";
+import { count, truncateLines } from "../../../../proto/base/text.ts";
+import { type PlanServiceResponse, PlannedTask_Action } from "../../../../proto/gen/control.ts";
+import { type NodeSpec, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import type { NormalizedNode } from "../../../../proto/model/objects.ts";
+import type { OperationClient } from "../../operation.ts";
+import { changeNode } from "./change.ts";
+
+const LINES_MAX = 20;
+/** A node that is only reconnecting makes a plan fail briefly. */
+const PLANS_MAX = 3;
+const PLAN_INTERVAL_MS = 1_000;
+
+/** Throws FailedPrecondition if the plan leaves tasks on the nodes. */
+export async function checkDrainable(
+  client: OperationClient,
+  refs: readonly string[],
+  plan: () => Promise<PlanServiceResponse>,
+): Promise<void> {
+  for (let attempt = 1; ; attempt += 1) {
+    const staying = (await plan()).tasks.filter(({ action, error }) => action === PlannedTask_Action.KEEP && error);
+    if (staying.length === 0) return;
+    if (attempt === PLANS_MAX) {
+      const lines = staying.map(({ error, name }) => `  ${name}: ${error}`);
+      const title = `nothing was changed, because the drain would leave ${count(staying.length, "task")} behind`;
+      throw preconditionError([title, ...truncateLines(lines, LINES_MAX), adviceFor(refs)].join("\n"));
+    }
+    await client.clock.sleep(PLAN_INTERVAL_MS, client.signal);
+  }
+}
+
+/**
+ * Gives the nodes their earlier availability, unless somebody has changed it since, and returns the error to report.
+ * Tasks and volumes that have moved stay on their new nodes.
+ */
+export async function cancelDrain(
+  client: OperationClient,
+  { before, refs }: { readonly before: readonly NormalizedNode[]; readonly refs: readonly string[] },
+  failure: SwarmError,
+): Promise<SwarmError> {
+  let isCancelled = false;
+  for (const { id, spec } of before) {
+    const result = await changeNode(client, { ref: id }, (node) => {
+      const isOurs = node.spec.availability === NodeSpec_Availability.DRAIN && !node.spec.drainForce;
+      return isOurs && !equalValues(drainOf(node.spec), drainOf(spec)) ? drainOf(spec) : undefined;
+    }).catch(unlessCode("NotFound"));
+    isCancelled ||= result?.isChanged === true;
+  }
+  const outcome = isCancelled ? "The drain was cancelled. " : "";
+  return rewrap(failure, `${failure.message}\n${outcome}${adviceFor(refs)}`);
+}
+
+function drainOf({ availability, drainForce, drainMovesVolumes = false }: NodeSpec): Partial<NodeSpec> {
+  return { availability, drainForce, drainMovesVolumes };
+}
+
+function adviceFor(refs: readonly string[]): string {
+  const nodes = refs.join(" ");
+  return `Remove the cause and repeat the command, move only what can move with "tsswarm node drain ${nodes}", or stop the other tasks with "tsswarm node drain --force ${nodes}".`;
+}
