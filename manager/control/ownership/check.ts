@@ -8,6 +8,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { plannedServices } from "../../volumes/names.ts";
 import { expiryOf } from "../stack/expiry.ts";
 import { belongsTo } from "../stack/members.ts";
+import { checkNotHeld } from "./held.ts";
 import type { Neighbors } from "./neighbors.ts";
 import { checkPreview, checkPreviewSteps } from "./preview.ts";
 import { checkVolumeOwners } from "./volumes.ts";
@@ -41,6 +42,7 @@ function checkOwnership(
     STACK_LABEL in spec.labels && !belongsTo(spec, stack) ? spec : [],
   );
   const neighbors = { view, stack, isPreview, own, others: [...others, ...planned] };
+  if (!isPreview) checkNotHeld(neighbors, specs);
   checkVolumeOwners(neighbors, specs);
   if (isPreview) checkPreview(neighbors, specs);
 }

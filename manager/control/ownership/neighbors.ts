@@ -1,5 +1,6 @@
 // A stack among the cluster's other services, and the data that their specs write to.
 
+import { isWithin } from "../../../proto/base/path.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
@@ -23,8 +24,19 @@ export interface Neighbors {
   readonly others: readonly NormalizedServiceSpec[];
 }
 
+/** Each write of a stack's service needs the accesses of all other services, whose specs are immutable. */
+const ACCESSES = new WeakMap<NormalizedServiceSpec, readonly Write[]>();
+
 /** Unlike `writesOf`, it includes readers, jobs and services that are scaled to 0. */
 export function accessesOf(spec: NormalizedServiceSpec): readonly Write[] {
+  const known = ACCESSES.get(spec);
+  if (known !== undefined) return known;
+  const accesses = expandedMounts(spec);
+  ACCESSES.set(spec, accesses);
+  return accesses;
+}
+
+function expandedMounts(spec: NormalizedServiceSpec): readonly Write[] {
   const service = { serviceId: spec.name, serviceName: spec.name, serviceLabels: spec.labels };
   const slots = Math.min(SLOTS_MAX, Math.max(1, peakReplicas(spec) ?? 1));
   return spec.task.container.mounts
@@ -43,6 +55,12 @@ export function addedAccesses({ own }: Neighbors, specs: readonly NormalizedServ
   return specs
     .flatMap(accessesOf)
     .filter(({ key, mount }) => !(had.get(key) ?? []).some((each) => mount.readOnly || !each.mount.readOnly));
+}
+
+/** Whether both write to paths, and the first is the second or below it. */
+export function writesWithin(inner: Write, outer: Write): boolean {
+  const isToPath = ({ key, mount }: Write): boolean => !mount.readOnly && key.includes("/");
+  return isToPath(outer) && isToPath(inner) && isWithin(inner.key, outer.key);
 }
 
 /** Stack files, Docker's too, put the stack's label on every volume that is not `external`. */

@@ -4,22 +4,20 @@
 
 import { type SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { printPort } from "../../../proto/model/network/port.ts";
-import { routesOf, siteName, siteNames } from "../../../proto/model/routes/routes.ts";
 import { includesStackName } from "../../../proto/model/service/stack-name.ts";
 import { Action, type NormalizedStep, StepKind, stepTitle } from "../../../proto/model/service/stack.ts";
 import { liveService } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { belongsTo } from "../stack/members.ts";
-import { type Neighbors, accessesOf, addedAccesses, isOwnVolume, ownerTitle } from "./neighbors.ts";
+import { type Claim, claimsOf } from "./claims.ts";
+import { type Neighbors, accessesOf, addedAccesses, isOwnVolume, ownerTitle, writesWithin } from "./neighbors.ts";
 import { sharedNetwork } from "./preview-names.ts";
-import { traefikClaims } from "./traefik.ts";
 
 type Spec = NormalizedServiceSpec;
 
 export function checkPreview(neighbors: Neighbors, specs: readonly Spec[]): void {
   const { others, stack } = neighbors;
-  const written = others.flatMap(accessesOf).filter(({ mount }) => !mount.readOnly);
+  const theirs = others.flatMap(accessesOf);
   for (const access of addedAccesses(neighbors, specs)) {
     const { key, mount, spec } = access;
     // Even a reader creates a volume that is not external, and then owns it.
@@ -30,19 +28,15 @@ export function checkPreview(neighbors: Neighbors, specs: readonly Spec[]): void
         `other stacks could use ${key}: use a volume without a fixed name, put ${stack} in the name or path, or mount it read-only, as an external volume if it is one`,
       );
     // A stack that is named after a branch, such as "db" or "data", finds its name in production's paths.
-    const writer = mount.readOnly || !key.includes("/") ? undefined : written.find((each) => each.key === key);
+    const writer = theirs.find((each) => writesWithin(each, access));
     if (writer !== undefined)
       throw refusal(
         `service ${spec.name}`,
-        `${ownerTitle(writer.spec)} writes to ${key}: choose another path or stack name, or mount it read-only`,
+        `${ownerTitle(writer.spec)} writes to ${writer.key}: choose another path or stack name, or mount it read-only`,
       );
   }
-  for (const spec of specs) {
-    checkRoutes(neighbors, spec);
-    checkTraefik(neighbors, spec);
-    checkPorts(neighbors, spec);
-    checkAliases(neighbors, spec);
-  }
+  checkClaims(neighbors, specs);
+  for (const spec of specs) checkAliases(neighbors, spec);
 }
 
 /** Checks the networks, secrets and configs of a preview's deploy. Throws FailedPrecondition. */
@@ -62,52 +56,25 @@ export function checkPreviewSteps(view: ReadTx, stack: string, steps: readonly N
   }
 }
 
-/** A longer path, or a host that another route covers with a wildcard, would take some of that route's requests. */
-function checkRoutes({ others, own, stack }: Neighbors, spec: Spec): void {
-  const had = own.flatMap(routesOf).flatMap(siteNames);
-  for (const route of routesOf(spec))
-    for (const host of route.hosts) {
-      const site = siteName(host, route);
-      const covers = (other: string): boolean => other === host || other === host.replace(/^[^.]+/, "*");
-      const other = others.find((each) => routesOf(each).some(({ hosts }) => hosts.some(covers)));
-      if (other !== undefined && !had.includes(site) && !includesStackName(site, stack))
-        throw refusal(
-          `service ${spec.name}`,
-          `route ${site} would take requests from ${ownerTitle(other)}: put ${stack} in its host or path`,
-        );
-    }
-}
-
-function checkTraefik({ others, own, stack }: Neighbors, spec: Spec): void {
-  const had = own.flatMap(traefikClaims);
-  const added = traefikClaims(spec).filter(
-    ({ key, rule }) =>
-      !had.some((each) => each.key === key && each.rule === rule) && !includesStackName(rule ?? "", stack),
-  );
+/** A stack that is named after a branch, such as "api", may find its name in production's hosts. */
+function checkClaims({ others, own, stack }: Neighbors, specs: readonly Spec[]): void {
+  const had = own.flatMap(claimsOf);
+  const isAdded = ({ key, selector, title }: Claim): boolean =>
+    !includesStackName(selector ?? "", stack) &&
+    !had.some((each) => each.key === key && each.title === title && each.selector === selector);
+  const added = specs.flatMap((spec) => claimsOf(spec).flatMap((claim) => (isAdded(claim) ? { ...claim, spec } : [])));
   if (added.length === 0) return;
-  const owners = new Map(others.flatMap((other) => traefikClaims(other).map(({ key }) => [key, other] as const)));
-  for (const { key, title } of added) {
-    const other = owners.get(key);
-    if (other !== undefined)
-      throw refusal(
-        `service ${spec.name}`,
-        `${ownerTitle(other)} also has the Traefik ${title}: put ${stack} in the names of the routers and services, and in each rule's host or path`,
-      );
-  }
-}
-
-/** Two services may publish one port in mode host, but each then keeps the other off its nodes. */
-function checkPorts({ others, own }: Neighbors, spec: Spec): void {
-  const portsOf = ({ endpoint }: Spec): readonly string[] =>
-    endpoint.ports.filter(({ publishedPort }) => publishedPort !== 0).map(printPort);
-  const had = own.flatMap(portsOf);
-  for (const port of portsOf(spec).filter((each) => !had.includes(each))) {
-    const other = others.find((each) => portsOf(each).includes(port));
-    if (other !== undefined)
-      throw refusal(
-        `service ${spec.name}`,
-        `${ownerTitle(other)} publishes port ${port}: leave out the published port, or use a route`,
-      );
+  const owners = new Map(others.flatMap((other) => claimsOf(other).map(({ key }) => [key, other] as const)));
+  for (const { key, kind, name, spec, title } of added) {
+    const [other, isNamed] = [owners.get(key), includesStackName(name, stack)];
+    if (other === undefined && isNamed) continue;
+    const problem = other === undefined ? `other stacks could need ${title}` : `${ownerTitle(other)} needs ${title}`;
+    const fix = {
+      route: `put ${stack} in its host or path`,
+      port: "leave out the published port to get a free one, or use a route",
+      traefik: `put ${stack} in the names of the routers and services, and in each rule's hosts or path`,
+    }[kind];
+    throw refusal(`service ${spec.name}`, `${problem}: ${isNamed ? "choose another stack name" : fix}`);
   }
 }
 

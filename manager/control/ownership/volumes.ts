@@ -19,8 +19,11 @@ import { type Neighbors, accessesOf, addedAccesses, isOwnVolume, ownerTitle } fr
 export function checkVolumeOwners(neighbors: Neighbors, specs: readonly NormalizedServiceSpec[]): void {
   const added = addedAccesses(neighbors, specs).filter(({ mount }) => !mount.readOnly);
   if (added.length === 0) return;
-  const ofStacks = neighbors.others.filter(({ labels }) => STACK_LABEL in labels);
-  const byKey = Map.groupBy(ofStacks.flatMap(accessesOf), ({ key }) => key);
+  const keys = new Set(added.map(({ key }) => key));
+  const sharers = neighbors.others.filter(
+    (spec) => accessesOf(spec).some(({ key }) => keys.has(key)) && STACK_LABEL in spec.labels,
+  );
+  const byKey = Map.groupBy(sharers.flatMap(accessesOf), ({ key }) => key);
   for (const write of added) {
     const theirs = byKey.get(write.key) ?? [];
     if (isVolumeName(write)) checkVolume(neighbors, write, theirs);

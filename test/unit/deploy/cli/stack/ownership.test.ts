@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { accessesOf } from "../../../../../manager/control/ownership/neighbors.ts";
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { STACK_LABEL, hasEnded } from "../../../../../proto/model/service/stack.ts";
 import type { CommandOutcome } from "../../../../support/cli/run-command.ts";
@@ -113,8 +114,22 @@ test("a preview whose name happens to be in production's path does not write the
   const project = new BoundProject(t, { db: ["/srv/data/pg:/db"] });
   await project.up();
   await assertRefused(project, "data", PREVIEW, /stack shop writes to \/srv\/data\/pg: choose another path/);
+  project.edit({ db: ["/srv/data:/db"] });
+  await assertRefused(project, "data", PREVIEW, /stack shop writes to \/srv\/data\/pg: choose another path/);
   project.edit({ db: ["/srv/data/pg:/db:ro"] });
   await assertDeployed(project, "data", ...PREVIEW);
+});
+
+test("production does not share a path or a Traefik name that happens to contain an earlier preview's name", async (t) => {
+  const labels = { "traefik.http.routers.data.tls": "true" };
+  const project = new BoundProject(t, { db: { volumes: ["/srv/data:/db"], labels } });
+  await assertDeployed(project, "data", ...PREVIEW);
+  project.edit({ other: ["/srv/data/pg:/db"] });
+  await assertRefused(project, "shop", [], /preview data holds \/srv\/data\/pg: .*stack expire data/);
+  project.edit({ other: { labels } });
+  await assertRefused(project, "shop", [], /preview data holds the Traefik router data: /);
+  project.edit({ files: ["/srv:/all"] });
+  await assertDeployed(project, "shop");
 });
 
 test("a preview that comes first takes no name that production needs", async (t) => {
@@ -123,6 +138,18 @@ test("a preview that comes first takes no name that production needs", async (t)
     [["db:/db"], FIXED, /other stacks could use shop-db/],
     [["db:/db:ro"], FIXED, /other stacks could use shop-db/],
     [["/srv/pr-12:/db"], "", /other stacks could use \/srv\/pr-12/],
+    [{ "x-tsswarm": { routes: "shop.test:80" } }, "", /other stacks could need route shop.test:/],
+    [{ "x-tsswarm": { routes: "pr-12.shop.test/api:80" } }, "", /other stacks could need route pr-12.shop.test\/api/],
+    [{ ports: ["8080:80"] }, "", /other stacks could need port 8080/],
+    [{ ports: [{ target: 80, published: 8_080, mode: "host" }] }, "", /other stacks could need port 8080/],
+    [{ labels: { "traefik.http.routers.web.tls": "true" } }, "", /could need the Traefik router web/],
+    [{ labels: { "traefik.tcp.services.db.loadbalancer.server.port": "1" } }, "", /could need the Traefik service db/],
+    [{ labels: { "traefik.http.routers.pr-1.rule": "PathPrefix(`/`)" } }, "", /could need the Traefik rule Path/],
+    [
+      { labels: { "traefik.http.routers.pr-1.rule": "Host(`pr-1.shop.test`) || Host(`shop.test`)" } },
+      "",
+      /could need the Traefik host shop.test/,
+    ],
     [{ networks: ["back"] }, "networks: {back: {name: back}}", /network back: .* could need that name/],
     [{ secrets: ["key"] }, "secrets: {key: {name: key, file: ./key}}", /secret key: .* could need that name/],
   ] as const) {
@@ -130,7 +157,10 @@ test("a preview that comes first takes no name that production needs", async (t)
     await assertRefused(project, "pr-1", PREVIEW, error);
   }
   project.edit(
-    { db: ["db:/db", "/srv/pr-1:/a", "/srv/all:/b:ro", "./c:/c"] },
+    {
+      db: ["db:/db", "/srv/pr-1:/a", "/srv/all:/b:ro", "./c:/c"],
+      web: { ports: ["80"], "x-tsswarm": { routes: "${COMPOSE_PROJECT_NAME}.shop.test:80" } },
+    },
     "volumes: {db: {name: '${COMPOSE_PROJECT_NAME}-db'}}",
   );
   await assertDeployed(project, "pr-1", ...PREVIEW);
@@ -142,9 +172,10 @@ test("a preview takes no requests or ports from another stack", async (t) => {
   const project = new BoundProject(t, { ...routed("shop.test:80"), side: { ports } });
   await assertDeployed(project, "shop");
   project.edit({ ...routed("shop.test/api:80") });
-  await assertRefused(project, "pr-1", PREVIEW, /route shop.test\/api would take requests from stack shop/);
+  await assertRefused(project, "pr-1", PREVIEW, /stack shop needs route shop.test\/api/);
+  await assertRefused(project, "test", PREVIEW, /stack shop needs route shop.test\/api: choose another stack name/);
   project.edit({ side: { ports } });
-  await assertRefused(project, "pr-1", PREVIEW, /stack shop publishes port 8080/);
+  await assertRefused(project, "pr-1", PREVIEW, /stack shop needs port 8080/);
   project.edit({ ...routed("shop.test/pr-1:80") });
   await assertDeployed(project, "pr-1", ...PREVIEW);
 });
@@ -158,10 +189,11 @@ test("a preview's Traefik labels take no requests from another stack", async (t)
   const project = new BoundProject(t, { web: { deploy: { labels: labels("web", shop) } } });
   await assertDeployed(project, "shop");
   for (const [taken, error] of [
-    [labels("web", own, "pr-1"), /stack shop also has the Traefik router web/],
-    [labels("pr-1", own, "web"), /stack shop also has the Traefik service web/],
-    [labels("pr-1", shop), /stack shop also has the Traefik rule Host/],
-    [labels("pr-1", "Host(`Shop.test`) && PathPrefix(`/api`)"), /stack shop also has the Traefik host shop.test/],
+    [labels("web", own, "pr-1"), /stack shop needs the Traefik router web/],
+    [labels("pr-1", own, "web"), /stack shop needs the Traefik service web/],
+    [labels("pr-1", shop), /stack shop needs the Traefik rule Host/],
+    [labels("pr-1", "Host(`Shop.test`) && PathPrefix(`/api`)"), /other stacks could need the Traefik rule Host/],
+    [labels("pr-1", `${own} || Host(\`Shop.test\`)`), /stack shop needs the Traefik host shop.test/],
   ] as const)
     for (const web of [{ deploy: { labels: taken } }, { labels: taken }]) {
       project.edit({ web });
@@ -207,4 +239,12 @@ test("services that are written one by one, as by docker stack deploy, follow th
     cluster.control.updateService({ id, version: meta.version, spec: { ...spec, task } }, LOCAL),
     /belongs to stack shop/,
   );
+});
+
+test("writing a stack's service does not expand the mounts of unchanged services again", async () => {
+  const cluster = new StackCluster();
+  await cluster.deploy(stackOf("shop"));
+  const before = accessesOf(cluster.service("shop_db").spec);
+  await assert.rejects(cluster.control.createService({ spec: dbOf("staging") }, LOCAL), /belongs to stack shop/);
+  assert.equal(accessesOf(cluster.service("shop_db").spec), before);
 });
