@@ -33,7 +33,7 @@ export interface Requirement {
 /** Returns one requirement for each volume whose existing copies restrict the task's placement. */
 export function requirementsOf(tx: ReadTx, service: NormalizedService, task: VolumeTask): readonly Requirement[] {
   return usesOf(service, task).flatMap((use) => {
-    const own = use.isOwner ? ownHomeOf(tx, { service, task }, use.name) : undefined;
+    const own = use.isOwner ? ownHomeOf(tx, { service, task }, use.name) : homeOfRun(tx, service, use.name);
     const found = own === undefined ? requirementWithoutHome(tx, service, use) : [anyOf(use, [own])];
     return found.map((requirement) => (prefersWaiting(tx, service) ? withRivals(tx, requirement) : requirement));
   });
@@ -41,6 +41,12 @@ export function requirementsOf(tx: ReadTx, service: NormalizedService, task: Vol
 
 export function storedHomeOf(tx: ReadTx, { spec }: NormalizedService, name: string): NormalizedVolumeCopy | undefined {
   return tx.volumes.byName(name).find(({ homeOf }) => homeOf.includes(spec.name));
+}
+
+/** A one-off command works on the data of its service, although other services may have their homes elsewhere. */
+function homeOfRun(tx: ReadTx, { spec }: NormalizedService, name: string): NormalizedVolumeCopy | undefined {
+  const service = spec.task.oneOff && tx.services.get(spec.task.oneOff.serviceId);
+  return service && storedHomeOf(tx, service, name);
 }
 
 /** The stored home or, until one is stored, the copy on which the slot last ran. */

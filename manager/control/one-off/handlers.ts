@@ -21,7 +21,7 @@ import { checkAgainstCluster } from "../services/prepare.ts";
 import { type ServiceDeps, findService } from "../services/services.ts";
 import { validateServiceSpec } from "../validate/service.ts";
 import type { RunLeases } from "./leases.ts";
-import { runMounts } from "./mounts.ts";
+import { checkCopyChosen, runMounts } from "./mounts.ts";
 import { oneOffSpec } from "./spec.ts";
 
 export interface RunDeps extends ServiceDeps {
@@ -49,10 +49,10 @@ export function runService(
     const spec = normalizeServiceSpec(deps.confineRun?.(derived) ?? derived);
     validateServiceSpec({ ...spec, task: { ...spec.task, oneOff: undefined } });
     checkAgainstCluster(tx, { id: jobId, spec });
+    const job = normalizeService(Service.create({ id: jobId, spec, specVersion: 1 }));
+    checkCopyChosen(tx, { job, service });
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
-    tx.services.create(
-      addRevision(tx, normalizeService(Service.create({ id: jobId, spec, specVersion: 1 })), revision),
-    );
+    tx.services.create(addRevision(tx, job, revision));
     // In any other state, a copy could become the fallback of other services.
     const copy = { serviceId: jobId, deploymentId: "", state: CredentialState.FAILED };
     for (const login of tx.registryCredentials.byService(service.id))

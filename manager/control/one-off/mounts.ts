@@ -7,9 +7,14 @@ import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
+import { dataTitle } from "../../../proto/model/volume/host-path.ts";
 import { singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
 import { isSystemPath, mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { nodesOf } from "../../volumes/obstacle.ts";
+import { choices } from "../../volumes/remedies/options.ts";
+import { adviceText } from "../../volumes/remedies/remedies.ts";
+import { requirementsOf } from "../../volumes/requirements.ts";
 import { nextTaskOf } from "../../volumes/uses.ts";
 import { keysOf, mayRun, writesTo } from "../../volumes/writers.ts";
 import { stopAdvice } from "../volumes/stop-advice.ts";
@@ -74,6 +79,24 @@ export function runMounts(view: ReadTx, service: NormalizedService, withVolumes:
       ),
     ),
   };
+}
+
+/** Throws FailedPrecondition if the job could write to any of several copies, which its service might never use. */
+export function checkCopyChosen(
+  view: ReadTx,
+  { job, service }: Readonly<Record<"job" | "service", NormalizedService>>,
+): void {
+  const claims = job.spec.task.oneOff?.claims ?? [];
+  for (const { copies, name } of requirementsOf(view, job, nextTaskOf(job, 1))) {
+    const local = copies.filter(({ shared }) => !shared);
+    if (local.length < 2 || !claims.includes(name)) continue;
+    const fix = isGlobal(service.spec)
+      ? `choose one with "tsswarm service update --constraint-add node.hostname==NODE ${service.spec.name}"`
+      : adviceText(choices(view, local));
+    throw preconditionError(
+      `${dataTitle(name)} has data on ${nodesOf(view, local)}, and service ${service.spec.name} has no home among them: ${fix}`,
+    );
+  }
 }
 
 /** A second node corrupts a block device's file system even by reading it, and any plugin may attach one. */

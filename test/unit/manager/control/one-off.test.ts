@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { runService, watchRun } from "../../../../manager/control/one-off/handlers.ts";
 import { RunLeases } from "../../../../manager/control/one-off/leases.ts";
 import { dataChanges } from "../../../../manager/control/services/data-changes.ts";
+import { useVolume } from "../../../../manager/control/volumes/use.ts";
 import { isAwaitedWriter } from "../../../../manager/volumes/writers.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
@@ -17,7 +18,7 @@ import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { MoveCluster } from "../../../support/clusters/move-cluster.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
-import { NFS, local } from "../../../support/clusters/volume-cluster.ts";
+import { NFS, VolumeCluster, local, specOf } from "../../../support/clusters/volume-cluster.ts";
 import { shop } from "../../../support/fixtures/shop.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { Bench, HOST_BIND, SHOP, assertDenied, replicas, service } from "../users/deployer/support/bench.ts";
@@ -163,6 +164,28 @@ async function runOn(mount: Mount) {
   cluster.settle();
   return { cluster, task: cluster.first(jobId) };
 }
+
+test("a command writes to one of several copies only if that is its service's home", async () => {
+  const cluster = new VolumeCluster();
+  cluster.jobEnd = () => undefined;
+  for (const nodeId of ["a", "b"]) cluster.addCopy("data", nodeId);
+  for (const name of ["db", "cache"]) cluster.createService(name, specOf(name, [local("data")], { replicas: 0 }));
+  const deps = { clock: new ManualClock(), store: cluster.store, random: seededRandom(1) };
+  const nodeOfRun = async (ref: string, withVolumes: boolean): Promise<string> => {
+    const { jobId } = await runService(deps, RunServiceRequest.create({ ref, withVolumes }), LOCAL);
+    cluster.settle();
+    const { nodeId } = cluster.first(jobId);
+    cluster.removeService(jobId);
+    cluster.settle();
+    return nodeId;
+  };
+  await assert.rejects(nodeOfRun("db", true), /volume data has data on .*tsswarm volume use data/);
+  assert.equal(await nodeOfRun("db", false), "a");
+  for (const [serviceRef, nodeRef] of Object.entries({ cache: "a", db: "b" }))
+    cluster.commit((tx) => useVolume(tx, { name: "data", nodeRef, serviceRef, force: false }));
+  for (const withVolumes of [true, false])
+    assert.deepEqual([await nodeOfRun("cache", withVolumes), await nodeOfRun("db", withVolumes)], ["a", "b"]);
+});
 
 test("a volume can be moved only after the command", async () => {
   const { cluster, task } = await runOn(local("data"));
