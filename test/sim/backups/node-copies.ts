@@ -51,7 +51,9 @@ export class NodeCopies {
 
   /** Creates the task's volumes if necessary. Returns false if one cannot be mounted. */
   mount(task: Task): boolean {
-    const copies = dataOf(task).map(
+    // A host path is no volume, and hosts.ts follows its data.
+    const volumes = dataOf(task).filter(({ name }) => !name.startsWith("/"));
+    const copies = volumes.map(
       ({ name, options }) => this.#copies.get(name) ?? this.#newCopy({ name, options, dataId: task.id, lastWrite: "" }),
     );
     if (copies.some((copy) => copyOf(copy).state !== "active")) return false;

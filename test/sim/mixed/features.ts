@@ -6,6 +6,7 @@ import { deploys } from "./deploys.ts";
 import { drains } from "./drains.ts";
 import { failovers } from "./failovers.ts";
 import type { Feature, World } from "./feature.ts";
+import { hostPaths } from "./host-paths.ts";
 import { keptVolumes } from "./kept-volumes.ts";
 import { links } from "./links.ts";
 import { moves } from "./moves.ts";
@@ -20,6 +21,7 @@ export function createFeatures(world: World): readonly Feature[] {
     ...[drains, moves, failovers, links, backups, updates, upkeep, previews, soleWriters, keptVolumes].map((create) =>
       create(world),
     ),
+    hostPaths(world),
     ...controlFeatures(world, (view) => {
       for (const { restored } of features) restored?.(view);
     }),
