@@ -9,9 +9,11 @@ import { restoreHoldOf } from "../../proto/model/restore.ts";
 import { downDelayMs, idleMs, leastRunning } from "../../proto/model/service/autoscale.ts";
 import { isUpdateHeld, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../proto/model/service/working-spec.ts";
+import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { unshareableVolumes } from "../../proto/model/volume/sharing.ts";
 import { activeDeploymentSteps } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { taskAtData } from "../volumes/per-node.ts";
 import { type LoadHistory, highest, tasksFor } from "./load-history.ts";
 import { type Load, loadText } from "./load.ts";
 import type { Traffic } from "./traffic.ts";
@@ -79,8 +81,19 @@ function down(situation: Situation, history: LoadHistory, load: Load): Decision 
   if (load.missing !== undefined) return { replicas, reason: `not scaling down, because ${load.missing}` };
   const stop = policy.min === 0 ? stopIfIdle(situation, history) : undefined;
   const step = stop !== undefined && (stop.replicas === 0 || replicas === 1) ? stop : stepDown(situation, history);
-  const change = step.replicas === replicas ? undefined : changeInProgress(situation);
-  return change === undefined ? step : { replicas, reason: `not scaling down during ${change}` };
+  if (step.replicas === replicas) return step;
+  const change = changeInProgress(situation);
+  if (change !== undefined) return { replicas, reason: `not scaling down during ${change}` };
+  if (step.replicas > 0 && isStoppedAtData(situation))
+    return { replicas, reason: "not scaling down while the replica with the data is not running" };
+  return step;
+}
+
+/** Scaling down keeps that replica, so it would remove serving ones instead, perhaps the last. */
+function isStoppedAtData({ service, view }: Situation): boolean {
+  const tasks = view.tasks.byService(service.id).filter(({ desiredState }) => wantsToRun(desiredState));
+  const kept = taskAtData(view, service, [...tasks.filter(isServing), ...tasks]);
+  return kept !== undefined && !isServing(kept);
 }
 
 /** Only time with a running task counts as idle, so a service that cannot start stays visibly broken. */

@@ -112,8 +112,8 @@ export function firstChoices(
 }
 
 /**
- * The task that scaling down keeps: one on a designated copy, or else on any copy with data, even if it is stopped,
- * unless the autoscaler would cause an outage with that. Among those, it is the serving one that has had its data longest.
+ * The task that scaling down keeps: one on a designated copy, or else on any copy with data, even if it is stopped.
+ * Among those, it is the serving one that has had its data longest.
  */
 export function taskAtData(
   tx: ReadTx,
@@ -129,7 +129,6 @@ export function taskAtData(
   const designated = used.filter(isDesignated);
   return (designated.length > 0 ? designated : used)
     .flatMap(({ nodeId }) => byNode.get(nodeId) ?? [])
-    .filter((task) => designated.length > 0 || isServing(task) || service.spec.autoscale === undefined)
     .sort((a, b) => Number(isServing(b)) - Number(isServing(a)) || sinceMs(a) - sinceMs(b))[0];
 }
 

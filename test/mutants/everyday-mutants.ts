@@ -10,7 +10,7 @@ function mutant(it: string, edit: Edit): Mutant {
 export const EVERYDAY_MUTANTS: readonly Mutant[] = [
   mutant("scales onto another copy of a volume", {
     file: "control/services/split-data.ts",
-    find: "homes.length === 0 || staysOn(view, spec, homes)",
+    find: "homes.length === 0",
     replace: "true",
   }),
   mutant("scales a service that keeps an anonymous volume", {

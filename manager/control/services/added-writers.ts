@@ -44,7 +44,7 @@ export function checkNoWriterAdded(view: ReadTx, before: NormalizedService, spec
 }
 
 /** A service that starts with no replica, as in a migration from Docker, is created by its first scaling. */
-function hasNeverRun(view: ReadTx, { id }: NormalizedService): boolean {
+export function hasNeverRun(view: ReadTx, { id }: NormalizedService): boolean {
   const revisions = revisionsOf(view, id);
   return revisions.at(-1)?.number === 1 && revisions.every(({ spec }) => peakReplicas(spec) === 0);
 }

@@ -1,18 +1,21 @@
 // Rejects a change from a copy on each node to one copy, if it would leave data behind that nobody chose to give up.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { shellWord } from "../../../proto/base/shell.ts";
 import type { Mount } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { wantsToRun } from "../../../proto/model/task/state.ts";
+import { dataTitle } from "../../../proto/model/volume/host-path.ts";
 import { isSingleCopy, isSingleReplica } from "../../../proto/model/volume/storage.ts";
 import { isOnDownNode } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isAdmitted } from "../../volumes/admission.ts";
-import { isHome, isHomeInUse } from "../../volumes/copies.ts";
+import { hostOf, isHome, isHomeInUse } from "../../volumes/copies.ts";
 import { whyBlocked } from "../../volumes/epochs/blocked.ts";
-import { nodesOf } from "../../volumes/obstacle.ts";
+import { nodesOf, obstacleOf } from "../../volumes/obstacle.ts";
 import { copiesWithData } from "../../volumes/per-node.ts";
+import { prefersWaiting, storedHomeOf } from "../../volumes/requirements.ts";
 import { spreadsOf } from "../../volumes/spread.ts";
 import { hasStarted, homedMounts, nextTaskOf } from "../../volumes/uses.ts";
 
@@ -24,9 +27,13 @@ export function checkNoCopyDropped(view: ReadTx, before: NormalizedService, spec
     if (mount === undefined || earlier.readOnly || isSingleCopy(before.spec, earlier)) continue;
     if (isSingleCopy(spec, mount)) checkOneCopy(view, before, earlier);
   }
-  if (!isSingleReplica(spec) || replicasOf(spec) !== 1) return;
-  for (const { mount, name } of spreadsOf(before))
-    if (!mount.readOnly && mounts.some(({ source }) => source === mount.source)) checkReplicaAtData(view, before, name);
+  if (replicasOf(spec) === 0) return;
+  for (const { mount: earlier, name } of spreadsOf(before)) {
+    const mount = mounts.find(({ source }) => source === earlier.source);
+    if (mount === undefined || earlier.readOnly) continue;
+    if (isSingleReplica(spec)) checkReplicaAtData(view, before, name);
+    if (isSingleReplica(spec) || isSingleCopy(spec, mount)) checkHomeReachable(view, { ...before, spec }, name);
+  }
 }
 
 function checkOneCopy(view: ReadTx, before: NormalizedService, mount: Mount): void {
@@ -56,4 +63,20 @@ function checkReplicaAtData(view: ReadTx, before: NormalizedService, name: strin
     throw preconditionError(
       `volume ${name} has its data on ${nodesOf(view, copies)}, where no replica of service ${service} runs, so the last one would continue without it: run "tsswarm service scale ${service}=0" first, and the next replica starts on the data`,
     );
+}
+
+/** A replica runs on its own copy until the home can take it, and what it writes meanwhile stays there. */
+function checkHomeReachable(view: ReadTx, after: NormalizedService, name: string): void {
+  const home = storedHomeOf(view, after, name);
+  if (home === undefined || !prefersWaiting(view, after)) return;
+  const placed = view.tasks.byService(after.id).filter((task) => wantsToRun(task.desiredState) && task.nodeId !== "");
+  const staying = placed.filter(({ id }) => !placed.some(({ replaces }) => replaces === id));
+  const away = staying.filter(({ nodeId }) => nodeId !== home.nodeId);
+  const isLastAtHome = isSingleReplica(after.spec) && away.length < staying.length;
+  if (away.length === 0 || isLastAtHome) return;
+  if (obstacleOf(view, after, [{ name, copies: [home], isAmbiguous: false }]) === undefined) return;
+  const [service, host] = [after.spec.name, hostOf(view, home)];
+  throw preconditionError(
+    `${dataTitle(name)} has its home on ${host}, which cannot take a task now, so service ${service} would write to another copy and later leave that behind: make ${host} available, or run "tsswarm service scale ${service}=0" first to wait for it, or choose another copy with "tsswarm volume use ${shellWord(name)} NODE"`,
+  );
 }

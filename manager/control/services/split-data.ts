@@ -1,5 +1,5 @@
-// Rejects a change that would give a task another copy of a volume with a home, until the mount says what is meant.
-// A service that is created with several replicas has a copy on each node, as in Docker, and keeps that meaning.
+// Rejects a change that would give a task another copy of a volume with a home, or that home several writers, until the
+// mount says what is meant. A service that is created with several replicas keeps Docker's meaning.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
@@ -15,12 +15,15 @@ import {
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { withSharingOf } from "../../../proto/model/volume/sharing.ts";
+import { specsOf } from "../../../proto/model/service/working-spec.ts";
+import { isShareable, withSharingOf } from "../../../proto/model/volume/sharing.ts";
 import { isSingleReplica, rejectsMount, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isHome, isHomeInUse } from "../../volumes/copies.ts";
 import { nodesOf } from "../../volumes/obstacle.ts";
 import { type Spread, isPinnedByName, spreadsOf } from "../../volumes/spread.ts";
+import { hasNeverRun } from "./added-writers.ts";
 
 export interface SpecChange {
   readonly before?: NormalizedService | undefined;
@@ -28,6 +31,8 @@ export interface SpecChange {
 }
 
 type Copies = readonly NormalizedVolumeCopy[];
+
+const PER_SLOT = "to give each replica a new, empty one, put {{.Task.Slot}} in its name";
 
 /**
  * Throws FailedPrecondition. A stack's services are created one by one, so a home looks abandoned until its own service
@@ -55,7 +60,13 @@ export function checkNotSplit(
       throw preconditionError(
         `${titleOf(spread)} cannot have a single copy in a global service or with --on-volume-unavailable empty`,
       );
-    if (homes.length === 0 || staysOn(view, spec, homes)) continue;
+    if (homes.length === 0) continue;
+    if (staysOn(view, spec, homes)) {
+      if (!addsWriters(view, change, mount)) continue;
+      throw preconditionError(
+        `replicas of service ${spec.name} would all write to ${titleOf(spread)} on ${nodesOf(view, homes)}, which can corrupt the data: if the application supports that, ${howToDeclare(change, mount)("multi-writer", "shared_volumes")}; ${PER_SLOT}`,
+      );
+    }
     if (before !== undefined && hasSpread(before, mount) && !staysOn(view, before.spec, homes)) continue;
     throw preconditionError(
       `${titleOf(spread)} has its data on ${nodesOf(view, homes)}, and tasks of service ${spec.name} on other nodes would start without it: ${choicesFor(change, mount)}`,
@@ -107,6 +118,15 @@ function staysOn(view: ReadTx, spec: NormalizedServiceSpec, homes: Copies): bool
   return isPinnedByName(spec) && nodes.some((node) => meetsPlacement(node, spec.task.placement));
 }
 
+/** Whether data that has had one writer gets several. An earlier version with several replicas has shown what is meant. */
+function addsWriters(view: ReadTx, { before, spec }: SpecChange, mount: Mount): boolean {
+  if (mount.readOnly || isShareable(mount) || isGlobal(spec)) return false;
+  if (before === undefined) return true;
+  if (!isSingleReplica(before.spec) || hasNeverRun(view, before)) return false;
+  const earlier = [...specsOf(before), ...revisionsOf(view, before.id).map((revision) => revision.spec)];
+  return !earlier.some((each) => hasSpread({ ...before, spec: each }, mount));
+}
+
 function allowsSingleCopy(spec: NormalizedServiceSpec): boolean {
   return !isGlobal(spec) && spec.onVolumeUnavailable !== VolumePolicy.EMPTY;
 }
@@ -115,16 +135,23 @@ function titleOf({ mount, name }: Spread): string {
   return `${mount.type === Mount_Type.BIND ? "host path" : "volume"} ${name}`;
 }
 
-function choicesFor({ before, spec }: SpecChange, mount: Mount): string {
-  const { source, target } = mount;
+function howToDeclare(
+  { before, spec }: SpecChange,
+  { source, target }: Mount,
+): (option: string, key: string) => string {
   const isMounted = before?.spec.task.container.mounts.some((each) => each.source === source && each.target === target);
-  const how = (option: string, key: string): string => {
+  return (option, key) => {
     const byFlag =
       isMounted === true
         ? `run "tsswarm service update --mount-update dst=${target},${option} ${spec.name}"`
         : `add ${option} to the mount's options`;
     return STACK_LABEL in spec.labels ? `list ${target} under x-tsswarm.${key} in the file, or ${byFlag}` : byFlag;
   };
+}
+
+function choicesFor(change: SpecChange, mount: Mount): string {
+  const { spec } = change;
+  const how = howToDeclare(change, mount);
   const perNode = `to give each node its own copy, ${how("per-node", "per_node_volumes")}`;
   const shared =
     storageKindOf(mount) === "host"
@@ -133,7 +160,6 @@ function choicesFor({ before, spec }: SpecChange, mount: Mount): string {
         ]
       : [];
   if (isGlobal(spec)) return [perNode, ...shared].join("; ");
-  const perSlot = "to give each replica a new, empty one, put {{.Task.Slot}} in its name";
   const single = `to run all replicas on that one copy, ${how("single-copy", "single_copy_volumes")}`;
-  return [...(allowsSingleCopy(spec) ? [single] : []), perNode, perSlot, ...shared].join("; ");
+  return [...(allowsSingleCopy(spec) ? [single] : []), perNode, PER_SLOT, ...shared].join("; ");
 }

@@ -2,13 +2,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { useVolume } from "../../../../manager/control/volumes/use.ts";
 import { storeReports } from "../../../../manager/volumes/reports.ts";
 import { Cluster, NodeStatus_State } from "../../../../proto/gen/objects.ts";
-import { VolumePolicy } from "../../../../proto/gen/specs.ts";
+import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { LEVEL } from "../../../../proto/model/levels.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { ServiceCluster } from "../../../parity/support/service-front-ends.ts";
+import { AutoscaleSimulation } from "../../../support/clusters/autoscale-simulation.ts";
 import { VolumeCluster, local } from "../../../support/clusters/volume-cluster.ts";
 import { shop } from "../../deploy/docker/compose/support/project.ts";
 
@@ -118,10 +120,32 @@ test("a service that is created with several replicas says so once, and scales f
 test("replicas that get no other copy need no declaration", async () => {
   const perSlot = await ScalingCluster.with("--mount src=data{{.Task.Slot}},dst=/data");
   await perSlot.cli(`service scale ${NAME}=3`);
-  const pinned = await ScalingCluster.with(`--mount ${DATA} --constraint node.id==n2`);
-  await pinned.cli(`service scale ${NAME}=3`);
+  const pinned = await ScalingCluster.with(`--mount ${DATA} --constraint node.id==n2 --replicas 2`);
+  for (const count of [1, 0, 1, 3]) await pinned.cli(`service scale ${NAME}=${count}`);
   assert.deepEqual(pinned.nodeIds, ["n2", "n2", "n2"]);
   await pinned.refuses(`service update --constraint-rm node.id==n2 ${NAME}`);
+});
+
+for (const mount of [DATA, "type=bind,src=/srv/db,dst=/data"])
+  test(`a pinned replica gets no second writer until its mount allows that: ${mount}`, async () => {
+    const flags = `--mount ${mount} --constraint node.id==n2`;
+    const together = /replicas of service shop_web would all write to (volume data|host path \/srv\/db) on host-n2/;
+    const cluster = await ScalingCluster.with(flags);
+    await cluster.refuses(`service scale ${NAME}=3`, together);
+    await cluster.cli(`service rm ${NAME}`);
+    await cluster.refuses(`service create --name ${NAME} --replicas 3 ${flags} web:1`, together);
+    await cluster.cli(`service create --name ${NAME} ${flags} web:1`);
+    const refusal = await cluster.cli(`service scale ${NAME}=3`).catch(String);
+    await cluster.cli(/"tsswarm ([^"]*)"/.exec(refusal ?? "")?.[1] ?? "");
+    await cluster.cli(`service scale ${NAME}=3`);
+    assert.deepEqual(cluster.nodeIds, ["n2", "n2", "n2"]);
+  });
+
+test("a pinned service that has never had a replica starts with several on existing data, as in a migration", async () => {
+  const cluster = await ScalingCluster.with(`--replicas 0 --mount ${DATA} --constraint node.id==n2`);
+  cluster.fill("n2");
+  await cluster.cli(`service scale ${NAME}=2`);
+  assert.deepEqual(cluster.nodeIds, ["n2", "n2"]);
 });
 
 test("a stack file declares it too, also after the stack was removed", async () => {
@@ -181,6 +205,32 @@ test("scaling down to one is refused while the only data is on a down node, and 
   assert.deepEqual(cluster.nodeIds, ["n3"]);
 });
 
+test("replicas that have left a drained home are not reduced to one copy, whose writes would stay behind", async () => {
+  const cluster = await ScalingCluster.with(`--mount ${DATA},per-node`);
+  const [home = ""] = cluster.nodeIds;
+  const setAvailability = (availability: NodeSpec_Availability): void => {
+    cluster.fake.changeNode(home, (node) => ({ ...node, spec: { ...node.spec, availability } }));
+    cluster.fake.settle();
+  };
+  await cluster.cli(`service scale ${NAME}=3`);
+  setAvailability(NodeSpec_Availability.DRAIN);
+  assert.ok(!cluster.nodeIds.includes(home));
+  const stranded = /volume data has its home on host-n., which cannot take a task now/;
+  await cluster.refuses(`service scale ${NAME}=1`, stranded);
+  await cluster.refuses(`service update --mount-update dst=/data,single-copy ${NAME}`, stranded);
+  setAvailability(NodeSpec_Availability.ACTIVE);
+  await cluster.cli(`service scale ${NAME}=1`);
+  assert.deepEqual(cluster.nodeIds, [home]);
+  await cluster.cli(`service scale ${NAME}=3`);
+  setAvailability(NodeSpec_Availability.DRAIN);
+  const [other = ""] = cluster.nodeIds;
+  cluster.fill(other);
+  cluster.fake.commit((tx) => useVolume(tx, { name: "data", nodeRef: other, serviceRef: "", force: false }));
+  await cluster.cli(`service scale ${NAME}=1`);
+  setAvailability(NodeSpec_Availability.ACTIVE);
+  assert.deepEqual(cluster.nodeIds, [other]);
+});
+
 test("scaling down keeps the replica with the data while that is restarting", () => {
   const cluster = new VolumeCluster();
   cluster.exempt.add("web");
@@ -196,6 +246,25 @@ test("scaling down keeps the replica with the data while that is restarting", ()
   cluster.nowMs += 60_000;
   cluster.settle();
   assert.deepEqual([cluster.first("web").nodeId, cluster.copies("data")], ["c", ["c: web"]]);
+});
+
+test("the autoscaler waits for the replica with the data before it scales down", async () => {
+  const scaled = "--route shop.test:80 --autoscale max=3,requests=100 --replicas 2";
+  const cluster = await ScalingCluster.with(`--mount ${DATA},multi-writer ${scaled}`);
+  const { fake } = cluster;
+  const [, task = assert.fail()] = fake.running(cluster.service(NAME).id);
+  cluster.fill(task.nodeId);
+  fake.fate = ({ status }) => (status.state === TaskState.PREPARING ? status.state : undefined);
+  fake.report(task, TaskState.FAILED);
+  fake.settle();
+  const simulation = new AutoscaleSimulation(fake, task.serviceId);
+  simulation.run(310);
+  assert.equal(simulation.replicas, 2);
+  assert.match(simulation.why, /not scaling down while the replica with the data is not running/);
+  fake.fate = () => undefined;
+  simulation.reconcile();
+  simulation.run(310);
+  assert.deepEqual(cluster.nodeIds, [task.nodeId]);
 });
 
 test("a host path scales once it is declared shared, which replaces no task and outlasts Docker's API", async () => {
