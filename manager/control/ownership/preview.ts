@@ -72,7 +72,7 @@ function checkClaims({ others, own, stack }: Neighbors, specs: readonly Spec[]):
     const fix = {
       route: `put ${stack} in its host or path`,
       port: "leave out the published port to get a free one, or use a route",
-      traefik: `put ${stack} in the names of the routers and services, and in each rule's hosts or path`,
+      traefik: `put ${stack} in the names of the routers and services, and in each rule's hosts or path (a variable in a label's name needs the list form, - NAME=VALUE)`,
     }[kind];
     throw refusal(`service ${spec.name}`, `${problem}: ${isNamed ? "choose another stack name" : fix}`);
   }

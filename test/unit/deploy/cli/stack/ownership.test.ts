@@ -201,7 +201,8 @@ test("a preview's Traefik labels take no requests from another stack", async (t)
     }
   for (const free of [
     { ...labels("web", shop), "traefik.enable": "false" },
-    labels("${COMPOSE_PROJECT_NAME}", own),
+    // As in Docker, variables are not expanded in keys.
+    Object.entries(labels("${COMPOSE_PROJECT_NAME}", own)).map((entry) => entry.join("=")),
     labels("pr-1", `${shop} && PathPrefix(\`/pr-1\`)`),
   ]) {
     project.edit({ web: { deploy: { labels: free } } });

@@ -204,16 +204,25 @@ test("replicas with data of their own do not wait for another service's home", (
   assert.equal(nodesOf(web({ replicas: 2, constraints: ["node.id!=c"] }, cluster)), "ab");
 });
 
-test("scaling down keeps a running replica rather than one that cannot start on older data", () => {
-  const cluster = web({ autoscale, replicas: 2 });
-  assert.equal(nodesOf(cluster), "ac");
-  cluster.fate = ({ desiredState, nodeId, status }) =>
-    nodeId === "c" && desiredState <= TaskState.RUNNING && status.state < TaskState.RUNNING ? status.state : undefined;
-  cluster.report(cluster.first("web"), TaskState.FAILED);
-  assert.equal(nodesOf(cluster), "a");
-  cluster.scale("web", 1);
-  assert.equal(nodesOf(cluster), "a");
-});
+for (const [kept, title] of Object.entries({
+  a: "a running replica with data rather than one that cannot start on older data",
+  c: "the only replica with data, even if it cannot start",
+}))
+  test(`scaling down keeps ${title}`, () => {
+    const cluster = web({ autoscale, replicas: 2 });
+    assert.equal(nodesOf(cluster), "ac");
+    if (kept === "a") cluster.addCopy("data", "a");
+    cluster.fate = ({ desiredState, nodeId, status }) =>
+      nodeId === "c" && desiredState <= TaskState.RUNNING && status.state < TaskState.RUNNING
+        ? status.state
+        : undefined;
+    cluster.report(cluster.first("web"), TaskState.FAILED);
+    assert.equal(nodesOf(cluster), "a");
+    cluster.scale("web", 1);
+    assert.equal(nodesOf(cluster), kept === "a" ? "a" : "");
+    cluster.fate = () => undefined;
+    assert.equal(nodesOf(cluster), kept);
+  });
 
 test("slots that are updated together keep their own copies", () => {
   const cluster = web({ replicas: 3, update: { ...specOf("web", []).update, parallelism: 0 } }, withData(""));
