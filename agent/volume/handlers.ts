@@ -15,7 +15,7 @@ import type { Handlers } from "../../proto/rpc/methods.ts";
 import { paginate } from "../../proto/rpc/pages.ts";
 import { isExternal } from "./backends.ts";
 import type { LocalVolumes, Volume as FoundVolume } from "./local.ts";
-import { checkOnlyCopy, checkPluginVolumeUnneeded } from "./only-copy.ts";
+import { checkOnlyCopy, checkPluginVolumeUnneeded, notOnThisNode } from "./only-copy.ts";
 import type { PluginVolume } from "./plugins/plugins.ts";
 import { type ClusterLink, pruneUnneeded } from "./prune.ts";
 import { isAnonymous } from "./record.ts";
@@ -79,6 +79,7 @@ export function createVolumeHandlers(volumes: LocalVolumes, clusterOf: () => Clu
       const driver = await ownerOfUnused(name, signal);
       const cluster = clusterOf();
       const plugin = driver ?? volumes.list().find((volume) => volume.name === name)?.driver;
+      if (plugin !== undefined && scope === Scope.THIS_NODE) throw notOnThisNode({ name, driver: plugin });
       if (cluster !== undefined && scope !== Scope.THIS_NODE) {
         if (plugin !== undefined) await checkPluginVolumeUnneeded(cluster, { name, driver: plugin }, signal);
         else if (scope === Scope.ONLY_COPY) await checkOnlyCopy({ cluster, volumes }, name, signal);

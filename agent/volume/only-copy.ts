@@ -1,7 +1,7 @@
 // Keeps `volume rm` from guessing. Deleting only this node's copy would look as if the data were gone, and deleting all
 // copies would take data that the user may not know about.
 
-import { preconditionError } from "../../proto/base/errors.ts";
+import { type SwarmError, preconditionError } from "../../proto/base/errors.ts";
 import { shortList } from "../../proto/base/text.ts";
 import { isExternal } from "./backends.ts";
 import type { LocalVolumes } from "./local.ts";
@@ -51,7 +51,12 @@ export async function checkPluginVolumeUnneeded(
     needed === "no leader"
       ? ["the leader is unavailable, so a service may still use it", "try again later"]
       : ["a service mounts it, or would after a rollback", "remove the service first"];
-  throw preconditionError(
-    `remove ${name}: ${problem}, and plugin ${driver} may delete the data for all nodes: ${fix}, or accept that with "tsswarm volume rm --local ${name}"`,
+  throw preconditionError(`remove ${name}: ${problem}, and plugin ${driver} may delete the data for all nodes: ${fix}`);
+}
+
+/** A plugin's scope does not tell: many that store data elsewhere call it "local". */
+export function notOnThisNode({ driver, name }: PluginVolume): SwarmError {
+  return preconditionError(
+    `remove ${name}: plugin ${driver} stores it, and cannot be told to delete only this node's copy: "tsswarm volume rm ${name}" removes it, which may delete the data for all nodes`,
   );
 }

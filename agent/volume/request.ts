@@ -66,8 +66,9 @@ export function checkStack({ driver, labels, name, options }: VolumeRecord, stac
 /** Using another driver's volume would put the data where nobody expects it. Empty accepts any driver. */
 export function checkSameDriver({ driver = VOLUME_DRIVER, name }: VolumeRecord, requested: string): void {
   if (requested === "" || requested === driver) return;
+  const flag = isPlugin(driver) ? "" : "--local ";
   throw preconditionError(
-    `volume ${name} already exists on this node with driver ${driver}, not ${requested}: use another name, or remove it with "tsswarm volume rm --local ${name}"`,
+    `volume ${name} already exists on this node with driver ${driver}, not ${requested}: use another name, or remove it with "tsswarm volume rm ${flag}${name}"`,
   );
 }
 

@@ -174,9 +174,11 @@ test("a volume that a service mounts is not removed, even through a node that ne
       await assert.rejects(remove(name, [name], scope), /a service mounts it.*plugin mock may delete/);
       await assert.rejects(remove(name, "no leader", scope), /the leader is unavailable/);
     }
+  for (const name of ["data", "other"])
+    await assert.rejects(remove(name, [], Scope.THIS_NODE), /cannot be told to delete only this node's copy/);
   assert.deepEqual([...node.mock.volumes.keys()], ["data", "other"]);
   await remove("other", []);
-  await remove("data", ["data"], Scope.THIS_NODE);
+  await remove("data", []);
   assert.equal(node.mock.volumes.size, 0);
 });
 
