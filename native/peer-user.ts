@@ -1,4 +1,4 @@
-// Identifies the user at the other end of a Unix socket, using SO_PEERCRED.
+// Identifies the user and process at the other end of a Unix socket, using SO_PEERCRED.
 
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
@@ -23,6 +23,18 @@ export interface PeerUser {
 
 /** Returns undefined if the socket is closed or is not a Unix socket. */
 export function peerUser(socket: Socket): PeerUser | undefined {
+  const [pid = 0, uid = NO_UID] = credentialsOf(socket);
+  if (uid === NO_UID) return undefined;
+  const loginUid = loginUidOf(pid);
+  return { uid, loginUid: loginUid === NO_UID ? uid : loginUid };
+}
+
+/** For a client's socket, the process that began to listen. 0 if it is unknown, or outside this PID namespace. */
+export function peerPid(socket: Socket): number {
+  return credentialsOf(socket)[0] ?? 0;
+}
+
+function credentialsOf(socket: Socket): readonly number[] {
   const credentials = new Uint32Array(UCRED_FIELDS);
   const result = getsockopt(
     descriptorOf(socket),
@@ -31,10 +43,7 @@ export function peerUser(socket: Socket): PeerUser | undefined {
     credentials,
     Uint32Array.of(credentials.byteLength),
   );
-  const [pid = 0, uid = NO_UID] = credentials;
-  if (result < 0 || uid === NO_UID) return undefined;
-  const loginUid = loginUidOf(pid);
-  return { uid, loginUid: loginUid === NO_UID ? uid : loginUid };
+  return result < 0 ? [] : [...credentials];
 }
 
 function loginUidOf(pid: number): number {

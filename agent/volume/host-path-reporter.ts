@@ -9,7 +9,8 @@ import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
 import type { HostPathReport } from "../../proto/gen/volumes.ts";
 import { HOST_PATHS_MAX } from "../../proto/model/volume/host-path.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
-import { hostStorageOf, readHostMounts } from "./host-storage.ts";
+import { readHostMounts } from "./host-mounts.ts";
+import { examineHostPath } from "./host-storage.ts";
 
 const REPORT_EVERY_MS = 5_000;
 const REPORT_MS_MAX = 10_000;
@@ -54,8 +55,8 @@ async function examine(paths: readonly string[]): Promise<readonly HostPathRepor
   const mounts = paths.length === 0 ? [] : await readHostMounts();
   const reports: HostPathReport[] = [];
   for (const path of paths) {
-    const storage = await hostStorageOf(path, mounts);
-    if (storage !== undefined) reports.push({ path, storage });
+    const found = await examineHostPath(path, mounts);
+    if (found !== undefined) reports.push({ path, ...found });
   }
   return reports;
 }

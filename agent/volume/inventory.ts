@@ -12,13 +12,15 @@ import {
 import { byLabels, compileFilters } from "../../proto/model/filters.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { batchesOf } from "../../proto/rpc/pages.ts";
-import { hasLocalDevice, localDeviceOf } from "../../proto/model/volume/host-path.ts";
+import { hasLocalDevice, isFileServerType, localDeviceOf } from "../../proto/model/volume/host-path.ts";
 import { isExternal } from "./backends.ts";
 import type { LocalVolumes } from "./local.ts";
 import type { VolumeRecord } from "./record.ts";
 import type { Removal } from "./removals.ts";
 import { boundFileState } from "./bound-file.ts";
-import { hostStorageOf, readHostMounts } from "./host-storage.ts";
+import { fileExportOf } from "./file-export.ts";
+import { readHostMounts } from "./host-mounts.ts";
+import { examineHostPath, hostStorageOf } from "./host-storage.ts";
 
 /** Limit on previously empty volumes to recheck in one pass. Beyond it, they are rechecked in rotation. */
 const RECHECKS_MAX = 256;
@@ -62,7 +64,7 @@ export class VolumeInventory {
         ...(record === undefined || isExternal(record) ? {} : { createdAtMs: Math.floor(record.createdAtMs) }),
         ...(record === undefined || isExternal(record) ? {} : { stack: record.labels[STACK_LABEL] ?? "" }),
         ...(disk === undefined ? {} : { disk }),
-        ...(devices.has(name) ? { hostStorage: devices.get(name) } : {}),
+        ...devices.get(name),
         ...(path === undefined ? {} : { directory: { path, content } }),
       };
     });
@@ -117,15 +119,21 @@ export class VolumeInventory {
   }
 }
 
-/** Maps the volumes on local devices to where their data is. A device that is absent now is still this node's own. */
-async function deviceStorage(records: readonly VolumeRecord[]): Promise<ReadonlyMap<string, HostStorage>> {
-  const onDevices = records.filter(({ driver, options }) => driver === undefined && hasLocalDevice(options));
-  const mounts = onDevices.length === 0 ? [] : await readHostMounts();
-  const found = new Map<string, HostStorage>();
-  for (const { name, options } of onDevices) {
+type DeviceStorage = Pick<VolumeReport, "fileExport" | "hostStorage">;
+
+/** Maps the volumes on devices and file servers to where their data is. An absent device is still this node's own. */
+async function deviceStorage(records: readonly VolumeRecord[]): Promise<ReadonlyMap<string, DeviceStorage>> {
+  const local = records.filter(({ driver }) => driver === undefined);
+  const mounts = local.some(({ options }) => hasLocalDevice(options)) ? await readHostMounts() : [];
+  const found = new Map<string, DeviceStorage>();
+  for (const { name, options } of local) {
+    const { device = "", o = "", type = "" } = options;
+    if (isFileServerType(type)) found.set(name, { fileExport: fileExportOf({ type, source: device, options: o }) });
+    if (!hasLocalDevice(options)) continue;
     const path = localDeviceOf(options);
-    const storage = path === undefined ? HostStorage.LOCAL : await hostStorageOf(path, mounts);
-    if (storage !== undefined) found.set(name, storage === HostStorage.FILE_SERVER ? storage : HostStorage.LOCAL);
+    const at = path === undefined ? { storage: HostStorage.LOCAL } : await examineHostPath(path, mounts);
+    if (at?.fileExport !== undefined) found.set(name, { hostStorage: at.storage, fileExport: at.fileExport });
+    else if (at !== undefined) found.set(name, { hostStorage: HostStorage.LOCAL });
   }
   return found;
 }

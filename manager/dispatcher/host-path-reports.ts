@@ -5,6 +5,7 @@ import type { ReportHostPathsRequest, ReportHostPathsResponse } from "../../prot
 import { HOST_PATH_HOMES } from "../../proto/model/features.ts";
 import { HOST_PATHS_MAX, checkedHostPath } from "../../proto/model/volume/host-path.ts";
 import type { Store } from "../store/store.ts";
+import { limitedExport } from "../volumes/host-paths/exports.ts";
 import { pathChanges, pathsToExamine, storePathChanges } from "../volumes/host-paths/reports.ts";
 
 /** `sessionNode` throws once the session has ended, so an old report never overwrites a newer one. */
@@ -15,9 +16,10 @@ export async function reportHostPaths(
 ): Promise<ReportHostPathsResponse> {
   if (paths.length > HOST_PATHS_MAX) throw invalid(`a report can have at most ${HOST_PATHS_MAX} host paths`);
   const found = new Map(paths.map(({ path, storage }) => [checkedHostPath(path), storage]));
+  const exports = new Map(paths.map(({ fileExport, path }) => [checkedHostPath(path), limitedExport(fileExport)]));
   const nodeId = sessionNode();
   if (!store.supports(HOST_PATH_HOMES)) return { paths: [] };
-  if (pathChanges(store.view(), nodeId, found).length > 0)
-    await store.update((tx) => storePathChanges(tx, pathChanges(tx, sessionNode(), found)));
+  if (pathChanges(store.view(), nodeId, found, exports).length > 0)
+    await store.update((tx) => storePathChanges(tx, pathChanges(tx, sessionNode(), found, exports)));
   return { paths: pathsToExamine(store.view(), nodeId) };
 }

@@ -20,6 +20,7 @@ import { isReplacedSince } from "./epochs/blocked.ts";
 import { followRejoined } from "./rejoined.ts";
 import { missesSingleCopy, storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf, writtenBy } from "./uses.ts";
+import { isLastOfExport, removedExportsOf } from "./host-paths/exports.ts";
 import { filledPaths, withoutSharers } from "./host-paths/records.ts";
 
 export class HomePass implements Pass {
@@ -141,7 +142,7 @@ function hasTakenOver(tx: ReadTx, task: NormalizedTask): boolean {
   return hasStarted(task) && (isAlone || task.status.state === TaskState.RUNNING);
 }
 
-/** A copy without data is a home only while a task may be about to start on it. Removed nodes keep only their homes. */
+/** A copy without data is a home only while a task may be about to start on it. Removed nodes keep only records of data. */
 function tidyCopy(tx: WriteTx, id: string, limit: number): StepResult {
   const copy = tx.volumes.get(id);
   if (copy === undefined) return 1;
@@ -153,7 +154,12 @@ function tidyCopy(tx: WriteTx, id: string, limit: number): StepResult {
     return followed.length;
   }
   const hasNode = tx.nodes.get(copy.nodeId) !== undefined;
-  const isKept = isHome(copy) ? copy.hasData || (hasNode && isInUse(tx, copy)) : hasNode;
+  const succeeded = hasNode && copy.shared ? removedExportsOf(tx, copy.name) : [];
+  for (const each of succeeded.filter((other) => !isLastOfExport(tx, other))) {
+    if (!tx.fits(limit, [each])) return "full";
+    tx.volumes.remove(each.id);
+  }
+  const isKept = isHome(copy) ? copy.hasData || (hasNode && isInUse(tx, copy)) : hasNode || isLastOfExport(tx, copy);
   if (isKept) return 1;
   if (!tx.fits(limit, [copy])) return "full";
   if (hasNode && copy.reported) tx.volumes.update({ ...copy, homeOf: [] });

@@ -12,6 +12,7 @@ import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
 import { withConflict } from "./epochs/conflicts.ts";
 import { withReportedOrigin } from "./origin.ts";
 import { withSurvivorConflict } from "./recovery/survivors.ts";
+import { limitedExport } from "./host-paths/exports.ts";
 
 /** Leaves room in a transaction for the cluster and the node. */
 const CHANGES_MAX = 190;
@@ -77,9 +78,14 @@ function storeReport(
           content: report.directory.content.slice(0, HASH_LENGTH_MAX),
         };
   const hostStorage = tx.allows(HOST_PATH_HOMES) ? report.hostStorage : undefined;
+  const fileExport = tx.allows(HOST_PATH_HOMES) ? limitedExport(report.fileExport) : undefined;
   const isOther = report.removed || (copy.expiryId !== undefined && report.createdAtMs !== copy.createdAtMs);
   const after = report.present
-    ? withConflict(tx, node, present(isOther ? blank(copy) : copy, { ...report, stack, directory, hostStorage }))
+    ? withConflict(
+        tx,
+        node,
+        present(isOther ? blank(copy) : copy, { ...report, stack, directory, hostStorage, fileExport }),
+      )
     : absent(copy, report);
   const next =
     after !== undefined && report.present ? withReportedOrigin({ before: copy, after }, report, tx.atMs) : after;
@@ -99,6 +105,7 @@ function blank(copy: NormalizedVolumeCopy): NormalizedVolumeCopy {
     retirement: undefined,
     expiryId: undefined,
     hostStorage: undefined,
+    fileExport: undefined,
   };
   return { ...copy, ...epochs, homeOf: [], needs: [], hasData: false, stale: false, missing: false, inConflict: false };
 }
@@ -109,7 +116,11 @@ function awaitsStagedCopy(copy: NormalizedVolumeCopy): boolean {
 
 function present(copy: NormalizedVolumeCopy, report: VolumeReport): NormalizedVolumeCopy {
   const { directory, disk, hasData, shared, stack } = report;
-  if (shared) return external(copy, report.hostStorage ?? copy.hostStorage);
+  if (shared)
+    return external(
+      { ...copy, fileExport: report.fileExport ?? copy.fileExport },
+      report.hostStorage ?? copy.hostStorage,
+    );
   // An empty volume recreated under the same name is not the lost one.
   const isRecreated = (disk?.epoch ?? 0) === 0 && (copy.disk?.epoch ?? 0) > 0;
   const isLost = !hasData && (isRecreated || (copy.missing && (disk?.epoch ?? 0) === 0));
@@ -131,6 +142,7 @@ function present(copy: NormalizedVolumeCopy, report: VolumeReport): NormalizedVo
     stack,
     directory,
     hostStorage: undefined,
+    fileExport: undefined,
   };
 }
 
@@ -165,7 +177,7 @@ function isSame(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
     "origin",
     "createdAtMs",
   ] as const;
-  const messages = ["disk", "activation", "retirement", "directory"] as const;
+  const messages = ["disk", "activation", "retirement", "directory", "fileExport"] as const;
   if (!messages.every((field) => equalValues(a[field], b[field]))) return false;
   return a.homeOf.length === b.homeOf.length && flags.every((flag) => a[flag] === b[flag]);
 }

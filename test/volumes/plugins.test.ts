@@ -5,6 +5,8 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { readHostMounts } from "../../agent/volume/host-mounts.ts";
+import { examineHostPath } from "../../agent/volume/host-storage.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { writeTar } from "../../deploy/packaging/demo-image/tar-writer.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
@@ -24,11 +26,15 @@ async function onW1(...words: readonly string[]): Promise<string> {
   return stdout.trim();
 }
 
-async function deployPlugin(): Promise<void> {
+async function importPlugin(): Promise<void> {
   const files = [...programFiles("/", ["usr/bin/fusermount3"]), ...accountFiles({ user: "rclone", home: "/tmp" })];
   writeFileSync(`${lab.scratch}/rclone.tar`, writeTar([...files, file("bin/rclone", readFileSync(rclonePath()))]));
   await lab.run("import", "--change", 'ENTRYPOINT ["/bin/rclone"]', `${lab.scratch}/rclone.tar`, "rclone/rclone:1");
+}
+
+async function deployPlugin(propagation: string): Promise<void> {
   const stack = PLUGIN_STACK.replace("source: /run/docker/plugins", `source: ${W1.runDir}/plugins`)
+    .replace("rshared", propagation)
     .replaceAll("/var/lib/rclone", `${SHARED}/rclone`)
     .replace("mode: global", "mode: global\n      placement: { constraints: [node.hostname==w1] }");
   writeFileSync(`${lab.scratch}/plugin.yml`, stack);
@@ -72,7 +78,15 @@ test("the guide's plugin stores a service's files in S3, through restarts of the
   assert.match((await lab.tsswarm("m1", ["why", "early"])).stdout, /needs volume plugin rclone/);
   await lab.remove("early");
 
-  await deployPlugin();
+  await importPlugin();
+  await deployPlugin("rprivate");
+  const mount = `--mount=src=hidden,dst=/v,volume-driver=rclone,volume-opt=remote=/bin`;
+  const hidden = await lab.tsswarm("w1", ["run", "--rm", mount, "tsswarm/demo:1", "true"]);
+  assert.match(hidden.stderr, /the host has other files there.*rshared/);
+  assert.match((await lab.tsswarm("w1", ["volume", "rm", "--local", "hidden"])).stderr, /only this node's copy/);
+  await onW1("volume", "rm", "hidden");
+
+  await deployPlugin("rshared");
   const deployed = await deployApp();
   assert.equal(deployed.code, 0, deployed.stderr);
   await inWeb("echo hello > /uploads/file");
@@ -103,6 +117,8 @@ test("the guide's plugin stores a service's files in S3, through restarts of the
   assert.equal(await inWeb("cat /uploads/file"), "hello");
 
   assert.ok(isMounted());
+  const found = await examineHostPath(`${SHARED}/rclone/mounts/app_uploads/db`, await readHostMounts());
+  assert.equal(found?.fileExport?.path, `rclone:/${s3.bucket}/uploads/db`);
   await lab.remove("app_web");
   await eventually(
     () => !isMounted() || undefined,

@@ -9,10 +9,13 @@ import { errorText, isSwarmError, preconditionError, rewrap } from "../../../pro
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import { namesIn } from "../../../proto/base/optional-files.ts";
 import { retry } from "../../../proto/base/retry.ts";
+import { PLUGIN_GUIDE } from "../../../proto/model/volume/drivers.ts";
 import { exists } from "../content.ts";
+import { readHostMounts } from "../host-mounts.ts";
 import type { StoredVolume, VolumeBackend } from "../types.ts";
 import { type PluginReply, fieldOf } from "./client.ts";
 import type { VolumePlugins } from "./plugins.ts";
+import { isHiddenFromHost, mountsOfPlugin } from "./propagation.ts";
 
 const MOUNTS = "mounts";
 /** How long a container's exit waits for Unmount, which then continues in the background. */
@@ -59,6 +62,7 @@ export class PluginBackend implements VolumeBackend {
       });
       const isGiven = (reply["Mountpoint"] ?? "") !== "";
       const dir = mountpointOf(volume, isGiven ? reply : await this.#call(volume, { method: "Path" }, signal));
+      await this.#checkVisible(volume, dir, signal);
       this.#mounted.set(file, dir);
       return dir;
     };
@@ -108,6 +112,19 @@ export class PluginBackend implements VolumeBackend {
 
   hasData(): Promise<boolean> {
     return Promise.resolve(false);
+  }
+
+  async #checkVisible(
+    { record: { driver = "", name } }: StoredVolume,
+    dir: string,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const socket = this.#plugins.socketOf(driver);
+    const plugin = socket === undefined ? [] : await mountsOfPlugin(socket, signal);
+    if (!(await isHiddenFromHost(dir, { plugin, host: await readHostMounts() }))) return;
+    throw preconditionError(
+      `volume plugin ${driver} mounted volume ${name} at ${dir}, but the host has other files there: give the plugin a bind mount of the same path with "propagation: rshared" (${PLUGIN_GUIDE})`,
+    );
   }
 
   /** Calls `onAttempt` after each attempt. Ends early if the ID is mounted again or the daemon stops. */

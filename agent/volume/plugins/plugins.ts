@@ -83,6 +83,10 @@ export class VolumePlugins {
     return this.#plugins.get(driver)?.scope ?? "local";
   }
 
+  socketOf(driver: string): string | undefined {
+    return this.#plugins.get(driver)?.socket;
+  }
+
   /** Waits for a plugin that is restarting. Throws FailedPrecondition only for the plugin's own error. */
   async call(call: PluginCall, parent: AbortSignal): Promise<PluginReply> {
     const { clock, dirs } = this.options;

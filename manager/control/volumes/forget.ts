@@ -18,6 +18,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHome, putCopies, withoutHome } from "../../volumes/copies.ts";
 import { whyBlocked } from "../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../volumes/epochs/busy.ts";
+import { removedExportsOf } from "../../volumes/host-paths/exports.ts";
 import { nodesOf } from "../../volumes/obstacle.ts";
 import { restores } from "../../volumes/remedies/options.ts";
 import { adviceText, remediesFor, whyLost } from "../../volumes/remedies/remedies.ts";
@@ -33,6 +34,11 @@ export function forgetVolume(tx: WriteTx, request: ForgetVolumeRequest): VolumeH
   const name = isPath ? checkedHostPath(request.name) : request.name;
   if (isPath) tx.require(HOST_PATH_HOMES);
   else checkVolumeName(name);
+  const exports = nodeRef === "" && !tx.volumes.byName(name).some(isHome) ? removedExportsOf(tx, name) : [];
+  if (exports[0] !== undefined) {
+    if (!dryRun) for (const { id } of exports) tx.volumes.remove(id);
+    return { nodeId: exports[0].nodeId, hostname: exports[0].hostname, services: [], warnings: [] };
+  }
   const found = findHome(tx, name, nodeRef);
   checkNoOperation(tx, name, ["activation"]);
   const home = awaitsActivation(found) ? { ...found, activation: undefined } : found;

@@ -155,6 +155,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
   {
     meta,
     needs: () => [],
+    fileExport: omitted,
     directory: ({ path }) => ({ path, content: "" }),
     disk: maskOf<VolumeDisk>()(
       [

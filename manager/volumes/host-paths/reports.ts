@@ -3,7 +3,7 @@
 
 import { cached } from "../../../proto/base/cached.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
-import { HostStorage } from "../../../proto/gen/volumes.ts";
+import { type FileExport, HostStorage } from "../../../proto/gen/volumes.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { isGlobal, replicasOf } from "../../../proto/model/service/mode.ts";
 import { HOST_PATHS_MAX, isHostPath } from "../../../proto/model/volume/host-path.ts";
@@ -12,6 +12,7 @@ import { liveServices } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, isHome, putCopies } from "../copies.ts";
 import { nextTaskOf, writablePathsOf } from "../uses.ts";
+import { isSameExport } from "./exports.ts";
 
 /** Leaves room in a transaction for the cluster. The next report brings the rest. */
 const CHANGES_MAX = 190;
@@ -34,6 +35,7 @@ export function pathChanges(
   view: ReadTx,
   nodeId: string,
   found: ReadonlyMap<string, HostStorage>,
+  exports: ReadonlyMap<string, FileExport | undefined> = new Map(),
 ): readonly PathChange[] {
   const node = view.nodes.get(nodeId);
   if (node === undefined || found.size === 0) return [];
@@ -41,7 +43,7 @@ export function pathChanges(
   return [...found].flatMap(([path, storage]) => {
     const before = copyOn(view, node, path);
     const stored = view.volumes.get(before.id);
-    const after = withFinding(before, storage);
+    const after = withFinding(before, storage, exports.get(path));
     const copy = isWorthKeeping(view, after, written.has(path)) ? after : undefined;
     return equalValues(copy, stored) ? [] : { id: before.id, copy };
   });
@@ -55,11 +57,16 @@ export function storePathChanges(tx: WriteTx, changes: readonly PathChange[]): v
   }
 }
 
-function withFinding(copy: NormalizedVolumeCopy, storage: HostStorage): NormalizedVolumeCopy {
+function withFinding(
+  copy: NormalizedVolumeCopy,
+  storage: HostStorage,
+  fileExport: FileExport | undefined,
+): NormalizedVolumeCopy {
   if (storage === HostStorage.FILE_SERVER || storage === HostStorage.SOCKET) {
-    const hasData = storage === HostStorage.FILE_SERVER && copy.hasData && !copy.stale;
+    const isSame = storage === HostStorage.FILE_SERVER && isSameExport(copy.fileExport, fileExport);
+    const hasData = isSame && copy.hasData && !copy.stale;
     const notHome = { homeOf: [], needs: [], stale: false, missing: false };
-    return { ...copy, ...notHome, hasData, hostStorage: storage, shared: true, reported: true };
+    return { ...copy, ...notHome, hasData, hostStorage: storage, fileExport, shared: true, reported: true };
   }
   // The file server is not mounted, and its mount point must not pass for the data.
   if (copy.hostStorage === HostStorage.FILE_SERVER) return { ...copy, missing: true };

@@ -10,6 +10,7 @@ import { isHostPath } from "../../../proto/model/volume/host-path.ts";
 import { isSingleReplica } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hasStarted } from "../uses.ts";
+import { onOwnExport } from "./exports.ts";
 
 type Copies = readonly NormalizedVolumeCopy[];
 
@@ -20,14 +21,14 @@ export function localCopiesFor(tx: ReadTx, service: NormalizedService, path: str
   return all.filter((copy) => !copy.shared && (isAllowed(tx, service, copy) || hasRunOn(tx, service, copy)));
 }
 
-/** If the service's data at the path is on a file server, returns the copies of the nodes that mount it. */
+/** If the service's data at the path is on a file server, returns the copies of the nodes that mount its export. */
 export function servedCopiesFor(tx: ReadTx, service: NormalizedService, path: string): Copies {
   const served = tx.volumes.byName(path).filter(({ hostStorage }) => hostStorage === HostStorage.FILE_SERVER);
   if (served.length === 0 || isGlobal(service.spec)) return [];
   const isAlone = tx.services.byVolume(path).every(({ id }) => id === service.id);
   const isOwn = (copy: NormalizedVolumeCopy): boolean => copy.hasData && (isAlone || hasRunOn(tx, service, copy));
   const isUsed = served.some((copy) => isOwn(copy) || (!copy.missing && isAllowed(tx, service, copy)));
-  return isUsed ? served.toSorted((a, b) => (a.id < b.id ? -1 : 1)) : [];
+  return isUsed ? onOwnExport(tx, service, served).toSorted((a, b) => (a.id < b.id ? -1 : 1)) : [];
 }
 
 /** The service's homes at host paths, including those that it no longer mounts. */

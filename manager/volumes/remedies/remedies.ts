@@ -85,7 +85,11 @@ function hostRemedies(
     kind: "wait",
     action: "add the mount option shared-storage if every node has the same files there",
   };
-  if (copy.shared) return [...returning, { kind: "wait", action: "mount its file server on another node" }, declaring];
+  if (copy.shared) {
+    const mounting: Remedy = { kind: "wait", action: "mount the same export of its file server on another node" };
+    const isRemoved = tx.nodes.get(copy.nodeId) === undefined && !startsEmpty;
+    return [...returning, mounting, declaring, ...(isRemoved ? givingUp(tx, copy, service) : [])];
+  }
   const last = isLost ? (startsEmpty ? [] : givingUp(tx, copy, service)) : leavingBehind(tx, service);
   return [...returning.filter(({ kind }) => kind === "wait"), ...moves(tx, copy, nodes), declaring, ...last];
 }
@@ -179,7 +183,9 @@ function leavingBehind(tx: ReadTx, service: NormalizedService | undefined): read
 
 /** Never suggests giving up the home of another service. */
 function givingUp(tx: ReadTx, copy: NormalizedVolumeCopy, service: NormalizedService | undefined): readonly Remedy[] {
-  if (!isHome(copy)) return whyLost(tx, copy) === undefined ? [removal(tx, copy)] : leavingBehind(tx, service);
+  const isLastOfExport = copy.fileExport !== undefined && tx.nodes.get(copy.nodeId) === undefined;
+  if (!isHome(copy) && !isLastOfExport)
+    return whyLost(tx, copy) === undefined ? [removal(tx, copy)] : leavingBehind(tx, service);
   if (service !== undefined && !copy.homeOf.includes(service.spec.name) && isHomeInUse(tx, copy))
     return leavingBehind(tx, service);
   const node = hasSeveralHomes(tx, copy) ? ` --node ${nodeArgument(tx, copy)}` : "";

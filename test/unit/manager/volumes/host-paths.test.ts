@@ -25,9 +25,10 @@ const on = (nodeId: string): { readonly constraints: readonly string[] } => ({ c
 const other = (nodeId: string): string => (nodeId === "a" ? "b" : "a");
 
 class PathCluster extends VolumeCluster {
-  find(nodeId: string, storage: HostStorage): void {
+  find(nodeId: string, storage: HostStorage, exported?: string): void {
+    const exports = new Map([[PATH, exported === undefined ? undefined : { path: exported, servers: ["nas"] }]]);
     const found = new Map(pathsToExamine(this.view, nodeId).map((path) => [path, storage]));
-    this.commit((tx) => storePathChanges(tx, pathChanges(tx, nodeId, found)));
+    this.commit((tx) => storePathChanges(tx, pathChanges(tx, nodeId, found, exports)));
     this.settle();
   }
 
@@ -157,6 +158,41 @@ test("a path on a file server has no home, and its tasks use only nodes that mou
   cluster.find("c", LOCAL);
   cluster.resize(1);
   assert.deepEqual(cluster.running("db"), []);
+});
+
+function onExports(): PathCluster {
+  const cluster = new PathCluster();
+  cluster.start("db", [bind()], on("a"));
+  cluster.updateService("db", () => specOf("db", [bind()]));
+  cluster.find("a", FILE_SERVER, "nfs:/one");
+  cluster.find("b", FILE_SERVER, "nfs:/two");
+  return cluster;
+}
+
+test("a task moves only to a node that mounts the same export at its path", () => {
+  const cluster = onExports();
+  cluster.setAvailable("a", NodeSpec_Availability.DRAIN);
+  assert.equal(cluster.first("db").nodeId, "a");
+  cluster.resize(0);
+  cluster.resize(1);
+  assert.match(cluster.reasonOf("db"), /mount the same export/);
+  cluster.find("c", FILE_SERVER, "nfs:/one");
+  assert.equal(cluster.first("db").nodeId, "c");
+  assert.equal(cluster.start("other", [bind()], on("b")).nodeId, "b");
+});
+
+test("removing the last node with an export does not start its task on other files", () => {
+  for (const remedy of ["mount", "forget"]) {
+    const cluster = onExports();
+    cluster.resize(0);
+    cluster.commit((tx) => tx.nodes.remove("a"));
+    cluster.resize(1);
+    assert.match(cluster.reasonOf("db"), /was removed.*mount the same export.*volume forget/);
+    if (remedy === "mount") cluster.find("c", FILE_SERVER, "nfs:/one");
+    else cluster.forget();
+    assert.equal(cluster.first("db").nodeId, remedy === "mount" ? "c" : "b");
+    assert.deepEqual(cluster.view.volumes.byNode("a"), []);
+  }
 });
 
 test("shared-storage ends the home without replacing the task, and removing it gives a home where the task runs", () => {
