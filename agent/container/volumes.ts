@@ -13,7 +13,7 @@ import type { ContainerImage, ContainerVolumes } from "./deps.ts";
 import type { ContainerRequest } from "./request.ts";
 import type { ResolvedMount } from "./spec/mounts.ts";
 import type { ImageConfig } from "./spec/process.ts";
-import { READ_ONLY_LABEL, isKeepable, isKeptVolume } from "../../proto/model/volume/anonymous.ts";
+import { READ_ONLY_LABEL, followsImage, isKeepable } from "../../proto/model/volume/anonymous.ts";
 import { isWithin } from "../../proto/base/path.ts";
 import { checkHostPaths } from "../volume/host-storage.ts";
 import type { Origin } from "../volume/refill.ts";
@@ -25,7 +25,7 @@ import type { Origin } from "../volume/refill.ts";
 export async function withVolumes<
   Request extends Pick<
     ContainerRequest,
-    "expectedPaths" | "id" | "isOfBuild" | "isOneOff" | "requiredVolumes" | "spec" | "title"
+    "expectedPaths" | "id" | "isOfBuild" | "isOneOff" | "isTrial" | "requiredVolumes" | "spec" | "title"
   >,
 >(
   request: Request,
@@ -39,7 +39,7 @@ export async function withVolumes<
   const ofImage = imageVolumes(requested, declared);
   const mounts = request.isOneOff === true ? withoutStandIns(spec, ofImage) : [...requested, ...ofImage];
   const ofVolumes = mounts.filter(({ type }) => type === Mount_Type.VOLUME);
-  const uses = ofVolumes.map((mount) => useOf(mount, image, mounts));
+  const uses = ofVolumes.map((mount) => useOf(mount, image, { ...request, mounts }));
   const dirs = await volumes.hold({ containerId: id, task: title, uses, required }, signal);
   const withDirs = mounts.map((mount): ResolvedMount => {
     const dir = dirs[ofVolumes.indexOf(mount)];
@@ -103,12 +103,17 @@ export function originOf(
   return { imageId: id, layers, path: posix.resolve(target), targets: mounts.map((mount) => mount.target) };
 }
 
-function useOf(mount: Mount, image: ContainerImage, mounts: readonly Mount[]): VolumeUse {
+function useOf(
+  mount: Mount,
+  image: ContainerImage,
+  { isOneOff, isTrial, mounts }: Pick<ContainerRequest, "isOneOff" | "isTrial"> & { readonly mounts: readonly Mount[] },
+): VolumeUse {
   const { layers, seeds } = image;
   const { source: name, target, volumeDriver: driver, volumeLabels: labels, volumeOptions: options } = mount;
   const { volumeSeed: seed } = mount;
   const isFilled = !mount.volumeNoCopy && seed === undefined;
-  const follows = isFilled && isKeptVolume(mount) && !mount.volumeSubpath;
+  // A one-off command may have another image than the service that owns the volume.
+  const follows = followsImage(mount) && isOneOff !== true;
   return {
     name,
     target,
@@ -121,7 +126,7 @@ function useOf(mount: Mount, image: ContainerImage, mounts: readonly Mount[]): V
     createsSubpath: mount.volumeCreateSubpath,
     seed: seed && { ...seed, layers: seeds?.get(seed.digest)?.layers },
     image: isFilled ? { layers, path: posix.resolve(target) } : undefined,
-    origin: follows ? originOf(image, { mounts, target }) : undefined,
+    origin: follows ? { ...originOf(image, { mounts, target }), isTrial } : undefined,
   };
 }
 

@@ -5,7 +5,7 @@ import { unlessInvalid, errorText } from "../../proto/base/errors.ts";
 import { cleanPath } from "../../proto/base/path.ts";
 import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { isKeepable, isKeptVolume } from "../../proto/model/volume/anonymous.ts";
+import { isKeepable, isSlotsOwnVolume } from "../../proto/model/volume/anonymous.ts";
 import { imageVolumes, hasAnonymousVolume, originOf } from "../container/volumes.ts";
 import type { TaskDeps } from "./deps.ts";
 import { expandTask } from "./templates.ts";
@@ -22,7 +22,7 @@ export function anonymousPathsOf({ volumes }: TaskDeps, task: NormalizedTask, de
 
 /**
  * Renames those that the leader has named. It takes their locks at once, so a successor cannot come first. `imageId` is
- * that of the container, whose files they were filled with.
+ * that of the container, whose files they were filled with. Those that `up` named need only that recorded.
  */
 export async function keepAnonymousVolumes(
   { images, node, volumes }: TaskDeps,
@@ -30,12 +30,12 @@ export async function keepAnonymousVolumes(
   signal: AbortSignal,
   imageId?: string,
 ): Promise<void> {
-  if (!task.spec.container.mounts.some(isKeptVolume)) return;
+  if (!task.spec.container.mounts.some(isSlotsOwnVolume)) return;
   const containerId = containerIdOf(task.id);
   // A task with an invalid template is rejected before it has volumes.
   const mounts = unlessInvalid(() => expandTask(task, node).spec.container.mounts) ?? [];
   await Promise.all(
-    mounts.filter(isKeptVolume).map(({ source: name, target, volumeLabels: labels }) => {
+    mounts.filter(isSlotsOwnVolume).map(({ source: name, target, volumeLabels: labels }) => {
       const origin =
         imageId === undefined
           ? undefined

@@ -6,7 +6,7 @@
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { isFixedPort } from "../../proto/model/network/port.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
-import { hasKeptVolumes } from "../../proto/model/volume/anonymous.ts";
+import { followsImage } from "../../proto/model/volume/anonymous.ts";
 
 export function needsTrial(task: NormalizedTask): boolean {
   return task.desiredState === TaskState.READY && mayHaveTrial(task);
@@ -15,7 +15,7 @@ export function needsTrial(task: NormalizedTask): boolean {
 /** Never turns false during the task's life, so it also works after a daemon restart. */
 export function mayHaveTrial({ ports, replaces, spec }: NormalizedTask): boolean {
   // A task that replaces none may still wait for an earlier one that is stopping.
-  if (hasKeptVolumes({ task: spec })) return true;
+  if (spec.oneOff === undefined && spec.container.mounts.some(followsImage)) return true;
   return replaces !== "" && (ports.some(isFixedPort) || spec.networkOf !== undefined);
 }
 

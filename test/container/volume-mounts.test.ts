@@ -25,6 +25,7 @@ import { systemRandom } from "../../proto/base/random.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 import { KEPT_LABEL } from "../../proto/model/volume/anonymous.ts";
 import { makeTask } from "../support/fixtures/tasks.ts";
@@ -185,35 +186,48 @@ test("a kept volume that no task has changed follows the image once its last tas
   await node.volumes.remove("site", bound());
 });
 
-test("a kept volume stays whole after any change, also one from before it was named", async () => {
-  const changes: Readonly<Record<string, (data: string) => void>> = {
-    added: (data) => writeFileSync(join(data, "page-wal"), ""),
-    deleted: (data) => rmSync(join(data, "v1")),
-    directory: (data) => mkdirSync(join(data, "uploads")),
-    disguised: (data) => {
-      writeFileSync(join(data, "page"), "me");
-      utimesSync(join(data, "page"), 1_000, 1_000);
-    },
-  };
-  for (const [name, change] of Object.entries(changes)) {
-    const data = join(dir, name, "_data");
-    await succeeds(await siteTask("v1", taskOf("true", [keptSite(name)])));
-    change(data);
-    const before = [readdirSync(data).sort(), readFileSync(join(data, "page"), "utf8")];
-    await succeeds(await siteTask("v2", taskOf("true", [keptSite(name)])));
-    assert.deepEqual([readdirSync(data).sort(), readFileSync(join(data, "page"), "utf8")], before, name);
-    await node.volumes.remove(name, bound());
-  }
+test("a kept volume gets the new image's files beside those that a task added, also on a rollback", async () => {
+  const mounts = [keptSite("added")];
+  await succeeds(await siteTask("v1", taskOf("mkdir /site/.cache && echo mine > /site/.cache/a", mounts)));
+  const check = "grep v2 /site/page && grep mine /site/.cache/a && test -e /site/v2 -a ! -e /site/v1";
+  await succeeds(await siteTask("v2", taskOf(`${check} && echo edited > /site/page`, mounts)));
+  await succeeds(await siteTask("v1", taskOf("grep edited /site/page && test -e /site/v1 -a ! -e /site/v2", mounts)));
+  await assert.rejects(siteTask("v2", taskOf("true", mounts)), /both a task and the image have changed/);
+  await node.volumes.remove("added", bound());
+});
 
+test("an update fails while the old task still runs if both changed a file, also before the volume was named", async () => {
   const mounts = [keptSite("early")];
-  const first = taskOf("echo mine > /site/page");
+  const first = taskOf("echo mine > /site/page && touch /site/done && sleep 600");
   const old = await siteTask("v1", first);
   await old.start(bound());
-  await old.wait(bound());
   old.update({ ...first, spec: { ...first.spec, container: { ...first.spec.container, mounts } } });
-  await succeeds(await siteTask("v2", taskOf("grep mine /site/page && test ! -e /site/v2", mounts)));
+  while (!existsSync(join(dir, "early/_data/done"))) await systemClock.sleep(10, bound());
+  const standby = { ...taskOf("true", mounts), replaces: first.id, desiredState: TaskState.READY };
+  await assert.rejects(
+    siteTask("v2", standby),
+    /volume early .* changed \/site\/page\. .*--mount-add dst=\/site,volume-nocopy.*--anonymous-volumes discard/,
+  );
+  await old.shutdown(bound());
+  const asItIs = [{ ...keptSite("early"), volumeNoCopy: true }];
+  await succeeds(await siteTask("v2", taskOf("grep mine /site/page && test ! -e /site/v2", asItIs)));
   await old.remove(bound());
   await node.volumes.remove("early", bound());
+});
+
+test("a task fails rather than run old files in a volume that is in use, or whose list of files was left behind", async () => {
+  const mounts = [mount("shop_anon.web.site.1", "/site", { volumeLabels: { [STACK_LABEL]: "shop" } })];
+  const path = join(dir, "shop_anon.web.site.1");
+  const old = await siteTask("v1", taskOf("sleep 600", mounts));
+  await old.start(bound());
+  await assert.rejects(siteTask("v2", taskOf("true", mounts)), /another container is running on it/);
+  await old.shutdown(bound());
+  await old.remove(bound());
+  for (const name of readdirSync(path)) if (name.startsWith("image-files.")) rmSync(join(path, name));
+  await assert.rejects(siteTask("v2", taskOf("true", mounts)), /must first be used with image sha256:v1/);
+  await succeeds(await siteTask("v1", taskOf("true", mounts)));
+  await succeeds(await siteTask("v2", taskOf("grep v2 /site/page", mounts)));
+  await node.volumes.remove("shop_anon.web.site.1", bound());
 });
 
 test("a volume used by a running task cannot be removed, also after a daemon restart", async () => {

@@ -21,7 +21,7 @@ const BLOCK_BYTES = 512;
  * Nothing may change the directory meanwhile, and it must contain every name of its files. Names are handled as bytes,
  * because they need not be UTF-8.
  */
-export async function countContents(root: string, signal: AbortSignal, inspect?: Inspect): Promise<Contents> {
+export async function countContents(root: string | Buffer, signal: AbortSignal, inspect?: Inspect): Promise<Contents> {
   let entries = 0;
   // Totals by number of links, so that memory does not grow with the number of files.
   const byLinks = new Map<bigint, { size: bigint; blocks: bigint }>();

@@ -7,7 +7,9 @@ import { cleanPath } from "../../base/path.ts";
 import { type Mount, Mount_Type, type ServiceSpec } from "../../gen/specs.ts";
 import { uncoveredPaths } from "../image/volumes.ts";
 import { isTemplate } from "../task/template.ts";
+import { STACK_LABEL } from "../service/stack.ts";
 import { isPlugin } from "./drivers.ts";
+import { isKeptAnonymous } from "./project-volumes.ts";
 
 /** Its value is "image" for a VOLUME, or "mount" for a mount without a source. */
 export const KEPT_LABEL = "tsswarm.anonymous";
@@ -28,6 +30,18 @@ export function keptVolumePrefix(service: string): string {
 
 export function isKeptVolume({ volumeLabels }: Mount): boolean {
   return KEPT_LABEL in volumeLabels;
+}
+
+/** Whether the leader or `up` named an anonymous volume of which each slot has its own. */
+export function isSlotsOwnVolume(mount: Mount): boolean {
+  const { source: name, volumeLabels, volumeSingleCopy } = mount;
+  const stack = volumeLabels[STACK_LABEL];
+  return isKeptVolume(mount) || (stack !== undefined && isKeptAnonymous({ name, stack }) && volumeSingleCopy !== true);
+}
+
+/** Whether the volume gets the files that a new image changes (agent/volume/refill.ts). */
+export function followsImage(mount: Mount): boolean {
+  return isSlotsOwnVolume(mount) && !mount.volumeNoCopy && mount.volumeSeed === undefined && !mount.volumeSubpath;
 }
 
 /** Whether the mount is an anonymous volume in a plain directory, which can be renamed while it is in use. */

@@ -36,8 +36,9 @@ export function withKeptVolumes(
   if (!isShared && had.length === 0 && before?.mounts.some(isKeptVolume) === true) return service;
   // A service that is scaled up keeps what it has.
   if (!isShared && (isJob(spec) || (!isSingleReplica(spec) && had.length === 0))) return service;
-  // In an application's own image, a volume often covers code. In a database's, this advice would be dangerous.
-  const isRebuilt = localImage !== undefined && imageDigest !== before?.imageDigest;
+  // A volume that other services use cannot follow the image. In an application's own image, it often covers code. In a
+  // database's, this advice would be dangerous.
+  const isRebuilt = isShared && localImage !== undefined && imageDigest !== before?.imageDigest;
   // A failed lookup of the image must not unmount its volumes.
   const ofImage = uncoveredPaths(mounts, service.imageVolumes?.paths ?? had);
   const added = sortedBy(ofImage, String).map((target) => Mount.create({ type: Mount_Type.VOLUME, target }));

@@ -1,0 +1,137 @@
+// Carries what a new image has changed over to a volume that tasks have written to.
+// Invariant: only what the earlier image put there is replaced or removed, so nothing that a task wrote is lost.
+
+import { chmod, lchown, lstat, rename, rm, rmdir } from "node:fs/promises";
+import { posix } from "node:path";
+import { unlessMissing } from "../../proto/base/disk.ts";
+import { hasErrno } from "../../proto/base/errors.ts";
+import { countContents } from "./backup/contents.ts";
+import { type Access, DIRECTORY, type Entry, type ImageFiles, entryOf, pathIn } from "./image-files.ts";
+
+type Step =
+  | { readonly kind: "replace"; readonly name: string; readonly access: Access | undefined }
+  | { readonly kind: "set access"; readonly name: string; readonly access: Access }
+  | { readonly kind: "remove" | "remove if empty"; readonly name: string };
+
+export interface MergePlan {
+  /** A directory comes before what it holds. */
+  readonly steps: readonly Step[];
+  /** What both a task and the new image have changed. The steps leave these paths alone. */
+  readonly conflicts: readonly string[];
+}
+
+interface Versions {
+  readonly before: ImageFiles;
+  readonly after: ImageFiles;
+  /** The volume's data. */
+  readonly root: string;
+  /** Paths such as "/app.conf". The runtime creates them empty, which is no change. */
+  readonly mountPoints: readonly string[];
+}
+
+/** SQLite and DuckDB change a database through such a file, which must never meet another version of it. */
+const JOURNALS = ["-wal", "-journal", ".wal"];
+
+/** Reads only the paths at which the images differ, so a database in an empty directory costs nothing. */
+export async function planMerge(versions: Versions, signal: AbortSignal): Promise<MergePlan> {
+  const { after, before } = versions;
+  const volume = new VolumeFiles(versions, signal);
+  const [steps, conflicts, settled]: [Step[], string[], Set<string>] = [[], [], new Set()];
+  const isSettled = (name: string): boolean => name !== "/" && (settled.has(name) || isSettled(posix.dirname(name)));
+  for (const name of [...new Set([...before.keys(), ...after.keys()])].sort()) {
+    const [old, next] = [before.get(name), after.get(name)];
+    if ((old?.content === next?.content && isSameAccess(old, next)) || isSettled(name)) continue;
+    const own = await volume.at(name);
+    if (next !== undefined && old?.content === next.content) {
+      // An image with an empty directory leaves all of it to the program, including its owner.
+      if (own?.content !== next.content || !isSameAccess(own, old) || after.size === 1) continue;
+      const kind = own.content === DIRECTORY ? "set access" : "replace";
+      steps.push(kind === "replace" ? { kind, name, access: undefined } : { kind, name, access: next });
+    } else if (own?.content === next?.content) continue;
+    else if (own?.content === DIRECTORY && old?.content === DIRECTORY && next === undefined)
+      steps.push({ kind: "remove if empty", name });
+    else {
+      settled.add(name);
+      // Many programs take ownership of their files when they start.
+      const access = isSameAccess(old, next) && !isSameAccess(own, old) ? own : undefined;
+      if (await volume.hasChanged(name)) conflicts.push(name);
+      else steps.push(next === undefined ? { kind: "remove", name } : { kind: "replace", name, access });
+    }
+  }
+  return { steps, conflicts };
+}
+
+/** Moves files out of `image`. Nothing else may use `root`, whose files may be hardlinks to those of the volume. */
+export async function applyMerge(
+  { steps }: MergePlan,
+  { image, root }: Readonly<Record<"image" | "root", string>>,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const step of steps.toReversed()) {
+    signal.throwIfAborted();
+    const path = pathIn(root, step.name);
+    if (step.kind === "remove if empty")
+      await rmdir(path).catch((error: unknown) => {
+        if (!hasErrno(error, "ENOTEMPTY")) throw error;
+      });
+    else if (step.kind !== "set access") await rm(path, { recursive: true, force: true });
+    if (step.kind === "replace") await rename(pathIn(image, step.name), path);
+    if (!("access" in step) || step.access === undefined) continue;
+    await lchown(path, step.access.uid, step.access.gid);
+    if (!(await lstat(path)).isSymbolicLink()) await chmod(path, step.access.mode);
+  }
+}
+
+function isSameAccess(a: Access | undefined, b: Access | undefined): boolean {
+  return a?.mode === b?.mode && a?.uid === b?.uid && a?.gid === b?.gid;
+}
+
+/** Looks up single paths of the volume, never through a symlink. */
+class VolumeFiles {
+  readonly #versions: Versions;
+  readonly #signal: AbortSignal;
+  readonly #known = new Map<string, Entry | undefined>();
+
+  constructor(versions: Versions, signal: AbortSignal) {
+    this.#versions = versions;
+    this.#signal = signal;
+  }
+
+  async at(name: string): Promise<Entry | undefined> {
+    if (!this.#known.has(name)) this.#known.set(name, await this.#read(name));
+    return this.#known.get(name);
+  }
+
+  /** Whether a task has changed more than the owner and mode of the path, or of anything below it. */
+  async hasChanged(name: string): Promise<boolean> {
+    const { before, root } = this.#versions;
+    const differs = async (each: string): Promise<boolean> =>
+      (await this.at(each))?.content !== before.get(each)?.content;
+    if (!(await this.#hasParent(name))) return true;
+    const related = [name, ...JOURNALS.map((suffix) => name + suffix)];
+    if ((await this.at(name))?.content === DIRECTORY && before.get(name)?.content === DIRECTORY)
+      await countContents(pathIn(root, name), this.#signal, (path) => {
+        related.push(path.toString("latin1", Buffer.byteLength(root)));
+      });
+    for (const each of related) if (await differs(each)) return true;
+    return false;
+  }
+
+  async #hasParent(name: string): Promise<boolean> {
+    return name === "/" || (await this.at(posix.dirname(name)))?.content === DIRECTORY;
+  }
+
+  async #read(name: string): Promise<Entry | undefined> {
+    const { before, mountPoints, root } = this.#versions;
+    if (!(await this.#hasParent(name))) return undefined;
+    const path = pathIn(root, name);
+    try {
+      const stat = await lstat(path, { bigint: true });
+      const isStub = stat.isFile() && stat.size === 0n && !before.has(name);
+      if (isStub && mountPoints.includes(Buffer.from(name, "latin1").toString())) return undefined;
+      return await entryOf(path, stat, this.#signal);
+    } catch (error) {
+      return hasErrno(error, "ENAMETOOLONG") ? undefined : unlessMissing(error);
+    }
+  }
+}
