@@ -1,17 +1,14 @@
 // Controls one task's container through a ContainerUnit, and adds what is specific to tasks: an unhealthy container is
-// stopped, traffic is drained before a stop, and a capsule is saved after the exit. agent/exec/step.ts chooses the next
-// step.
+// stopped (health.ts), traffic is drained before a stop (stopper.ts), and a capsule is saved after the exit.
+// agent/exec/step.ts chooses the next step.
 
-import type { Container } from "../../native/index.ts";
 import { containerIdOf } from "../../proto/base/container-id.ts";
-import { abortable, childSignal, withDeadline } from "../../proto/base/abort.ts";
-import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
 import type { ContainerUsage } from "../../proto/gen/local.ts";
 import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/objects.ts";
 import type { ContainerSpec, PortConfig } from "../../proto/gen/specs.ts";
 import type { Capsule, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
-import { DEFAULTS } from "../../proto/model/defaults.ts";
 import { REDIS_DRIVER, logLimits, withLogDefault } from "../../proto/model/task/log-driver.ts";
 import { type ServiceImage, mountedImageOf } from "../../proto/model/image/mounted-images.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
@@ -19,16 +16,13 @@ import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import type { ReportProgress } from "../../proto/model/task/status.ts";
-import { DRAIN_TIMEOUT_MS_MAX } from "../../proto/model/routes/drain.ts";
 import type { FoundContainer } from "../container/adopt.ts";
 import { containerUsage } from "../container/disk-usage.ts";
-import { type HealthRecord, writeHealth } from "../container/health/file.ts";
 import type { HealthResult } from "../container/health/log.ts";
-import { HealthMonitor } from "../container/health/monitor.ts";
 import { readLogAttributes } from "../container/logs/attributes.ts";
 import { imageIdsOf, withMountedImages } from "../container/image-mounts.ts";
 import type { ContainerImage } from "../container/deps.ts";
-import { CLEANUP_TIMEOUT_MS, ContainerUnit, withoutAlreadyExists } from "../container/unit.ts";
+import { ContainerUnit, withoutAlreadyExists } from "../container/unit.ts";
 import type { TaskContainer } from "../engine/task-container.ts";
 import { healthView } from "../engine/view.ts";
 import type { Controller, ReportPorts, ReportSlowStart } from "../exec/executor.ts";
@@ -40,7 +34,8 @@ import type { TaskFiles } from "./secrets/task-files.ts";
 import type { TaskDeps } from "./deps.ts";
 import { PortWatch } from "./port-watch.ts";
 import { withSeeds } from "./seeds.ts";
-import { type HealthWait, unhealthyError, untilJudged } from "./slow-start.ts";
+import { TaskHealth } from "./health.ts";
+import { TaskStopper } from "./stopper.ts";
 import { serveStream } from "./streams.ts";
 import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
 import type { Sidecars } from "./sidecars.ts";
@@ -48,10 +43,6 @@ import { OneOffRelay } from "./one-off.ts";
 import { statusOf } from "./status.ts";
 import { declaredVolumes } from "../../proto/model/image/volumes.ts";
 import { anonymousPathsOf, keepAnonymousVolumes, startKeeping } from "./anonymous-volumes.ts";
-
-const SIGKILL = 9;
-/** How long a stop waits for traffic to drain. */
-const DRAIN_TIMEOUT_MS = 30_000;
 
 interface CreateOptions {
   readonly task: NormalizedTask;
@@ -70,12 +61,8 @@ export class ContainerController implements Controller {
   readonly #oneOff: OneOffRelay | undefined;
   #task: NormalizedTask;
   readonly #onClose: (controller: ContainerController) => void;
-  /** Undefined if there is no health check. */
-  #health: HealthRecord | undefined;
-  /** Set at start if the container has a health check. */
-  #monitor: HealthMonitor | undefined;
-  /** True once traffic has been drained, or the attempt has failed. */
-  #withdrawn = false;
+  readonly #stopper: TaskStopper;
+  readonly #health: TaskHealth;
   /** Set for a prepared task whose container is created only at start (see block-volumes.ts and trial.ts). */
   #readyImage: ContainerImage | undefined;
   #imageVolumes: readonly string[];
@@ -99,7 +86,6 @@ export class ContainerController implements Controller {
     this.#imageVolumes = options.imageVolumes ?? [];
     startKeeping(this.#deps, task, found.record?.imageId);
     this.#ports = task.routeTargets && new PortWatch(deps, task);
-    this.#health = found.health;
     this.#onClose = options.onClose;
     this.#unit = new ContainerUnit({
       ...found,
@@ -112,7 +98,7 @@ export class ContainerController implements Controller {
           task: this.#task,
           exit,
           status: this.status().container,
-          monitor: this.#monitor,
+          monitor: this.#health.monitor,
           unit: this.#unit,
         }),
       onStep: () => {
@@ -122,17 +108,30 @@ export class ContainerController implements Controller {
       },
     });
     this.#oneOff = task.spec.oneOff && new OneOffRelay(this.#unit);
+    const shared = { task: () => this.#task, unit: this.#unit };
+    this.#stopper = new TaskStopper({
+      ...shared,
+      deps,
+      sidecars: this.#sidecars,
+      oneOff: this.#oneOff,
+      engineView: () => this.#engineView,
+    });
+    const onChange = (): void => {
+      this.#engineView?.live.healthChanged();
+      this.#sidecars.changed();
+    };
+    this.#health = new TaskHealth({ ...shared, clock: deps.clock, stopper: this.#stopper, onChange }, found.health);
     this.#engineView = deps.engine?.show({
       ...taskContainerSource(task, deps.node),
       config: () => taskContainerSource(this.#task, deps.node).config(),
       unit: this.#unit,
       health: () =>
-        healthView({ health: this.#healthNow(), failures: this.#monitor?.failures ?? 0 }, this.healthResults),
-      quiesce: (signal) => this.#quiesce(signal),
+        healthView({ health: this.#health.now, failures: this.#health.monitor?.failures ?? 0 }, this.healthResults),
+      quiesce: (signal) => this.#stopper.quiesce(signal),
     });
-    if (found.existing.kind === "running") this.#monitor = this.#monitorOf({ adopted: true });
-    const isHealthy = (): boolean => this.#health === undefined || this.#healthNow() === ContainerStatus_Health.HEALTHY;
-    this.#sidecars.add({ task: () => this.#task, unit: this.#unit, isHealthy });
+    const isHealthy = (): boolean =>
+      this.#health.record === undefined || this.#health.now === ContainerStatus_Health.HEALTHY;
+    this.#sidecars.add({ ...shared, isHealthy });
     this.#shipLog();
   }
 
@@ -152,13 +151,13 @@ export class ContainerController implements Controller {
 
   /** The latest health check results. Empty after a daemon restart, until the next check. */
   get healthResults(): readonly HealthResult[] {
-    return this.#monitor?.results ?? [];
+    return this.#health.monitor?.results ?? [];
   }
 
   /** Undefined unless the container is running. */
   get runningCapsule(): Capsule | undefined {
     if (this.#unit.existing.kind !== "running") return undefined;
-    return runningCapsule(this.#task, { health: this.#health, checks: this.healthResults });
+    return runningCapsule(this.#task, { health: this.#health.record, checks: this.healthResults });
   }
 
   /** The container's disk usage, or undefined if it does not exist. */
@@ -217,7 +216,7 @@ export class ContainerController implements Controller {
   }
 
   status(): { readonly container: ContainerStatus | undefined; readonly ports: readonly PortConfig[] } {
-    return statusOf(this.#unit, this.#healthNow(), anonymousPathsOf(this.#deps, this.#task, this.#imageVolumes));
+    return statusOf(this.#unit, this.#health.now, anonymousPathsOf(this.#deps, this.#task, this.#imageVolumes));
   }
 
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
@@ -250,7 +249,9 @@ export class ContainerController implements Controller {
   #run(step: (signal: AbortSignal) => Promise<void>, signal: AbortSignal): Promise<void> {
     const stop = (): Promise<void> => {
       const { existing } = this.#unit;
-      return existing.kind === "running" ? this.#stopUntilEnded(existing.container, signal) : this.#shutdown(signal);
+      return existing.kind === "running"
+        ? this.#stopper.stopUntilEnded(existing.container, signal)
+        : this.#shutdown(signal);
     };
     const { id, spec } = this.#task;
     return this.#thenUnmounted(spec.networkOf ? this.#sidecars.run(id, { step, stop }, signal) : step(signal), signal);
@@ -284,7 +285,7 @@ export class ContainerController implements Controller {
       { make: (request) => this.#unit.make({ ...request, isTrial, joins }, image, signal), report },
       signal,
     );
-    this.#health = check === undefined ? undefined : { check, startedAtMs: 0 };
+    this.#health.created(check);
   }
 
   async #start(report: ReportPorts, onSlow: ReportSlowStart, signal: AbortSignal): Promise<void> {
@@ -296,13 +297,13 @@ export class ContainerController implements Controller {
       await this.#create(image, { task: this.#task, report: ignored }, signal);
     }
     const { existing } = this.#unit;
-    const checked = (this.#health ?? this.#ports) !== undefined && this.#task.status.state < TaskState.RUNNING;
+    const checked = (this.#health.record ?? this.#ports) !== undefined && this.#task.status.state < TaskState.RUNNING;
     if (checked && existing.kind === "running") return this.#untilReady(report, onSlow, signal);
     if (checked && existing.kind === "ended" && existing.exit !== undefined) return this.#unit.settle();
     if (existing.kind === "running" || existing.kind === "ended") {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already started`);
     }
-    if (existing.kind === "created") await this.#recordStart();
+    if (existing.kind === "created") await this.#health.recordStart();
     // If the target has exited, its PID may have led into the namespace of another process.
     this.#sidecars.checkTarget(this.#task.id);
     await (this.#oneOff ?? this.#unit).start(signal);
@@ -310,7 +311,8 @@ export class ContainerController implements Controller {
   }
 
   async #wait(report: ReportPorts, signal: AbortSignal): Promise<void> {
-    if (this.#unit.existing.kind === "running") await this.#watch((soon) => this.#ports?.run(report, soon), signal);
+    if (this.#unit.existing.kind === "running")
+      await this.#health.watch((soon) => this.#ports?.run(report, soon), signal);
     else await this.#unit.ended(signal);
   }
 
@@ -326,7 +328,7 @@ export class ContainerController implements Controller {
       case "lost":
         return this.#unit.release({ kind: "ended", exit: undefined });
       case "running":
-        await this.#stop(existing.container, signal);
+        await this.#stopper.stop(existing.container, signal);
     }
   }
 
@@ -366,131 +368,11 @@ export class ContainerController implements Controller {
     return existing.kind === "ended" || existing.kind === "lost";
   }
 
-  #healthNow(): ContainerStatus_Health {
-    if (this.#health === undefined) return ContainerStatus_Health.NONE;
-    const known = this.#task.status.container?.health ?? ContainerStatus_Health.NONE;
-    return this.#monitor?.health ?? (known === ContainerStatus_Health.NONE ? ContainerStatus_Health.STARTING : known);
-  }
-
-  /** Stores the start time, from which a restarted daemon measures the start period. */
-  async #recordStart(): Promise<void> {
-    if (this.#health === undefined) return;
-    this.#health = { ...this.#health, startedAtMs: this.#deps.clock.now() };
-    await writeHealth(this.#unit.dir, this.#health);
-    this.#monitor = this.#monitorOf({ adopted: false });
-  }
-
-  #monitorOf({ adopted }: { readonly adopted: boolean }): HealthMonitor | undefined {
-    if (this.#health === undefined) return undefined;
-    return new HealthMonitor({
-      ...this.#health,
-      clock: this.#deps.clock,
-      initial:
-        this.#task.status.state >= TaskState.RUNNING ? ContainerStatus_Health.HEALTHY : ContainerStatus_Health.STARTING,
-      onChange: () => {
-        this.#engineView?.live.healthChanged();
-        this.#sidecars.changed();
-      },
-      phase: adopted ? Number.parseInt(this.#unit.id.slice(0, 8), 16) / 2 ** 32 : undefined,
-    });
-  }
-
-  /** Waits for the health check and then for the routed ports, if the task has them. Ends early like #watch. */
+  /** Waits for the health check and then for the routed ports, if the task has them. Ends early like `watch`. */
   async #untilReady(report: ReportPorts, onSlow: ReportSlowStart, signal: AbortSignal): Promise<void> {
-    if (this.#monitor !== undefined) await this.#watch({ task: this.#task, clock: this.#deps.clock, onSlow }, signal);
-    if (this.#ports !== undefined) await this.#watch((soon) => this.#ports?.untilOpen(report, soon), signal);
-  }
-
-  /** Waits until the container exits or `until` is met. If it becomes unhealthy, stops it and rejects. */
-  async #watch(
-    until: HealthWait | ((signal: AbortSignal) => Promise<void> | undefined),
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { existing } = this.#unit;
-    if (existing.kind !== "running") return;
-    const { container } = existing;
-    const monitor = this.#monitor;
-    const child = childSignal(signal);
-    const { UNHEALTHY } = ContainerStatus_Health;
-    const waits = [
-      this.#unit.ended(child.signal),
-      monitor?.run(container, child.signal),
-      ...(typeof until === "function"
-        ? [monitor?.until([UNHEALTHY], child.signal), until(child.signal)]
-        : [monitor && untilJudged(monitor, until, child.signal)]),
-    ].filter((wait) => wait !== undefined);
-    try {
-      await Promise.race(waits);
-    } finally {
-      child.abort(new SwarmError("Cancelled", "no longer waiting for the container"));
-      child.release();
-      await Promise.allSettled(waits);
-    }
-    if (this.#unit.existing.kind !== "running" || monitor?.health !== UNHEALTHY) return;
-    await this.#stopUntilEnded(container, signal);
-    throw unhealthyError(monitor, typeof until === "function" ? undefined : until);
-  }
-
-  /** A process blocked on a file server can survive SIGKILL. Reporting its exit early would start a second writer. */
-  async #stopUntilEnded(container: Container, signal: AbortSignal): Promise<void> {
-    for (;;) {
-      try {
-        await this.#stop(container, signal);
-        return;
-      } catch (error) {
-        if (signal.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
-        this.#deps.logger.warn("a container did not stop; retrying", { task: this.#task.id });
-      }
-    }
-  }
-
-  /**
-   * Removes the container from load balancing, so that current requests finish and no new ones arrive. A failure does
-   * not prevent the stop.
-   */
-  async #quiesce(signal: AbortSignal): Promise<void> {
-    if (this.#withdrawn) return;
-    const { clock, logger, network } = this.#deps;
-    // The leader limits the wait for a routed task's requests.
-    const ms = DRAIN_TIMEOUT_MS + (this.#task.routeTargets === undefined ? 0 : DRAIN_TIMEOUT_MS_MAX);
-    try {
-      await withDeadline({ clock, ms, what: "draining traffic", parent: signal }, (soon) =>
-        abortable(network.withdraw(this.#unit.id, soon), soon),
-      );
-    } catch (error) {
-      signal.throwIfAborted();
-      logger.warn("failed to drain traffic; stopping the container anyway", {
-        task: this.#task.id,
-        error: errorText(error),
-      });
-    }
-    this.#withdrawn = true;
-  }
-
-  async #stop(container: Container, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#deps;
-    this.#oneOff?.stopping();
-    await this.#quiesce(signal);
-    await this.#sidecars.stopSidecarsOf(this.#task.id, signal);
-    const send = async (number: number): Promise<void> => {
-      await this.#engineView?.live.thaw();
-      if (this.#unit.existing.kind === "running") this.#engineView?.live.publish("kill", { signal: String(number) });
-      await container.kill(number, signal);
-    };
-    const graceMs = this.#task.spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs;
-    await send(this.#unit.record?.stopSignal ?? SIGKILL);
-    try {
-      await withDeadline({ clock, ms: graceMs, what: "stopping the container", parent: signal }, (soon) =>
-        this.#unit.ended(soon),
-      );
-      return;
-    } catch (error) {
-      if (this.#unit.existing.kind !== "running") return;
-      if (signal.aborted || !isSwarmError(error, "DeadlineExceeded")) throw error;
-    }
-    await send(SIGKILL);
-    const what = "waiting for a killed container to exit";
-    await withDeadline({ clock, ms: CLEANUP_TIMEOUT_MS, what, parent: signal }, (soon) => this.#unit.ended(soon));
+    if (this.#health.monitor !== undefined)
+      await this.#health.watch({ task: this.#task, clock: this.#deps.clock, onSlow }, signal);
+    if (this.#ports !== undefined) await this.#health.watch((soon) => this.#ports?.untilOpen(report, soon), signal);
   }
 }
 
