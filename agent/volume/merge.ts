@@ -3,7 +3,6 @@
 
 import { chmod, lchown, lstat, rename, rm, rmdir } from "node:fs/promises";
 import { posix } from "node:path";
-import { unlessMissing } from "../../proto/base/disk.ts";
 import { hasErrno } from "../../proto/base/errors.ts";
 import { countContents } from "./backup/contents.ts";
 import { type Access, DIRECTORY, type Entry, type ImageFiles, entryOf, pathIn } from "./image-files.ts";
@@ -131,7 +130,8 @@ class VolumeFiles {
       if (isStub && mountPoints.includes(Buffer.from(name, "latin1").toString())) return undefined;
       return await entryOf(path, stat, this.#signal);
     } catch (error) {
-      return hasErrno(error, "ENAMETOOLONG") ? undefined : unlessMissing(error);
+      if (hasErrno(error, "ENOENT") || hasErrno(error, "ENAMETOOLONG")) return undefined;
+      throw error;
     }
   }
 }
