@@ -93,7 +93,7 @@ export function createImages(options: SubsystemOptions, uses: ImageUses): ImageC
     const own = await hostCredentials(registry, until);
     return [...shared, ...own];
   };
-  const findTag: ImageLookupOptions["findTag"] = (tag, until) => peers.tracker.findTag(tag, until);
+  const findTag: ImageLookupOptions["findTag"] = (...query) => peers.tracker.findTag(...query);
   // The image of a new service is looked up before any service names its registry.
   const lookups = { images, registries: guarded({ ifUnused: true }), clock, findTag, hostname: options.hostname };
   const lookup = new ImageLookup({

@@ -23,3 +23,8 @@ export function labeled(original: WarningText, label = "WARNING"): WarningText {
 export function joinWarnings(warnings: readonly WarningText[], separator: string): WarningText | "" {
   return warnings.join(separator) as WarningText;
 }
+
+/** The reverse of `joinWarnings`. */
+export function splitWarnings(joined: WarningText | "", separator: string): readonly WarningText[] {
+  return joined === "" ? [] : (joined.split(separator) as WarningText[]);
+}

@@ -157,7 +157,7 @@ test("a link is a further name of its target, and an exec of a stopped container
 });
 
 test("a container reads back as it was sent, and the CLI prints its own form", async () => {
-  const HostConfig = { CapAdd: [], Init: false, Runtime: "runc", CpuQuota: -1, BlkioWeight: 300 };
+  const HostConfig = { CapAdd: [], Init: false, Runtime: "runc", CpuQuota: -1, CpuCount: 3 };
   await api.ok("POST /containers/create?name=sent", { Image: IMAGE, Entrypoint: [], Shell: ["sh"], HostConfig });
   assert.partialDeepStrictEqual(await api.ok("GET /containers/sent/json"), {
     Path: "/httpd",
@@ -171,7 +171,7 @@ test("a container reads back as it was sent, and the CLI prints its own form", a
     Image: IMAGE,
     HostConfig: { MaskedPaths: [] },
   });
-  assert.match(JSON.stringify(half), /does not support a list of MaskedPaths/);
+  assert.match(JSON.stringify(half), /MaskedPaths keeps its default paths/);
   await api.ok(`DELETE /containers/${half.Id}`);
 });
 

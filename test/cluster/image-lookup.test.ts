@@ -103,8 +103,8 @@ test("while the registry is down no service moves to the manager's older copy, a
   await ok("m2", ["service", "update", "-d", "--image", "newer", "other"]);
   const refused = await lab.tsswarm("m2", [...update, "other"]);
   assert.equal(refused.code, 1);
-  assert.match(refused.stderr, /this node's copy may be older/);
-  assert.match(await dockerUpdate("m2", "other", WEB), /this node's copy may be older/);
+  assert.match(refused.stderr, /the cluster's copy may be older/);
+  assert.match(await dockerUpdate("m2", "other", WEB), /the cluster's copy may be older/);
   await ok("m2", ["service", "update", "-d", "--image", `${WEB}@${one.root.digest}`, "other"]);
 });
 

@@ -124,10 +124,11 @@ test("an internal network reaches only its own services", async () => {
     ...hostPort,
     DEMO,
   ]);
+  assert.equal(created.code, 1);
   assert.match(created.stderr, /port 80 in mode host is not published: the service is only on internal networks/);
+  await lab.create("hidden", "--network", "vault", "--constraint", "node.hostname==w1", DEMO);
   await lab.untilRunning("hidden", 1);
   assert.match(await lab.run("exec", "hidden.1", "wget", "-qO-", "http://127.0.0.1/"), /^task: hidden\./m);
-  assert.equal(await lab.http("m1", `http://${lab.address("w1")}:81/`), undefined);
   await lab.remove("inner", "hidden");
   assert.equal(await lab.run("network", "rm", "vault"), "vault\n");
 });

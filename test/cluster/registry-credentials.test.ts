@@ -41,7 +41,7 @@ test("every node pulls with the credentials that one user provided", async () =>
 
 test("existing services use a new password on the next attempt", async () => {
   registry.mock.auth.password = SECOND;
-  await lab.create("late", ...QUICK, image("late"));
+  await lab.create("late", "--no-resolve-image", ...QUICK, image("late"));
   const failed = await lab.until((view) => view.tasks("late").find(({ status }) => status.error !== ""));
   assert.doesNotMatch(failed.status.error, /hush/);
   assert.equal((await logIn(SECOND)).code, 0);
@@ -53,7 +53,7 @@ test("a service carries its creator's credentials, and a restarted node receives
   assert.equal((await person("bob", ["login", "-u", "anna", "--password-stdin", registry.host], SECOND)).code, 0);
   assert.equal(await lab.run("login", "--list"), "REGISTRY   USERNAME   UPDATED\n", "a login alone is the person's");
   await registry.down();
-  const onW1 = ["--constraint", "node.hostname==w1", ...QUICK];
+  const onW1 = ["--no-resolve-image", "--constraint", "node.hostname==w1", ...QUICK];
   const words = ["service", "create", "-d", "--name", "own", "--with-registry-auth", ...onW1, image("own")];
   const made = await person("bob", words);
   assert.equal(made.code, 0, made.stderr);

@@ -73,7 +73,7 @@ test("a worker gets a mounted image from the registry or from the node that made
   await lab.run("service", "rm", "mounting");
 });
 
-test("an image on any node runs on every node without the registry, and the service is created with a warning", async () => {
+test("an image on any node runs on every node without the registry, and a new service needs --no-resolve-image", async () => {
   await registry.down();
   await lab.run("service", "update", "--force", "web");
   assert.deepEqual(await versions(await lab.untilRunning("web", 3)), ["one", "one", "one"]);
@@ -87,9 +87,10 @@ test("an image on any node runs on every node without the registry, and the serv
   const startedMs = Date.now();
   const other = `${registry.host}/team/other:1`;
   const made = await lab.tsswarm("m1", ["service", "create", "-d", "--name", "other", ...QUICK, other]);
-  assert.equal(made.code, 0, made.stderr);
+  assert.equal(made.code, 1, made.stderr);
   assert.ok(Date.now() - startedMs < 10_000, "nobody waits for it");
-  assert.match(made.stderr, /could not be accessed on a registry to record\nits digest\./);
+  assert.match(made.stderr, /could not be looked up, .* add --no-resolve-image/);
+  await lab.create("other", "--no-resolve-image", ...QUICK, other);
   await lab.until((view) => view.tasks("other").find(({ status }) => status.error !== ""));
   registry.mock.content.add("team/other", "1", two);
   await registry.up();
@@ -137,7 +138,14 @@ test("a slow pull reports progress, does not time out, and continues after a dae
 test("a rejected password is reported on the task, and the corrected one is picked up", async () => {
   registry.mock.auth.password = "second";
   registry.mock.content.add("team/late", "1", two);
-  await lab.create("late", "--restart-condition", "none", ...QUICK, `${registry.host}/team/late:1`);
+  await lab.create(
+    "late",
+    "--no-resolve-image",
+    "--restart-condition",
+    "none",
+    ...QUICK,
+    `${registry.host}/team/late:1`,
+  );
   const refused = await lab.until((view) =>
     view.tasks("late").find(({ status }) => status.state === TaskState.REJECTED),
   );

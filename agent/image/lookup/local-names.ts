@@ -1,7 +1,7 @@
 // Determines whether a name that this node lacks was built, loaded or tagged on another manager. Services record this
 // for their own image, which works even while that manager is down. The managers' current tags cover the other cases.
 
-import type { TagOnNode } from "../../../proto/gen/blobs.ts";
+import type { FindTagRequest, TagOnNode } from "../../../proto/gen/blobs.ts";
 import type { PinnedImage } from "../../../proto/gen/local.ts";
 import { tagOfImage } from "../../../proto/model/image/reference.ts";
 import { isSameTag } from "../../../proto/model/image/service-image.ts";
@@ -12,8 +12,12 @@ export interface ClusterNames {
    * manager.
    */
   readonly pinnedAs: (tag: string) => readonly PinnedImage[];
-  /** What the tag refers to on the other managers, as far as the leader knows. */
-  readonly findTag: (tag: string, signal: AbortSignal) => Promise<readonly TagOnNode[]>;
+  /** What the tag refers to on the other managers, or on all other nodes, as far as the leader knows. */
+  readonly findTag: (
+    tag: string,
+    signal: AbortSignal,
+    scope?: Omit<FindTagRequest, "tag">,
+  ) => Promise<readonly TagOnNode[]>;
 }
 
 export interface LocalCandidate extends PinnedImage {

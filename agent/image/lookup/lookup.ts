@@ -1,6 +1,6 @@
 // Resolves an image name to the image that a service will run, for the CLI, stacks and the Docker API alike. A name
 // that was built, loaded or tagged on a node refers to that image until it is pushed or pulled. Any other name is
-// resolved by its registry. If that fails, a service never switches to a copy that may be older than the image it runs.
+// resolved by its registry. If that fails, a service never switches to a copy that may be outdated.
 
 import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 import { type WarningText, asWarning, reworded } from "../../../proto/base/warning.ts";
@@ -17,6 +17,7 @@ import * as say from "./messages.ts";
 import { localPlatforms } from "../platforms.ts";
 import { type LookupRequest, type RegistryLookupOptions, RegistryLookup } from "./registry-lookup.ts";
 import type { FoundImage } from "../store/api.ts";
+import { verdictOn } from "./unresolved.ts";
 
 export interface ImageLookupOptions extends RegistryLookupOptions, ClusterNames {
   readonly images: Pick<ImageStore, "find" | "manifest" | "blob" | "inspect">;
@@ -28,6 +29,8 @@ export interface ImageLookupOptions extends RegistryLookupOptions, ClusterNames 
 export interface LookupResult extends ResolveImageResponse {
   /** The index or manifest, if a registry has just resolved it. */
   readonly root?: Descriptor;
+  /** Why no service may switch to the name. */
+  readonly rejection?: string;
 }
 
 const UNPINNED: ResolveImageResponse = { digest: "", platforms: [], warning: "" };
@@ -42,10 +45,21 @@ export class ImageLookup {
   }
 
   /**
-   * Throws InvalidArgument for an invalid name, and FailedPrecondition if the only available image may be older than
-   * the service's.
+   * Throws InvalidArgument for an invalid name, and FailedPrecondition if tasks could run an outdated image or different
+   * ones. A service that already has the name keeps its image instead.
    */
   async resolve(request: LookupRequest, signal: AbortSignal): Promise<LookupResult> {
+    const { reference: name, current } = request;
+    const { rejection, ...found } = await this.describe(request, signal);
+    if (rejection === undefined) return found;
+    if (current !== undefined && isSameTag(current.image, name)) return kept(current, found.failure ?? rejection);
+    // The Docker CLI sends the same request after a failed lookup as with --no-resolve-image, which the error suggests.
+    this.#registry.forget(name);
+    throw preconditionError(rejection);
+  }
+
+  /** Like `resolve`, but returns the rejection. */
+  async describe(request: LookupRequest, signal: AbortSignal): Promise<LookupResult> {
     const { reference: name, current } = request;
     const { digest: named } = parseImageReference(name);
     const latest = await this.#assignedElsewhere(request, signal);
@@ -54,7 +68,10 @@ export class ImageLookup {
     if (request.onlyIfRebuilt === true) return this.#rebuilt(request, held, signal);
     // An image may have several digests. The one in the name takes precedence.
     if (held?.from === "here") {
-      const found = await this.#local(name, named ?? held.digest, signal);
+      const digest = named ?? held.digest;
+      if (digest === "")
+        return request.isOffline === true ? UNPINNED : { ...UNPINNED, rejection: say.withoutDigest(name) };
+      const found = await this.#local(name, digest, signal);
       const warning = found.warning || (await this.#surpriseOf(found, request));
       return { ...found, warning: warning || (await this.#newerElsewhere(name, found, signal)) };
     }
@@ -76,7 +93,7 @@ export class ImageLookup {
       const failure = errorText(error);
       if (named !== undefined)
         return { ...UNPINNED, digest: named, warning: asWarning("image-lookup-failed", failure) };
-      return { ...(await this.#withoutRegistry(request, { held, failure })), failure };
+      return { ...(await this.#withoutRegistry(request, { held, error }, signal)), failure };
     }
   }
 
@@ -107,7 +124,6 @@ export class ImageLookup {
 
   async #local(name: string, digest: string, signal: AbortSignal): Promise<ResolveImageResponse> {
     const platforms = await localPlatforms(this.#options.images, { ref: name, digest }, signal);
-    if (digest === "") return { digest, platforms, warning: say.withoutDigest(name) };
     return { digest, platforms, warning: "", local: await this.#madeHere(name) };
   }
 
@@ -157,30 +173,16 @@ export class ImageLookup {
 
   async #withoutRegistry(
     { current, reference: name }: LookupRequest,
-    { failure, held }: { readonly held: FoundImage | undefined; readonly failure: string },
-  ): Promise<ResolveImageResponse> {
-    const unpinned = { ...UNPINNED, warning: say.unpinned(name, failure) };
-    if (current !== undefined && isSameTag(current.image, name)) {
-      if (current.digest === "") return unpinned;
-      return { ...answerWith(current), warning: say.keptDigestWarning(current, failure), kept: true };
-    }
-    if (held === undefined || held.digest === "") return unpinned;
-    if (current === undefined) {
-      // A new service gets the image that others run under this tag, which this node's copy must not replace.
-      const used = this.#options.pinnedAs(tagOfImage(name) ?? "")[0];
-      if (used !== undefined && used.digest !== held.digest)
-        return { ...answerWith(used), warning: say.usedInCluster(used, failure) };
-    } else if (!(await this.#isNoStepBack(held, current)))
-      throw preconditionError(say.mayBeOlder(name, { digest: held.digest, failure }));
-    return { ...UNPINNED, digest: held.digest, warning: say.pulledEarlier(name, { digest: held.digest, failure }) };
-  }
-
-  async #isNoStepBack(copy: FoundImage, current: PinnedImage): Promise<boolean> {
-    const { images } = this.#options;
-    const running = await images.find(current.digest || current.image);
-    if (running === undefined) return false;
-    if (running.id === copy.id) return true;
-    return (await images.inspect(copy.id)).createdAtMs > (await images.inspect(running.id)).createdAtMs;
+    { error, held }: { readonly held: FoundImage | undefined; readonly error: unknown },
+    signal: AbortSignal,
+  ): Promise<LookupResult> {
+    if (current !== undefined && current.digest !== "" && isSameTag(current.image, name))
+      return kept(current, errorText(error));
+    const { assignments, findTag, pinnedAs } = this.#options;
+    const tag = tagOfImage(name) ?? "";
+    const known = [...pinnedAs(tag), ...(held === undefined ? [] : [held])].flatMap(({ digest }) => digest || []);
+    const elsewhere = await findTag(tag, signal, { withWorkers: true });
+    return { ...UNPINNED, ...verdictOn({ name, error, known, elsewhere, isCheckedLater: assignments !== undefined }) };
   }
 
   async #madeHere(name: string): Promise<LocalImage> {
@@ -217,9 +219,12 @@ function unconfirmed(
   const answer = { ...answerWith(image), failure };
   const isOwn = current?.digest === image.digest && isSameTag(current.image, name);
   // Docker Hub denies access to unknown names, and offline clusters never reach it. Neither may fail a deploy.
-  if (isOwn && registryOfImage(name) !== "docker.io")
-    return { ...answer, warning: say.keptDigestWarning(image, failure), kept: true };
+  if (isOwn && registryOfImage(name) !== "docker.io") return kept(image, failure);
   return { ...answer, warning: reworded(say.localElsewhere(image), (text) => `${failure}\n${text}`) };
+}
+
+function kept(current: PinnedImage, failure: string): ResolveImageResponse {
+  return { ...answerWith(current), failure, warning: say.keptDigestWarning(current, failure), kept: true };
 }
 
 function answerWith({ digest, local, platforms }: PinnedImage): ResolveImageResponse {

@@ -5,16 +5,13 @@ import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { PinnedImage } from "../../../proto/gen/local.ts";
 import { demoHint } from "../../../proto/model/image/no-such-image.ts";
 
-interface Copy {
-  readonly digest: string;
-  readonly failure: string;
-}
+const UNCHECKED = "add --no-resolve-image (for a stack, --resolve-image never) to let each node use what it finds";
 
 /** Docker's text. */
-export function unpinned(name: string, failure: string): WarningText {
+export function notFound(name: string, failure: string): WarningText {
   const hint = demoHint(name);
   return asWarning(
-    "image-unpinned",
+    "image-not-found",
     `${failure}${hint === undefined ? "" : `\n${hint}`}
 image ${name} could not be accessed on a registry to record
 its digest. Each node will access ${name} independently,
@@ -27,29 +24,27 @@ export function keptDigestWarning({ digest, image }: PinnedImage, failure: strin
   return asWarning(
     "image-not-updated",
     `${failure}
-image ${image} was not updated: its tag could not be looked up, so the service keeps ${digest}.`,
+image ${image} was not updated: its tag could not be looked up, so the service keeps ${digest || "its tasks"}.`,
   );
 }
 
-export function pulledEarlier(name: string, { digest, failure }: Copy): WarningText {
+export function mayBeOlder(name: string, digest: string): string {
+  return `image ${name} could not be looked up, and the cluster's copy may be older than the registry's. Try again when the registry answers, specify ${name}@${digest} to use the copy, or ${UNCHECKED}`;
+}
+
+export function notLookedUp(name: string): string {
+  return `image ${name} could not be looked up, so nodes could run different versions of it. Try again when the registry answers, log in with "tsswarm login --cluster" if it needs credentials, or ${UNCHECKED}`;
+}
+
+export function differsOnNodes(name: string, hostnames: readonly string[]): string {
+  return `${hostnames.join(" and ")} have different images named ${name}. Build or load the right one on this node, or ${UNCHECKED}`;
+}
+
+export function loadedOnWorkers(name: string): WarningText {
   return asWarning(
-    "image-may-be-stale",
-    `${failure}
-image ${name} could not be looked up: using the copy that this node pulled earlier (${digest}), which may be out of date.`,
+    "image-source",
+    `image ${name} was built, loaded or tagged on workers, and only they can run it. To run it on any node, load it on a manager.`,
   );
-}
-
-export function usedInCluster({ digest, image }: PinnedImage, failure: string): WarningText {
-  return asWarning(
-    "image-may-be-stale",
-    `${failure}
-image ${image} could not be looked up: using the image that the cluster already runs under that name (${digest}), which may be out of date.`,
-  );
-}
-
-export function mayBeOlder(name: string, { digest, failure }: Copy): string {
-  return `${failure}
-image ${name} could not be looked up, and this node's copy may be older than the image that the service runs. Try again when the registry is reachable, or specify ${name}@${digest} to use the copy`;
 }
 
 export function localElsewhere({ digest, image, local }: PinnedImage): WarningText {
@@ -92,10 +87,7 @@ export function leavesRegistry({ image }: PinnedImage): WarningText {
   );
 }
 
-export function withoutDigest(name: string): WarningText {
-  return asWarning(
-    "image-unpinned",
-    `${name} was loaded on this node by an older tsswarm, which did not record its digest.
-Nodes that lack it will pull that name from a registry. Load it again to make them run this image.`,
-  );
+export function withoutDigest(name: string): string {
+  return `${name} was loaded on this node by an older tsswarm, which did not record its digest.
+Nodes that lack it would pull that name from a registry. Load it again, or ${UNCHECKED}`;
 }

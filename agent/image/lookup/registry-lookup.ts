@@ -83,6 +83,11 @@ export class RegistryLookup {
     }
   }
 
+  /** Later offline requests no longer repeat the name's failure. */
+  forget(name: string): void {
+    this.#failures.delete(fullReference(parseImageReference(name)));
+  }
+
   /**
    * Checks whether the image with this digest was pushed to the name's repository. `failure` is set if that is unknown.
    */

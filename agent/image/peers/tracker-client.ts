@@ -9,6 +9,7 @@ import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import { retry } from "../../../proto/base/retry.ts";
 import type {
+  FindTagRequest,
   HeldImage,
   ImageSource,
   ImageSourcesService,
@@ -165,9 +166,13 @@ export class TrackerClient {
   }
 
   /** Returns what the tag refers to on the other managers. Empty if the leader is unavailable. */
-  async findTag(tag: string, signal: AbortSignal): Promise<readonly TagOnNode[]> {
+  async findTag(
+    tag: string,
+    signal: AbortSignal,
+    scope: Omit<FindTagRequest, "tag"> = {},
+  ): Promise<readonly TagOnNode[]> {
     try {
-      return (await this.#leader().findTag({ tag }, { signal, timeoutMs: REPLY_TIMEOUT_MS })).found;
+      return (await this.#leader().findTag({ tag, ...scope }, { signal, timeoutMs: REPLY_TIMEOUT_MS })).found;
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;

@@ -124,7 +124,8 @@ export class RestrictedImages {
         manifest: (digest) => images.manifest(digest),
         blob: (...wanted) => images.blob(...wanted),
       },
-      findTag: async (...wanted) => (await assignments(...wanted)).filter(({ nodeId }) => nodeId !== undefined),
+      findTag: async (wanted, signal) =>
+        (await assignments(wanted, signal)).filter(({ nodeId }) => nodeId !== undefined),
       assignments,
       pinnedAs: (tag) => this.rights.pinnedAs(tag),
       loginsFor: (_registry, _serviceId, signal) => this.logins(parseImageReference(name), signal),

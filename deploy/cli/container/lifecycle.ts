@@ -5,6 +5,7 @@ import { isSwarmError, invalid } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { StateChange, StopOptions } from "../../client/api/containers.ts";
 import { type Context, print, warnAll } from "../context.ts";
+import { addUnsupportedFlags } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addFieldFlags, fieldsOf, integer } from "./flags/field.ts";
 import { LIMIT_FLAGS } from "./flags/limits.ts";
@@ -74,6 +75,7 @@ export function addPause(command: Command, context: Context): void {
 }
 
 export function addUpdate(command: Command, context: Context): void {
+  addUnsupportedFlags(command, { "--blkio-weight <value>": "disk throttling is not available" });
   addFieldFlags(command, LIMIT_FLAGS)
     .argument("<container...>")
     .action(async (refs: readonly string[], flags: object) => {

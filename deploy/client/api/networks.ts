@@ -2,7 +2,7 @@
 // the tasks of all nodes, warnings, and the user's name in the cluster's history.
 
 import { unlessCode } from "../../../proto/base/errors.ts";
-import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
+import { type WarningText, asWarning, splitWarnings } from "../../../proto/base/warning.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network/driver.ts";
@@ -59,7 +59,7 @@ export class NetworkClient {
       const { Id, Warning = "" } = await (
         await http()
       ).call("POST /networks/create", { body: requestJson(spec, auxiliary, scope) });
-      return { id: Id, warnings: Warning === "" ? [] : (Warning.split("\n") as WarningText[]) };
+      return { id: Id, warnings: splitWarnings(Warning, "\n") };
     }
     const { network, warnings } = await (await control()).createNetwork({ spec }, { signal });
     return { id: network?.id ?? "", warnings: [...auxiliaryWarnings(auxiliary), ...warnings] };

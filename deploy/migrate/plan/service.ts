@@ -8,8 +8,6 @@ import { isIngressPort, protocolName } from "../../../proto/model/network/port.t
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob, replicasOf, withReplicas } from "../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { logDriverProblem } from "../../../proto/model/task/log-warnings.ts";
-import { logConfigOf } from "../../../proto/model/task/log-driver.ts";
 import { Fields } from "../../docker/json/fields.ts";
 import { serviceWarnings } from "../../docker/json/swarm/read-container.ts";
 import { readServiceSpec } from "../../docker/json/swarm/read-service.ts";
@@ -18,6 +16,7 @@ import type { MovedService } from "../record.ts";
 import type { Swarm } from "../survey.ts";
 import type { Findings } from "./findings.ts";
 import type { Clusters } from "./hosts.ts";
+import { withoutLosses } from "./losses.ts";
 import { checkPlacement, withConstraints, withOurNodeIds } from "./placement.ts";
 import { planStorage } from "./storage.ts";
 
@@ -31,12 +30,8 @@ export function planService({ cluster, swarm }: Clusters, service: DockerService
   if (PARKED_LABEL in Labels)
     throw invalid(`a migration without a record has stopped it: "docker service rollback ${name}" starts it again`);
   const json = Fields.of(service.Spec);
-  const converted = withOurNames(readServiceSpec(json), { service, swarm });
   serviceWarnings(json).forEach(note);
-  if (logDriverProblem(logConfigOf(converted.task.container)) !== undefined) {
-    findings.losses.add("logging");
-    note("to move it without its log driver, add --ignore logging");
-  }
+  const converted = withoutLosses(withOurNames(readServiceSpec(json), { service, swarm }), swarm, findings);
   if (!(STACK_LABEL in Labels)) note("it becomes a stack of the same name");
   const tasks = swarm.tasks.filter(({ ServiceID }) => ServiceID === service.ID);
   const isIdle = !tasks.some((task) => isLive(task) || isWanted(task));

@@ -42,8 +42,8 @@ export function trialStatus(
 
 /**
  * Throws OutOfSequence for a stale version, unless only the autoscaler has changed the spec since then and the request
- * leaves the number of replicas to it. Throws FailedPrecondition for a request that changes only that number. Returns a
- * warning if the number may not be what the user expects. `requested` is undefined for a rollback.
+ * leaves the number of replicas to it. Throws FailedPrecondition for a number that would not be applied. Returns a
+ * warning if the service stays without replicas. `requested` is undefined for a rollback.
  */
 export function checkAgainstAutoscaler(
   view: ReadTx,
@@ -61,8 +61,10 @@ export function checkAgainstAutoscaler(
   const isOnlyScaled = version !== undefined && sinceVersion > 0 && version >= sinceVersion && version <= view.version;
   if (version !== meta.version && isOnlyScaled && staysScaled && !setsOnlyCount) return [];
   if (version !== undefined) checkVersion({ found: meta.version, requested: version });
-  const message = `service ${spec.name} is autoscaled: ${FIXED_COUNT_HINT}`;
-  if (setsOnlyCount) throw preconditionError(message);
+  if (requested !== undefined && (setsOnlyCount || isCountLost(requested, spec)))
+    throw preconditionError(
+      `service ${spec.name} is autoscaled: leave out the number of replicas, ${FIXED_COUNT_HINT}`,
+    );
   if (spec.autoscale !== undefined && !staysScaled && replicasOf(requested ?? spec) === 0)
     return [
       asWarning(
@@ -70,7 +72,12 @@ export function checkAgainstAutoscaler(
         `service ${spec.name} has no replicas, and requests no longer start it: set --replicas to run it`,
       ),
     ];
-  return setsCount ? [asWarning("replicas-ignored", `the number of replicas is ignored, because ${message}`)] : [];
+  return [];
+}
+
+/** A request that repeats the current number does not ask for one. */
+function isCountLost(requested: NormalizedServiceSpec, current: NormalizedServiceSpec): boolean {
+  return ![current, withScaledCount(requested, current)].map(replicasOf).includes(replicasOf(requested));
 }
 
 /** Warns about settings that do not work as the user may expect. */

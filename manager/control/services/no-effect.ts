@@ -5,15 +5,16 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import { shortList } from "../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { type NetworkAttachmentConfig, UpdateConfig, UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
-import { isIngressPort } from "../../../proto/model/network/port.ts";
+import { unpublishedText } from "../../../proto/model/network/host-ports.ts";
 import type { NormalizedServiceSpec, NormalizedTaskSpec } from "../../../proto/model/objects.ts";
 import { parseConstraint, parseSpread } from "../../../proto/model/service/constraint.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
 import { healthTestProblem } from "../../../proto/model/task/health-test.ts";
+import { isNameless, namelessText } from "../../../proto/model/task/host-entries.ts";
 import { DEFAULT_BRIDGE, clusterAttachments } from "../../../proto/model/task/networks.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { isNameless, namelessText } from "../validate/inert-settings.ts";
+import { inertPorts } from "../validate/inert-settings.ts";
 
 const LISTED_MAX = 5;
 
@@ -23,9 +24,9 @@ export function noEffectWarnings(view: ReadTx, spec: NormalizedServiceSpec): War
   return [
     ...policyWarnings(spec),
     ...placementWarnings(task),
-    ...containerWarnings(task),
+    ...inertWarnings(view, spec),
     ...task.networks.flatMap((attachment) => attachmentWarnings(view, attachment)),
-    ...reachWarnings(view, spec),
+    ...bridgeWarnings(view, task),
   ];
 }
 
@@ -83,10 +84,13 @@ function placementWarnings({ placement }: NormalizedTaskSpec): WarningText[] {
 }
 
 /** Only a service that had these settings before they were rejected still has them. */
-function containerWarnings({ container }: NormalizedTaskSpec): WarningText[] {
+function inertWarnings(view: ReadTx, spec: NormalizedServiceSpec): WarningText[] {
+  const { container } = spec.task;
+  const unpublished = inertPorts(view, spec);
   const problems = [
     ...container.hosts.filter(isNameless).map(namelessText),
     healthTestProblem(container.healthcheck?.test),
+    unpublished.ports.length > 0 ? unpublishedText(unpublished) : undefined,
   ];
   return problems.flatMap((text) => (text === undefined ? [] : asWarning("inert-setting-kept", text)));
 }
@@ -119,25 +123,12 @@ function attachmentWarnings(view: ReadTx, { aliases, driverOptions, target }: Ne
   ];
 }
 
-/** Host ports are forwarded through the node's bridge, which tasks on these networks are not connected to. */
-function reachWarnings(view: ReadTx, { endpoint, task }: NormalizedServiceSpec): WarningText[] {
+function bridgeWarnings(view: ReadTx, task: NormalizedTaskSpec): WarningText[] {
   const networks = clusterAttachments(task).flatMap(({ target }) => view.networks.get(target) ?? []);
-  const [first] = networks;
-  if (first === undefined) return [];
-  const ports = endpoint.ports.filter((port) => !isIngressPort(port)).map(({ targetPort }) => String(targetPort));
-  const unpublished = (reason: string): WarningText[] =>
-    warnIf(
-      ports.length > 0,
-      asWarning("port-not-published", `port ${shortList(ports, LISTED_MAX)} in mode host is not published: ${reason}`),
-    );
-  if (first.ipam.length === 0) return unpublished(`tasks on network ${first.spec.name} have no ports of their own`);
-  if (!networks.every(({ spec }) => spec.internal)) return [];
+  const isInternal = networks.length > 0 && networks.every(({ spec }) => spec.internal);
   const reason = "the service's other networks are all internal; add one that is not";
-  return [
-    ...unpublished("the service is only on internal networks; use mode=ingress, or add a network that is not internal"),
-    ...warnIf(
-      task.networks.some(({ target }) => target === DEFAULT_BRIDGE),
-      asWarning("internal-network", `network ${DEFAULT_BRIDGE} gives no external access: ${reason}`),
-    ),
-  ];
+  return warnIf(
+    isInternal && task.networks.some(({ target }) => target === DEFAULT_BRIDGE),
+    asWarning("internal-network", `network ${DEFAULT_BRIDGE} gives no external access: ${reason}`),
+  );
 }

@@ -74,7 +74,7 @@ export function checkAgainstCluster(
   { id, spec }: Pick<NormalizedService, "id" | "spec">,
   before?: NormalizedService,
 ): void {
-  checkInertSettings(spec, before?.spec);
+  checkInertSettings(view, spec, before?.spec);
   checkConflicts(view, id, spec);
   checkAnonymousVolumes(spec, before?.spec);
   checkSidecars(view, spec, before?.spec);

@@ -42,6 +42,7 @@ interface DraftOptions {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   readonly listsObstacles: boolean;
+  readonly ignored: readonly string[];
 }
 
 export class Draft {
@@ -49,6 +50,8 @@ export class Draft {
   readonly real: ReadTx;
   /** The cluster state after the steps simulated so far. */
   readonly view: ReadTx;
+  /** The settings that the user has agreed to deploy without. */
+  readonly ignored: readonly string[];
   readonly steps: DraftStep[] = [];
   readonly warnings: WarningText[] = [];
   /** Undefined if the first error ends the plan. */
@@ -65,6 +68,7 @@ export class Draft {
     this.#options = options;
     this.stack = options.deployment.stack;
     this.obstacles = options.listsObstacles ? [] : undefined;
+    this.ignored = options.ignored;
     this.real = options.real;
     this.view = { ...this.#tables.reads, version: 0 };
     for (const kind of COPIED) for (const object of this.real[`${kind}s`].all()) this.#put(kind, object);

@@ -3,12 +3,11 @@
 
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
-import { asWarning, labeled } from "../../../proto/base/warning.ts";
+import { labeled } from "../../../proto/base/warning.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { StackFile, StackSpec } from "../../../proto/gen/stacks.ts";
 import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
 import { hasEncryptedOption, isEncrypted } from "../../../proto/model/network/encryption.ts";
-import { withEffectiveOptions } from "../../../proto/model/network/options.ts";
 import { Action, StepKind, stepTitle } from "../../../proto/model/service/stack.ts";
 import { encryptionWarnings } from "../networks/encryption.ts";
 import { noEffectWarnings } from "../networks/no-effect.ts";
@@ -17,6 +16,7 @@ import { validateFile } from "../secrets/validate.ts";
 import { validateNetworkSpec } from "../validate/network.ts";
 import { checkUnique, fieldError } from "../validate/fields.ts";
 import type { Draft } from "./draft.ts";
+import { NETWORK_FIX, checkExistingNetwork } from "./losses.ts";
 import { stepFileKind } from "./secrets.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import { addServiceWarnings, planServices } from "./plan-services.ts";
@@ -62,6 +62,7 @@ export async function planStack(draft: Draft, stack: StackSpec, options: { reado
     (name) => `service ${name}`,
     (name) => checkNetworking(draft, name),
   );
+  await each(StepKind.NETWORK, stack.networks, (spec) => checkExistingNetwork(draft, spec));
   await addServiceWarnings(draft, stack.services);
 }
 
@@ -99,22 +100,10 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
     return;
   }
   if (!belongsTo(found.spec, draft.stack)) throw foreign(ownerText(found.spec));
-  const fix = "a network cannot be changed: give it another name, or remove the stack first";
-  if (network.internal && !found.spec.internal) throw fieldError("internal", `it exists and is not internal; ${fix}`);
+  if (network.internal && !found.spec.internal)
+    throw fieldError("internal", `it exists and is not internal; ${NETWORK_FIX}`);
   if (hasEncryptedOption(network) && !isEncrypted(found.spec, draft.view.clusters.all()[0]?.spec))
-    throw fieldError("options", `it exists and is not encrypted; ${fix}`);
-  // Options that have no effect are no reason to recreate a network, and any subnet suits a file that names none.
-  const had = withEffectiveOptions(network.ipam.length === 0 ? { ...found.spec, ipam: [] } : found.spec);
-  const differing = Object.entries(withEffectiveOptions(network)).filter(
-    ([key, value]) => !equalValues(value, Reflect.get(had, key)),
-  );
-  if (differing.length > 0)
-    draft.warnings.push(
-      asWarning(
-        "network-differs",
-        `network ${name} differs in ${differing.map(([key]) => key).join(", ")}, and is left unchanged; ${fix}`,
-      ),
-    );
+    throw fieldError("options", `it exists and is not encrypted; ${NETWORK_FIX}`);
   draft.add({ kind: StepKind.NETWORK, name, objectId: found.id });
 }
 

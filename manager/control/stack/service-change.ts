@@ -22,6 +22,7 @@ import { resolveReferences } from "../services/references.ts";
 import { checkedScaling } from "../services/autoscale.ts";
 import { preparedSpec } from "../services/prepare.ts";
 import type { Draft } from "./draft.ts";
+import { withPublishablePorts } from "./losses.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import type { OrderedService } from "./order.ts";
 import type { StackObstacle } from "../../../proto/gen/stacks.ts";
@@ -39,9 +40,10 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
   const { view, stack } = draft;
   const before = liveServiceNamed(view, requested.spec.name);
   const written = { ...requested, spec: withExplicitSharing(labelled(requested.spec, stack)) };
-  const meant = checkedScaling(preparedSpec(view, written, { before: before?.spec }), before?.spec);
-  const [missing] = missingExternals(view, meant);
+  const prepared = checkedScaling(preparedSpec(view, written, { before: before?.spec }), before?.spec);
+  const [missing] = missingExternals(view, prepared);
   if (missing !== undefined) throw notFound(missing.message);
+  const meant = withPublishablePorts(draft, prepared, before?.spec);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
   // Like its named volumes, those that were kept for a service outlive the removal of its stack.
   const removed = (): NormalizedServiceSpec | undefined =>

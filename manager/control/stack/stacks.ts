@@ -78,6 +78,7 @@ export async function* deployStack(
   const draft = new Draft({
     real,
     listsObstacles,
+    ignored: options.ignore,
     deployment,
     clock: deps.clock,
     signal: context.signal,

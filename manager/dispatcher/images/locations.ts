@@ -1,7 +1,7 @@
 // Uses the nodes' reports to find which nodes have an image that may not be in any registry, or why it is unavailable.
 
 import { shortList } from "../../../proto/base/text.ts";
-import type { InventoryTag, TagOnNode } from "../../../proto/gen/blobs.ts";
+import type { FindTagRequest, InventoryTag, TagOnNode } from "../../../proto/gen/blobs.ts";
 import { HostOrder_Action } from "../../../proto/gen/maintenance.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeRole } from "../../../proto/gen/specs.ts";
@@ -62,15 +62,15 @@ export class ImageLocations {
   }
 
   /**
-   * Resolves the tag on the other managers. Workers cannot influence which image a service runs, and can query only their
-   * packages, by image ID.
+   * Resolves the tag on the other managers, and on workers only on request, because they must not choose which image a
+   * service runs. Workers can query only their packages, by image ID.
    */
-  tagOnManagers(tag: string, asker: NormalizedNode): readonly TagOnNode[] {
+  findTag({ tag, withWorkers = false }: FindTagRequest, asker: NormalizedNode): readonly TagOnNode[] {
     const { inventories, store } = this.#options;
     const packages = this.packagesFor(asker).filter((found) => found.tag?.imageId === tag);
     if (packages.length > 0 || asker.role !== NodeRole.MANAGER) return packages;
     return [...store.view().nodes.all()]
-      .filter(({ id, role }) => role === NodeRole.MANAGER && id !== asker.id)
+      .filter(({ id, role }) => (withWorkers || role === NodeRole.MANAGER) && id !== asker.id)
       .map(({ description: { hostname }, id }) => ({ hostname, tag: inventories.tag(id, tag) }))
       .filter((found) => found.tag !== undefined);
   }

@@ -66,8 +66,8 @@ export class ImageSources {
           this.#node(caller);
           return { allowed: this.#mayHave(nodeId, digest) };
         }),
-      findTag: ({ tag }, { caller }) =>
-        Promise.try(() => ({ found: this.locations.tagOnManagers(tag, this.#node(caller)) })),
+      findTag: (request, { caller }) =>
+        Promise.try(() => ({ found: this.locations.findTag(request, this.#node(caller)) })),
       needed: ({ images }, { caller }) =>
         Promise.try(() => {
           const node = this.#node(caller);

@@ -5,7 +5,6 @@ import { parseBytes, parseCpus } from "../../../../proto/base/units.ts";
 import { type FieldFlag, bytesOrUnlimited, integer } from "./field.ts";
 
 export const LIMIT_FLAGS: readonly FieldFlag[] = [
-  ["--blkio-weight <uint16>", "BlkioWeight", "Relative weight of block IO (10 to 1000)", integer(0, 1_000)],
   ["--cpu-period <int>", "CpuPeriod", "Length of a CPU period, in microseconds", integer(0)],
   ["--cpu-quota <int>", "CpuQuota", "CPU time in each period, in microseconds", integer(-1)],
   ["-c, --cpu-shares <int>", "CpuShares", "CPU shares (relative weight)", integer(0)],

@@ -92,7 +92,7 @@ const UNSUPPORTED: readonly (readonly [names: string, reason: string])[] = [
   ["cpu-count cpu-percent io-maxbandwidth io-maxiops isolation", "it applies only to Windows containers"],
   ["cpu-rt-period cpu-rt-runtime", "real-time CPU scheduling is not available"],
   [
-    "blkio-weight-device device-read-bps device-read-iops device-write-bps device-write-iops",
+    "blkio-weight blkio-weight-device device-read-bps device-read-iops device-write-bps device-write-iops",
     "disk throttling is not available",
   ],
   ["kernel-memory", "Linux no longer has this limit; --memory includes kernel memory"],

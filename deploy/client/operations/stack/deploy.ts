@@ -39,7 +39,8 @@ export async function planStack(
 ): Promise<{ readonly steps: readonly PlannedStep[]; readonly dataChanges?: string }> {
   const expiry = await checkedExpiry(client, request);
   const { logins, replacements = [], spec } = await prepare(client, { ...request, plan: true }, onProgress);
-  const options = { ...expiry, logins, prune: request.prune === true, replaces: request.replaces, dryRun: true };
+  const { ignore = [], prune = false, replaces } = request;
+  const options = { ...expiry, logins, ignore, prune, replaces, dryRun: true };
   const response = await sendStack(client, spec, options, onProgress);
   reportExpiry(onProgress, request.name, response);
   reportWarnings(onProgress, replacements.map(replacementText));
@@ -53,7 +54,7 @@ export async function deployStack(
   request: StackDeployRequest,
   onProgress: OnProgress<StackEvent | ImageKept>,
 ): Promise<StackResult> {
-  const { name, detach = false, prune = false, rollback = true, timeoutMs = 0 } = request;
+  const { name, detach = false, ignore = [], prune = false, rollback = true, timeoutMs = 0 } = request;
   const expiry = await checkedExpiry(client, request);
   const prepared = await prepare(client, { ...request, plan: false }, onProgress);
   const { builtImages = [], logins, replacements = [], source, spec, unchecked } = prepared;
@@ -66,7 +67,7 @@ export async function deployStack(
     replacements.length === 0 ? undefined : await confirmDataChanges(client, { spec, logins, replacements }, request);
   // A replacement cannot be undone, and the stack may have changed while the user answered.
   if (replacements.length > 0)
-    await sendStack(client, spec, { logins, prune, dryRun: true, requireIdle: true }, () => undefined);
+    await sendStack(client, spec, { logins, ignore, prune, dryRun: true, requireIdle: true }, () => undefined);
   // This comes first, because the services may not start with the old files.
   for (const replacement of replacements) await replaceVolume(client, replacement, onProgress);
   const options = {
@@ -74,6 +75,7 @@ export async function deployStack(
     builtImages,
     requestId,
     dataChanges,
+    ignore,
     prune,
     timeoutMs,
     logins,
@@ -112,11 +114,11 @@ async function prepare(
 async function confirmDataChanges(
   client: OperationClient,
   { logins, replacements = [], spec }: Omit<PreparedStack, "unchecked">,
-  { confirm, prune = false }: StackDeployRequest,
+  { confirm, ignore = [], prune = false }: StackDeployRequest,
 ): Promise<string | undefined> {
   if (confirm === undefined && replacements.length > 0) throw invalid("replacing a directory needs the option confirm");
   if (confirm === undefined) return undefined;
-  const { dataChanges } = await sendStack(client, spec, { logins, prune, dryRun: true }, () => undefined);
+  const { dataChanges } = await sendStack(client, spec, { logins, ignore, prune, dryRun: true }, () => undefined);
   if (dataChanges !== undefined)
     await confirm(`This deploy changes where data is stored or how it is protected:\n${dataChanges}`);
   if (replacements.length > 0) await confirm(replacements.map(replacementText).join("\n"));

@@ -2,6 +2,7 @@
 
 import { relative, sep } from "node:path";
 import { StoredSource } from "../../../../proto/gen/stack-versions.ts";
+import { CLUSTER_LOSSES } from "../../../../proto/model/service/cluster-losses.ts";
 import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
 import { STORED_BYTES_MAX } from "../../../../proto/model/service/stack-versions.ts";
 import type { Project } from "../../../docker/compose/load.ts";
@@ -32,7 +33,7 @@ export function storedSourceOf({ model, reading }: Project, request: Request): U
     ),
     profiles: used.profiles.filter((name) => name !== ""),
     allow: ALLOWANCES.filter((each) => request.allow?.includes(each)),
-    ignore: reading.losses.settings(),
+    ignore: [...reading.losses.settings(), ...CLUSTER_LOSSES.filter((each) => request.ignore?.includes(each))],
     up: reading.isUp,
     build: request.build !== undefined || request.basedOn?.build === true,
     prune: request.prune === true,

@@ -1,6 +1,7 @@
 // Adds the obstacles that only the cluster knows to those of a project's files.
 
 import { equalValues } from "../../../../proto/base/equal.ts";
+import type { DeployOptions } from "../../../../proto/gen/stacks.ts";
 import { isTemplate } from "../../../../proto/model/task/template.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { locationOf } from "../../../docker/compose/location.ts";
@@ -17,10 +18,17 @@ const DRY_RUNS_MAX = 12;
 /** A dry run finds only the first obstacle of each object, so it is repeated without those that it found. */
 export async function addPlanObstacles(
   client: OperationClient,
-  { expiresMs, forceExpiry, logins, prune, spec }: PreparedStack & ExpiryOptions & { readonly prune: boolean },
+  {
+    expiresMs,
+    forceExpiry,
+    ignore,
+    logins,
+    prune,
+    spec,
+  }: PreparedStack & ExpiryOptions & Pick<DeployOptions, "ignore" | "prune">,
   scope: StackScope,
 ): Promise<void> {
-  const options = { expiresMs, forceExpiry, logins, prune, dryRun: true, listObstacles: true };
+  const options = { expiresMs, forceExpiry, ignore, logins, prune, dryRun: true, listObstacles: true };
   for (let stack = spec, run = 1; ; run += 1) {
     const { obstacles } = await sendStack(client, stack, options, () => undefined);
     const rest = withoutObstacles(stack, obstacles);

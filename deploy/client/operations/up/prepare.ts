@@ -30,8 +30,8 @@ export async function prepareUp(
   try {
     await addMissingVolumes(client, project);
     const draft = await complete(client, { ...request, project, plan: true, resolveImage: "never" }, () => undefined);
-    const { expiresMs, forceExpiry, prune = false } = request;
-    await addPlanObstacles(client, { ...draft, expiresMs, forceExpiry, prune }, scope);
+    const { expiresMs, forceExpiry, ignore = [], prune = false } = request;
+    await addPlanObstacles(client, { ...draft, expiresMs, forceExpiry, ignore, prune }, scope);
   } catch (error) {
     scope.obstacles.addError(error);
   }

@@ -1,12 +1,6 @@
 // POST /containers/create: resolves the request against this node's images and networks, and passes it to the engine.
 
-import {
-  type AgentComponents,
-  type DockerHost,
-  MASKED_PATHS,
-  READ_ONLY_PATHS,
-  whyLiteral,
-} from "../../../../agent/index.ts";
+import { type AgentComponents, type DockerHost, whyLiteral } from "../../../../agent/index.ts";
 import { SwarmError, hasReason, invalid, isSwarmError, notFound, rewrap } from "../../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import {
@@ -28,11 +22,11 @@ import { type CreateRequest, readCreateRequest } from "../../../docker/json/cont
 import { mountsForVersion } from "../../../docker/json/container/read-mounts.ts";
 import { HOST_GATEWAY, exposedPorts, linkOf, publishedAt } from "../../../docker/json/container/read-network.ts";
 import { readArguments } from "../../../docker/json/container/read-process.ts";
-import { discarded } from "../../../docker/json/container/unsupported.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
 import { json } from "../server/response.ts";
 import type { ApiRequest } from "../server/request.ts";
 import type { CheckedRoute, RouteResponse } from "../route.ts";
+import { checkProtectedPaths } from "./protected-paths.ts";
 
 /** Clients treat 404 as a missing image and try to pull it, so any other missing object is a bad request. */
 export const create: CheckedRoute<"POST /containers/create"> = (request, { components }) =>
@@ -50,7 +44,7 @@ async function createContainer(
   const creation = readCreateRequest(body);
   const { container, options } = creation.config;
   const host = body.object("HostConfig");
-  const warnings = [...creation.warnings, ...pathWarnings(host, options), ...memoryWarnings(host, components)];
+  const warnings = [...creation.warnings, ...checkProtectedPaths(host, options), ...memoryWarnings(host, components)];
   await checkPlatform(components, { image: container.image, platform: query.string("platform") });
   const network = await networkOf(creation, components, signal);
   if (network.ports.length < creation.config.ports.length)
@@ -173,14 +167,6 @@ function ipcWarnings({ ipc }: MachineOptions, { engine }: AgentComponents): Warn
       `Docker would not share the IPC namespace of ${other.name}: create that container with --ipc shareable`,
     ),
   ];
-}
-
-/** Only the default lists, or two empty ones, are supported. */
-function pathWarnings(host: Fields, { unmasked }: MachineOptions): WarningText[] {
-  if (unmasked) return [];
-  return Object.entries({ MaskedPaths: MASKED_PATHS, ReadonlyPaths: READ_ONLY_PATHS })
-    .filter(([key, usual]) => host.has(key) && String(usual.toSorted()) !== String(host.strings(key).sort()))
-    .map(([key]) => discarded(`a list of ${key} other than the default one`));
 }
 
 /**

@@ -101,11 +101,11 @@ async function search(request: ApiRequest, { local }: Backend): Promise<ApiRespo
 async function describe(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const { components } = backend;
   const login = requestCredentials(parseImageReference(request.ref).domain, request);
-  const found = await lookupOf(request.ref, { backend, request }).resolve(
+  const found = await lookupOf(request.ref, { backend, request }).describe(
     { reference: request.ref, login },
     request.signal,
   );
-  const { digest, failure, local, platforms, warning } = found;
+  const { digest, failure, local, platforms, rejection, warning } = found;
   const held = await components.images.manifest(digest).then(
     ({ bytes, mediaType }) => ({ mediaType, sizeBytes: bytes.length }),
     (error: unknown) => {
@@ -115,7 +115,7 @@ async function describe(request: ApiRequest, backend: Backend): Promise<ApiRespo
   );
   const root = found.root ?? held ?? (local && UNSEEN_MANIFEST);
   if (root === undefined || (failure !== undefined && local === undefined))
-    throw new HttpError(500, warning.split("\n", 1).join(""));
+    throw new HttpError(500, (rejection ?? warning).split("\n", 1).join(""));
   const { mediaType, sizeBytes } = root;
   return json({
     Descriptor: { mediaType, digest, size: sizeBytes },

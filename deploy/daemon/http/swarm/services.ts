@@ -19,7 +19,8 @@ import type { Json } from "../../../docker/json/value.ts";
 import { apiServiceJson, ownServiceJson } from "../../../docker/json/swarm/api-json.ts";
 import { withDockerForm } from "../../../docker/json/swarm/api-spec.ts";
 import { mergeJson } from "../../../docker/json/swarm/json-paths.ts";
-import { outputOnlyWarnings, serviceWarnings } from "../../../docker/json/swarm/read-container.ts";
+import { checkOutputOnly } from "../../../docker/json/swarm/output-only.ts";
+import { serviceWarnings } from "../../../docker/json/swarm/read-container.ts";
 import { readServiceSpec } from "../../../docker/json/swarm/read-service.ts";
 import { withProfiles } from "../../../docker/json/swarm/profiles.ts";
 import { type ApiResponse, empty, json, jsonList } from "../server/response.ts";
@@ -70,8 +71,9 @@ function listedJson(counted: ServiceWithCounts, { query }: ApiRequest): Json {
 
 async function create(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const body = await request.json();
+  checkOutputOnly(body);
   const { spec: requested, warnings: ofImage } = await withImagePinned(readServiceSpec(body), { request, backend });
-  const ignored = [...serviceWarnings(body), ...outputOnlyWarnings(body), ...ofImage];
+  const ignored = [...serviceWarnings(body), ...ofImage];
   const offered = offerRequestCredentials(requested, request);
   const spec = withDockerForm({ ...requested, name: requested.name || randomName(systemRandom) }, body);
   const imageVolumes = await imageVolumesOf(spec, { request, backend, isChanged: true });
@@ -90,6 +92,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const requested = await withNetworkIds(readServiceSpec(body), request, backend);
   const before = normalizeService(await control.getService({ ref: request.ref }, request));
   const { id, spec: stored } = before;
+  checkOutputOnly(body, stored);
   const merged = changedSpec({ stored, requested, knowsSwap: knowsApi52(request) });
   const changed = withProfiles(merged, { stored, requested, version: request.version });
   // `docker stack deploy` omits the count if its file does. The default of 1 would be a request to scale.

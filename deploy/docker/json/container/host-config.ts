@@ -7,7 +7,7 @@ import { deviceRequestsJson } from "./device-requests.ts";
 import { bindingsJson } from "./port-bindings.ts";
 import type { CreateRequest } from "./read-create.ts";
 import { type UpdatableConfig, RESTART_POLICIES } from "./read-limits.ts";
-import { IGNORED_LISTS, IGNORED_NUMBERS, RUNTIME } from "./unsupported.ts";
+import { RUNTIME, UNSUPPORTED_LISTS, UNSUPPORTED_NUMBERS } from "./unsupported.ts";
 
 const SHM_BYTES = 64 * 1024 * 1024;
 
@@ -95,7 +95,7 @@ function limitsJson({ limits, options, restart }: UpdatableConfig): JsonObject {
     MemorySwappiness: limits.memorySwappiness ?? null,
     OomKillDisable: options.oomKillDisable,
     PidsLimit: limits.pids || null,
-    ...Object.fromEntries(IGNORED_NUMBERS.map((key) => [key, 0])),
-    ...Object.fromEntries(IGNORED_LISTS.map((key) => [key, []])),
+    ...Object.fromEntries(UNSUPPORTED_NUMBERS.map((key) => [key, 0])),
+    ...Object.fromEntries(UNSUPPORTED_LISTS.map((key) => [key, []])),
   };
 }

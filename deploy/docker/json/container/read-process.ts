@@ -7,6 +7,7 @@ import { NS_PER_MS } from "../../../../proto/base/units.ts";
 import type { ContainerSpec, HealthConfig, Ulimit } from "../../../../proto/gen/specs.ts";
 import { checkUlimit } from "../../../../proto/model/task/ulimit.ts";
 import { USERNS_MODES } from "../../../../proto/model/task/userns.ts";
+import { healthTestProblem } from "../../../../proto/model/task/health-test.ts";
 import type { Fields } from "../fields.ts";
 
 /** The longest delay that a timer supports, about 24 days. */
@@ -17,6 +18,8 @@ export function readProcess(body: Fields): Partial<ContainerSpec> {
   const stopSignal = body.string("StopSignal");
   if (stopSignal !== "") readSignal(stopSignal);
   const command = readArguments(body, "Entrypoint");
+  const problem = healthTestProblem(body.object("Healthcheck").strings("Test"));
+  if (problem !== undefined) throw body.invalid("Healthcheck", problem);
   return {
     // An empty list clears the image's entrypoint, but an absent one does not.
     command: body.has("Entrypoint") && command.length === 0 ? [""] : command,

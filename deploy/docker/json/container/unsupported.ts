@@ -1,5 +1,4 @@
-// The fields of HostConfig that tsswarm does not support. Those that a process or its isolation could depend on are
-// rejected. Tuning options are dropped with a warning, as Docker does when the kernel lacks a feature.
+// The fields of HostConfig that tsswarm does not support. They are rejected, except those that mean nothing on Linux.
 
 import { type SwarmError, invalid } from "../../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
@@ -14,16 +13,10 @@ const REJECTED: readonly (readonly [key: string, harmless: readonly string[], re
   ["Cgroup", [], "every container has its own cgroup"],
 ];
 
-export const IGNORED_NUMBERS: readonly string[] = [
-  "BlkioWeight",
-  "CpuRealtimePeriod",
-  "CpuRealtimeRuntime",
-  "CpuCount",
-  "CpuPercent",
-  "IOMaximumIOps",
-  "IOMaximumBandwidth",
-];
-export const IGNORED_LISTS: readonly string[] = [
+const LIMIT_NUMBERS = ["BlkioWeight", "CpuRealtimePeriod", "CpuRealtimeRuntime", "IOMaximumIOps", "IOMaximumBandwidth"];
+export const WINDOWS_NUMBERS: readonly string[] = ["CpuCount", "CpuPercent"];
+export const UNSUPPORTED_NUMBERS: readonly string[] = [...LIMIT_NUMBERS, ...WINDOWS_NUMBERS];
+export const UNSUPPORTED_LISTS: readonly string[] = [
   "BlkioWeightDevice",
   "BlkioDeviceReadBps",
   "BlkioDeviceWriteBps",
@@ -37,24 +30,27 @@ export function checkUnsupported(host: Fields): WarningText[] {
     invalid(`${host.name(what)} is not supported: ${reason}`);
   for (const [key, harmless, reason] of REJECTED)
     if (!["", ...harmless].includes(host.string(key))) throw refused(`${key} "${host.string(key)}"`, reason);
-  return ignoredKeys(host).map(discarded);
+  const limits = limitKeys(host);
+  if (limits.length > 0) throw refused(limits.join(", "), "leave it out to run without that limit");
+  return meaninglessKeys(host).map((key) => asWarning("setting-has-no-meaning", `${key} has no effect on Linux`));
 }
 
 /** Throws InvalidArgument. An update does nothing but apply its settings, so it must not succeed without one. */
 export function checkUpdatable(update: Fields): void {
-  checkUnsupported(update);
   const fixed = ["Devices", "Ulimits"].filter((key) => update.objects(key).length > 0);
-  const keys = [...ignoredKeys(update), ...fixed];
+  const keys = [...limitKeys(update), ...meaninglessKeys(update), ...fixed];
   if (keys.length > 0) throw invalid(`an update of ${keys.join(", ")} is not supported: leave it out`);
+  checkUnsupported(update);
 }
 
-function ignoredKeys(host: Fields): readonly string[] {
+function limitKeys(host: Fields): readonly string[] {
   return [
-    ...[...IGNORED_NUMBERS, "KernelMemory", "KernelMemoryTCP"].filter((key) => host.integer(key) !== 0),
-    ...IGNORED_LISTS.filter((key) => host.objects(key).length > 0),
+    ...LIMIT_NUMBERS.filter((key) => host.integer(key) !== 0),
+    ...UNSUPPORTED_LISTS.filter((key) => host.objects(key).length > 0),
   ];
 }
 
-export function discarded(what: string): WarningText {
-  return asWarning("container-setting-discarded", `tsswarm does not support ${what}; it was discarded.`);
+/** Linux no longer limits kernel memory separately: it counts toward the memory limit. */
+function meaninglessKeys(host: Fields): readonly string[] {
+  return [...WINDOWS_NUMBERS, "KernelMemory", "KernelMemoryTCP"].filter((key) => host.integer(key) !== 0);
 }

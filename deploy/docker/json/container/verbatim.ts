@@ -5,7 +5,7 @@ import type { Fields } from "../fields.ts";
 import { type Json, type JsonObject, compact } from "../value.ts";
 import { bindingsJson } from "./port-bindings.ts";
 import { readPorts } from "./read-network.ts";
-import { IGNORED_LISTS, IGNORED_NUMBERS } from "./unsupported.ts";
+import { UNSUPPORTED_LISTS, WINDOWS_NUMBERS } from "./unsupported.ts";
 
 export interface VerbatimValues {
   readonly config: JsonObject;
@@ -30,7 +30,7 @@ export const HOST_LISTS: readonly string[] = [
   "Devices",
   "DeviceCgroupRules",
   "DeviceRequests",
-  ...IGNORED_LISTS,
+  ...UNSUPPORTED_LISTS,
 ];
 
 export function readVerbatim(body: Fields): VerbatimValues {
@@ -53,18 +53,13 @@ export function readVerbatim(body: Fields): VerbatimValues {
 
 function hostValues(host: Fields): JsonObject {
   const bindings = host.object("PortBindings");
-  const throttle = (given: Fields): Json => ({
-    Path: given.string("Path"),
-    ...compact({ Weight: given.number("Weight"), Rate: given.number("Rate") }),
-  });
   return {
     ...emptyValues(host, HOST_LISTS),
     ...(host.has("PortBindings") && { PortBindings: emptyValues(bindings, Object.keys(bindings.json)) }),
     ...(host.has("Init") && !host.boolean("Init") && { Init: false }),
     ...compact({
       ...Object.fromEntries(["Runtime", "Isolation", "UsernsMode"].map((key) => [key, host.string(key)])),
-      ...Object.fromEntries(IGNORED_NUMBERS.map((key) => [key, host.integer(key)])),
-      ...Object.fromEntries(IGNORED_LISTS.map((key) => [key, host.objects(key).map(throttle)])),
+      ...Object.fromEntries(WINDOWS_NUMBERS.map((key) => [key, host.integer(key)])),
       CpuQuota: Math.min(host.integer("CpuQuota"), 0),
     }),
   };

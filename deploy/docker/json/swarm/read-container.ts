@@ -47,19 +47,6 @@ export function serviceWarnings(service: Fields): readonly WarningText[] {
   ];
 }
 
-/** Warnings for the settings that inspect shows and a create does not read. An update keeps them. */
-export function outputOnlyWarnings(service: Fields): readonly WarningText[] {
-  const container = service.object("TaskTemplate").object("ContainerSpec");
-  return ["Privileged", "Devices", "PidMode", "IpcMode", "ShmSize", "UsernsMode", "AppArmorProfile"]
-    .filter((key) => container.has(key))
-    .map((key) =>
-      asWarning(
-        "api-service-field-ignored",
-        `${key} is ignored: Docker's API cannot set it for a service; use "tsswarm service update"`,
-      ),
-    );
-}
-
 /** Clients pin an image by appending its digest to the tag. The spec stores the two separately. */
 function readImage(image: string): Pick<ContainerSpec, "image" | "imageDigest"> {
   const imageDigest = imageDigestOf({ image }) ?? "";

@@ -48,10 +48,10 @@ test("keeps the digest in a reference, whatever other names the image has", asyn
   }
 });
 
-test("warns that other nodes resolve an image without a digest by its name", async () => {
-  const found = await lookup(SILENT, { id: "", digest: "", from: "here" }).resolve(WEB, signal);
-  assert.equal(found.digest, "");
-  assert.match(found.warning, /^web:1 was loaded on this node by an older tsswarm, .* Load it again/s);
+test("rejects an image without a digest, which other nodes would resolve by its name", async () => {
+  await assert.rejects(lookup(SILENT, { id: "", digest: "", from: "here" }).resolve(WEB, signal), {
+    message: /^web:1 was loaded on this node by an older tsswarm, .* Load it again/s,
+  });
 });
 
 test("an image loaded for several platforms supports those that were loaded", async () => {
@@ -100,14 +100,41 @@ test("an unresponsive registry causes a 20-second delay and a warning", async ()
   assert.match(warning, /^the request to docker\.io took longer than 20 s\nimage web:1 could not be accessed on/);
 });
 
-test("falls back to a previously pulled image if the registry rejects the request", async () => {
-  const refusing = { ...SILENT, resolve: () => Promise.reject(new SwarmError("Unavailable", "docker.io is down")) };
-  const found = await lookup(refusing, { id: "", digest: LOCAL, from: "registry" }).resolve(WEB, signal);
-  assert.equal(found.digest, LOCAL);
-  assert.match(
-    found.warning,
-    /^docker\.io is down\nimage web:1 could not be looked up: using the copy that this node pulled earlier/,
-  );
+test("a new service does not fall back to a pulled image, whose digest the error offers", async () => {
+  const own = lookup(DOWN, STALE);
+  const message = new RegExp(`^docker.io is down\nimage web:1 could not be looked up, .* specify web:1@${LOCAL} `);
+  await assert.rejects(own.resolve(WEB, signal), { code: "FailedPrecondition", message });
+  assert.equal((await own.resolve({ ...WEB, reference: `web:1@${LOCAL}` }, signal)).digest, LOCAL);
+});
+
+test("the Docker CLI's create is rejected after its lookup failed, and then works with --no-resolve-image", async () => {
+  const own = lookup(DOWN, STALE);
+  assert.equal((await own.describe(WEB, signal)).failure, "docker.io is down");
+  await assert.rejects(own.resolve({ ...WEB, isOffline: true }, signal), /--no-resolve-image/);
+  assert.equal((await own.resolve({ ...WEB, isOffline: true }, signal)).digest, "");
+});
+
+test("without a registry, workers may run an image that they have loaded, unless their images differ", async () => {
+  const on = (hostname: string, more: Partial<InventoryTag> = {}): TagOnNode => ({
+    hostname,
+    tag: InventoryTag.create({ ...AMD64, digest: sha256(hostname), imageId: "same", isLocal: true, ...more }),
+  });
+  const resolve = (...workers: readonly TagOnNode[]): Promise<LookupResult> => {
+    const findTag: ImageLookupOptions["findTag"] = (_tag, _signal, scope) =>
+      Promise.resolve(scope?.withWorkers === true ? workers : []);
+    return lookup(DOWN, undefined, { findTag }).resolve({ ...WEB, reference: "example.com/web:1" }, signal);
+  };
+  const { digest, warning } = await resolve(on("w1"), on("w2"), on("w3", { architecture: "arm64", imageId: "arm" }));
+  assert.deepEqual([digest, /only they can run it/.test(warning)], ["", true]);
+  await assert.rejects(resolve(on("w1"), on("w2", { imageId: "other" })), /w1 and w2 have different images/);
+  await assert.rejects(resolve(on("w1"), on("w2", { isLocal: false })), /copy may be older/);
+});
+
+test("a name on a private registry is rejected if its lookup fails, unless the registry lacks it", async () => {
+  const request = { ...WEB, reference: "example.com/web:1" };
+  const denying = failing(new SwarmError("Unauthenticated", "denied"));
+  await assert.rejects(lookup(denying).resolve(request, signal), /different versions.*login --cluster/);
+  assert.equal((await lookup(failing(new SwarmError("NotFound", "none"))).resolve(request, signal)).digest, "");
 });
 
 test("explains how to get the demo image if it is missing", async () => {
@@ -194,20 +221,12 @@ test("after a failed lookup a service keeps its digest, or its lack of one, what
     failure: "docker.io is down",
   });
   const byName = await lookup(DOWN, STALE).resolve({ ...WEB, current: running({ digest: "" }) }, signal);
-  assert.deepEqual([byName.digest, byName.kept, byName.failure], ["", undefined, "docker.io is down"]);
-  const unsaid = await lookup(DOWN, STALE, { pinnedAs: () => [running()] }).resolve(WEB, signal);
-  assert.equal(unsaid.digest, RUNNING, "an older command does not say what the service runs");
+  assert.deepEqual([byName.digest, byName.kept, byName.failure], ["", true, "docker.io is down"]);
 });
 
-test("after a failed lookup a service moves to another name's copy only if that is newer", async () => {
-  const move = (createdAtMs: number): Promise<LookupResult> => {
-    const before = { id: "before", digest: RUNNING, from: "registry", createdAtMs: 5 } as const;
-    const images = storeOf({ "web:0": before, "web:1": { ...STALE, createdAtMs } });
-    return lookup(DOWN, undefined, { images }).resolve({ ...WEB, current: running({ image: "web:0" }) }, signal);
-  };
-  assert.equal((await move(6)).digest, LOCAL);
-  for (const createdAtMs of [4, 5])
-    await assert.rejects(move(createdAtMs), new RegExp(`may be older .* specify web:1@${LOCAL}`));
+test("after a failed lookup a service does not move to another name's copy", async () => {
+  const moving = lookup(DOWN, STALE).resolve({ ...WEB, current: running({ image: "web:0" }) }, signal);
+  await assert.rejects(moving, new RegExp(`may be older .* specify web:1@${LOCAL}`));
 });
 
 test("an offline request repeats a failure for a minute, until a lookup succeeds", async () => {
@@ -277,10 +296,12 @@ test("other managers' tags say whether a name is local, rebuilt or pushed", asyn
   assert.equal(await means(running(), on("m2", true)), PUBLISHED);
 });
 
-test("after a failed lookup the most recently pinned digest counts, also when it is this node's copy", async () => {
-  const pinnedAs = (): PinnedImage[] => [running({ digest: LOCAL, serviceId: "s2" }), running()];
-  const found = await lookup(DOWN, STALE, { pinnedAs }).resolve(WEB, signal);
-  assert.equal(found.digest, LOCAL);
+test("after a failed lookup the error offers the digest that services run, with or without a copy here", async () => {
+  for (const held of [STALE, undefined])
+    await assert.rejects(
+      lookup(DOWN, held, { pinnedAs: () => [running()] }).resolve(WEB, signal),
+      new RegExp(`specify web:1@${RUNNING}`),
+    );
 });
 
 /** Manager m2 reports the name as the tag of a local image with this digest. */

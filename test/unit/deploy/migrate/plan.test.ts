@@ -21,7 +21,11 @@ interface Options {
   EndpointSpec?: object;
 }
 
-const NETWORKS = ["proxy", "back", "host"].map((Name) => ({ Id: `id-${Name}`, Name }));
+const NETWORKS = ["proxy", "back", "host"].map((Name) => ({
+  Id: `id-${Name}`,
+  Name,
+  Driver: Name === "host" ? Name : "overlay",
+}));
 const volume = (Source: string) => ({ Type: "volume", Source, Target: `/${Source}` });
 
 function service(Name: string, { Mounts = [], networks = [], ...rest }: Options = {}) {
@@ -71,6 +75,25 @@ test("a log driver that tsswarm lacks is a loss", () => {
   assert.deepEqual([...plan(found).findings.losses], []);
   Object.assign(found.Spec.TaskTemplate, { LogDriver: { Name: "gelf" } });
   assert.deepEqual([...plan(found).findings.losses], ["logging"]);
+});
+
+test("settings that never had an effect are losses, and the service moves without them", () => {
+  const Ports = [80, 81].map((TargetPort) => ({ TargetPort, PublishedPort: TargetPort * 2 - 80, PublishMode: "host" }));
+  const found = service("a_web", { networks: ["host"], EndpointSpec: { Ports } });
+  const inert = { Healthcheck: { Test: ["curl", "localhost"] }, Hosts: ["db:10.0.0.7", "10.0.0.8 mail"] };
+  Object.assign(found.Spec.TaskTemplate.ContainerSpec, inert);
+  const { findings, spec } = plan(found);
+  assert.deepEqual([...findings.losses], ["healthcheck", "extra_hosts", "ports"]);
+  assert.match(
+    [...findings.differences].join("\n"),
+    /^a_web: the health check never runs.* add --ignore healthcheck$/m,
+  );
+  const { healthcheck, hosts } = spec.task.container;
+  assert.deepEqual([healthcheck.test, hosts], [["NONE"], ["10.0.0.8 mail"]]);
+  assert.deepEqual(
+    spec.endpoint.ports.map(({ targetPort }) => targetPort),
+    [80],
+  );
 });
 
 test("stacks are grouped through networks and volumes, but not through the host's network", () => {

@@ -110,13 +110,15 @@ test("an automatic rollback keeps the replicas that were added during the update
   assert.equal(count(cluster), 6);
 });
 
-test("setting the count of an autoscaled service fails, or warns if the update has other changes", async () => {
+test("setting the count of an autoscaled service fails, also if the update has other changes", async () => {
   const cluster = await started(SCALED);
   await assert.rejects(cluster.run(["service", "scale", "-d", `${NAME}=2`]), /is autoscaled: .*--autoscale none/);
   await assert.rejects(update(cluster, "--replicas", "5"), /is autoscaled/);
-  await update(cluster, "--replicas", "5", "--image", "web:2");
-  assert.match(cluster.warnings, /number of replicas is ignored/);
-  assert.equal(count(cluster), 2);
+  await assert.rejects(update(cluster, "--replicas", "5", "--image", "web:2"), /leave out the number of replicas/);
+  assert.deepEqual([cluster.spec.task.container.image, count(cluster)], ["web:1", 2]);
+  await update(cluster, "--autoscale", "min=3,max=9,requests=100", "--replicas", "3");
+  await update(cluster, "--autoscale", "none");
+  await assert.rejects(update(cluster, "--autoscale", "max=9,requests=100", "--replicas", "5"), /is autoscaled/);
   await update(cluster, "--autoscale", "none", "--replicas", "0");
   assert.equal(count(cluster), 0);
 });

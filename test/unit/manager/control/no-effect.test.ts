@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Fields } from "../../../../deploy/docker/json/fields.ts";
 import { readServiceSpec } from "../../../../deploy/docker/json/swarm/read-service.ts";
+import { resolveReferences } from "../../../../manager/control/services/references.ts";
 import { IpamConfig } from "../../../../proto/gen/specs.ts";
 import { ACCEPTED_SERVICES, serviceBody } from "../../../support/fixtures/accepted-services.ts";
 import { LOCAL, make, refusal, set, spec } from "../../../support/clusters/network-control.ts";
@@ -13,6 +14,7 @@ const CASES = Object.entries(ACCEPTED_SERVICES);
 for (const [title, { change, warning = /^$/ }] of CASES.filter(([, { isRejected }]) => isRejected))
   test(`${title} is rejected, unless the service already has it`, async () => {
     const { control, store } = await set();
+    await make(control, "inner", { internal: true });
     const inert = readServiceSpec(Fields.of(serviceBody("web", change)));
     const rejection = refusal("InvalidArgument", new RegExp(warning.source.slice(1)));
     await assert.rejects(control.createService({ spec: inert }, LOCAL), rejection);
@@ -21,7 +23,7 @@ for (const [title, { change, warning = /^$/ }] of CASES.filter(([, { isRejected 
     assert.ok(stored);
     const update = { id: stored.id, spec: { ...inert, labels: { changed: "yes" } } };
     await assert.rejects(control.updateService(update, LOCAL), rejection);
-    await store.update((tx) => tx.services.update({ ...stored, spec: inert }));
+    await store.update((tx) => tx.services.update({ ...stored, spec: resolveReferences(tx, inert) }));
     const { warnings } = await control.updateService(update, LOCAL);
     assert.match(warnings.join(), warning);
   });

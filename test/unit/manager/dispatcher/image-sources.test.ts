@@ -87,6 +87,15 @@ test("a worker finds and reads only the packages that it is ordered to prepare",
   for (const nodeId of ["installing", "n1"]) assert.deepEqual(await access(nodeId, "package", OTHER), [0, false]);
 });
 
+test("only a manager that asks for them gets the tags of workers", async () => {
+  const { sources, store } = await cluster(2);
+  await addNode(store, "m", { role: NodeRole.MANAGER });
+  await tell(sources, "n1", { inventory: ImageInventory.create({ tags: [{ tag: "web:1", digest: IMAGE }] }) });
+  const count = async (nodeId: string, withWorkers: boolean): Promise<number> =>
+    (await sources.handlers.findTag({ tag: "web:1", withWorkers }, as(nodeId))).found.length;
+  assert.deepEqual([await count("m", true), await count("m", false), await count("n2", true)], [1, 0, 0]);
+});
+
 test("prefers nodes with the complete image to nodes that are still fetching it", async () => {
   const { sources } = await cluster(4);
   await find(sources, "n1");

@@ -2,12 +2,14 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { MASKED_PATHS, READ_ONLY_PATHS } from "../../../../../agent/container/spec/spec.ts";
 import { fc } from "../../../../support/fast-check.ts";
 import { requestedConfigOf } from "../../../../../deploy/docker/json/container/requested.ts";
 import { hostConfigJson } from "../../../../../deploy/docker/json/container/host-config.ts";
 import { type CreateRequest, readCreateRequest } from "../../../../../deploy/docker/json/container/read-create.ts";
 import { withLimits } from "../../../../../deploy/docker/json/container/read-limits.ts";
 import { checkUpdatable } from "../../../../../deploy/docker/json/container/unsupported.ts";
+import { checkProtectedPaths } from "../../../../../deploy/daemon/http/containers/protected-paths.ts";
 import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import { isSwarmError } from "../../../../../proto/base/errors.ts";
 import { ContainerConfig } from "../../../../../proto/gen/containers.ts";
@@ -84,10 +86,16 @@ test("an update changes the fields that it specifies", () => {
 });
 
 test("rejects or warns about unsupported fields by name", () => {
-  const { warnings } = read({ BlkioWeight: 10, BlkioDeviceReadBps: [{}], LogConfig: { Config: { compress: "true" } } });
-  assert.match(warnings.join(), /BlkioWeight.*BlkioDeviceReadBps.*log option compress/);
+  const { warnings } = read({
+    CpuCount: 1,
+    KernelMemory: 1,
+    BlkioWeight: 0,
+    LogConfig: { Config: { compress: "true" } },
+  });
+  assert.match(warnings.join(), /CpuCount.*KernelMemory.*log option compress/);
   for (const [host, message] of [
     [{ DeviceRequests: [{ Capabilities: ["gpu"] }] }, /Capabilities\[0\]: it must be a list/],
+    [{ BlkioWeight: 10, BlkioDeviceReadBps: [{}] }, /BlkioWeight, BlkioDeviceReadBps is not supported/],
     [{ Runtime: "runsc" }, /Runtime "runsc" is not supported/],
     [{ SecurityOpt: ["label=type:web_t"] }, /"label=type:web_t" is not supported/],
     [{ SecurityOpt: ["apparmor=&strict"] }, /use .*apparmor=NAME/],
@@ -145,4 +153,20 @@ test("an update is rejected if one of its settings cannot be applied", () => {
   checkUpdatable(Fields.of({ Memory: 2 ** 26, BlkioWeight: 0, BlkioDeviceReadBps: null, Devices: [], Ulimits: null }));
   const update = Fields.of({ Memory: 2 ** 26, BlkioWeight: 300, Ulimits: [{ Name: "nofile" }] });
   assert.throws(() => checkUpdatable(update), /an update of BlkioWeight, Ulimits is not supported/);
+});
+
+test("a health check that would never run is rejected", () => {
+  const create = (...Test: readonly string[]) => readCreateRequest(Fields.of({ Image: "web", Healthcheck: { Test } }));
+  for (const words of [["curl", "localhost"], ["CMD"]])
+    assert.throws(() => create(...words), /invalid Healthcheck: the health check never runs/);
+  for (const words of [[], ["NONE"], ["CMD-SHELL", "true"]]) create(...words);
+});
+
+test("a path is rejected if it would not be masked or read-only, and Docker's default lists are accepted", () => {
+  const check = (host: object) => checkProtectedPaths(Fields.of(host), { unmasked: false });
+  assert.throws(() => check({ MaskedPaths: ["/proc/kcore", "/proc/cpuinfo"] }), /remove \/proc\/cpuinfo/);
+  assert.throws(() => check({ ReadonlyPaths: ["/proc/system"] }), /remove \/proc\/system/);
+  const MaskedPaths = [...MASKED_PATHS, "/sys/devices/system/cpu/cpu0/thermal_throttle"];
+  assert.deepEqual(check({ MaskedPaths, ReadonlyPaths: [...READ_ONLY_PATHS, "/proc/asound"] }), []);
+  assert.match(check({ MaskedPaths: [] }).join(), /keeps its default paths/);
 });
