@@ -19,8 +19,6 @@ const LABEL = /(asWarning\(\s*"[^"]*",\s*)?["'`](?:\\n)?\[?(?:WARN(?:ING)?[:!]|[
 
 /** These label the warnings of a build, which the builder has given codes. */
 const BUILD_OUTPUT = ["deploy/cli/build/progress/plain.ts", "deploy/daemon/http/build/classic/lines.ts"];
-/** This splits the warnings that the daemon has joined. */
-const CASTS = ["deploy/client/api/networks.ts"];
 
 const sources = projectFiles()
   .filter((path) => /^(agent|deploy|manager|native|proto)\/.*\.tsx?$/.test(path))
@@ -55,5 +53,8 @@ test("no text is labeled as a warning or a note without a code", () => {
 
 test("no cast makes a warning without a code", () => {
   const casting = sources.filter(({ text }) => /\bas (readonly )?WarningText\b/.test(text));
-  assert.deepEqual(casting.map(({ path }) => path).sort(), CASTS);
+  assert.deepEqual(
+    casting.map(({ path }) => path),
+    [],
+  );
 });

@@ -9,10 +9,12 @@ export const CONTAINERS: WarningTable = {
     "dockerfile-syntax": "What the standard syntax cannot parse fails the build.",
     "build-proxy-ignored": "A build that needs the proxy fails.",
     "build-limits-ignored": "The limits do not change the image.",
+    "default-paths-kept": "More paths are protected than requested, and a program that needs one of them fails.",
     "ipc-shared": "The container gets the namespace that it asked for.",
   },
   limit: {
     "image-lookup-failed": "The registry is unreachable, and the user's digest identifies the image without it.",
+    "image-not-found": "No node has the image and no registry provides it, so no task starts until one does.",
     "image-not-updated": "The registry is unreachable, so the service keeps its image and the command exits with 1.",
     "credentials-unavailable":
       "The credential helper failed, and a registry that needs credentials rejects the request.",
@@ -26,11 +28,5 @@ export const CONTAINERS: WarningTable = {
   },
   leak: {
     "build-fetch": "A build can reach the node's local addresses, or send a secret over an unverified connection.",
-  },
-  unsafe: {
-    "container-setting-discarded":
-      "A new container runs without a disk limit or a masked path: reject those, as an update does.",
-    "image-unpinned": "Nodes can run different images under one name: fail unless `--resolve-image never` is given.",
-    "image-may-be-stale": "A create succeeds with an older image than the registry's: exit with 1, as an update does.",
   },
 };

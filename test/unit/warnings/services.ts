@@ -42,14 +42,4 @@ export const SERVICES: WarningTable = {
     "route-plain-http": "Requests travel unencrypted until the host has a certificate.",
     "userns-lost": "A redeploy removes a user namespace that was added with a flag.",
   },
-  unsafe: {
-    "port-not-published":
-      "The service starts, and its port is unreachable: reject a new or changed port, unless the task already listens on it.",
-    "network-differs":
-      "The deploy succeeds without the file's network settings: reject it, unless `--ignore` names the network.",
-    "replicas-ignored":
-      "An update of an autoscaled service drops the requested count: reject it, unless a stack deploy sends it.",
-    "api-service-field-ignored":
-      "The task runs without its devices or profile: reject these fields unless they equal the stored ones.",
-  },
 };

@@ -1,6 +1,6 @@
 // Checks the settings of a service that Docker's API shows but cannot set. Pure.
 
-import { isDeepStrictEqual } from "node:util";
+import { equalValues } from "../../../../proto/base/equal.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { isEmpty } from "../container/verbatim.ts";
@@ -26,7 +26,7 @@ export function checkOutputOnly(service: Fields, stored?: NormalizedServiceSpec)
   const shown = containerOf(Fields.of(stored === undefined ? {} : apiSpecJson(stored)));
   const changed = sent.filter(([key, usual]) => {
     const valueIn = (container: Fields): unknown => (isEmpty(container.value(key)) ? usual : container.value(key));
-    return !isDeepStrictEqual(valueIn(requested), valueIn(shown));
+    return !equalValues(valueIn(requested), valueIn(shown));
   });
   if (changed.length > 0)
     throw invalid(

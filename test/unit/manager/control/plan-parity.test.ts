@@ -29,7 +29,7 @@ const CASES: readonly Case[] = [
     expected: /remove it if other replaces it/,
   },
   { created: SCALED, command: "service update --replicas=3 web", expected: /is autoscaled/ },
-  { created: SCALED, command: "service update --replicas=3 --force web", expected: /replicas is ignored/ },
+  { created: SCALED, command: "service update --replicas=3 --force web", expected: /leave out the number of replicas/ },
   { created: "--mode=replicated-job", command: "service update --canary=1 --force web", expected: /is a job/ },
   {
     created: ROUTE,
