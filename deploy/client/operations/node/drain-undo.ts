@@ -6,12 +6,13 @@ import { count, truncateLines } from "../../../../proto/base/text.ts";
 import { type PlanServiceResponse, PlannedTask_Action } from "../../../../proto/gen/control.ts";
 import { type NodeSpec, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
+import { poll } from "../../follow.ts";
 import type { OperationClient } from "../../operation.ts";
 import { changeNode } from "./change.ts";
 
 const LINES_MAX = 20;
 /** A node that is only reconnecting makes a plan fail briefly. */
-const PLANS_MAX = 3;
+const STAYING_MS = 2_000;
 const PLAN_INTERVAL_MS = 1_000;
 
 /** Throws FailedPrecondition if the plan leaves tasks on the nodes. */
@@ -20,16 +21,14 @@ export async function checkDrainable(
   refs: readonly string[],
   plan: () => Promise<PlanServiceResponse>,
 ): Promise<void> {
-  for (let attempt = 1; ; attempt += 1) {
-    const staying = (await plan()).tasks.filter(({ action, error }) => action === PlannedTask_Action.KEEP && error);
-    if (staying.length === 0) return;
-    if (attempt === PLANS_MAX) {
-      const lines = staying.map(({ error, name }) => `  ${name}: ${error}`);
-      const title = `nothing was changed, because the drain would leave ${count(staying.length, "task")} behind`;
-      throw preconditionError([title, ...truncateLines(lines, LINES_MAX), adviceFor(refs)].join("\n"));
-    }
-    await client.clock.sleep(PLAN_INTERVAL_MS, client.signal);
-  }
+  await poll(client, { read: plan, everyMs: PLAN_INTERVAL_MS, isFirstCall: true }, ({ tasks }, elapsedMs) => {
+    const staying = tasks.filter(({ action, error }) => action === PlannedTask_Action.KEEP && error !== "");
+    if (staying.length === 0) return true;
+    if (elapsedMs < STAYING_MS) return undefined;
+    const lines = staying.map(({ error, name }) => `  ${name}: ${error}`);
+    const title = `nothing was changed, because the drain would leave ${count(staying.length, "task")} behind`;
+    throw preconditionError([title, ...truncateLines(lines, LINES_MAX), adviceFor(refs)].join("\n"));
+  });
 }
 
 /**

@@ -30,7 +30,7 @@ const ROWS: readonly Row[] = [
   ["stack cancel shop", "fails"],
   ["secret set key -", "fails", "set-file", "file-users"],
   ["config set key -", "fails"],
-  ["node drain --wait w1", "detaches", "node/drain-wait"],
+  ["node drain --wait w1", "detaches", "node/drain-wait", "node/drain-undo"],
   ["node drain --wait edge", "detaches", "node/drain"],
   ["node drain --wait --move-volumes w1", "detaches"],
   ["node add host", "fails", "node/verify"],
