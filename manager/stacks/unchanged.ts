@@ -14,8 +14,10 @@ import { type Turn, updateDeployment, updateStep } from "./turn.ts";
 /** Returns whether the step is fine. A failure rolls nothing back, so that one lost node does not block all changes. */
 export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
   const service = step.action === Action.KEEP ? liveService(turn.tx, step.objectId) : undefined;
-  if (service === undefined || isJob(service.spec)) return true;
+  if (service === undefined) return true;
   const progress = serviceProgressOf(turn.tx, service);
+  // A job may run for days, and one that was rolled back does not run at all.
+  if (isJob(service.spec) && progress.failure === undefined) return true;
   const count = countText(progress, service);
   if (progress.ready >= progress.wanted) {
     if (step.state === StepState.STARTED) updateStep(turn, step, { state: StepState.DONE, message: compose(count) });
@@ -25,7 +27,8 @@ export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
   const message = trouble === undefined ? compose(count) : compose(`${count}; `, trouble.reason);
   updateStep(turn, step, { state: StepState.STARTED, message });
   if (turn.isOverdue || progress.failure !== undefined) {
-    const reason = compose(`${stepTitle(step)} is unchanged, and has `, message);
+    const rerun = isJob(service.spec) ? `; "tsswarm service update --force ${service.spec.name}" runs it again` : "";
+    const reason = compose(`${stepTitle(step)} is unchanged, and has `, message, rerun);
     updateDeployment(turn, { ...withFailure(turn.deployment, reason), failedTaskId: trouble?.taskId ?? "" });
   }
   return false;

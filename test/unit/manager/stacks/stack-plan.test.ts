@@ -211,6 +211,16 @@ test("without rollback, a failed service stays, blocks no other service, and can
   assert.equal((await cluster.deploy(stack(service("broken")))).state, DeploymentState.COMPLETE);
 });
 
+test("repeating a deploy does not hide a job that has failed", async () => {
+  const cluster = new StackCluster();
+  const mode = { $case: "replicatedJob", value: {} } as const;
+  const job = StackService.create({ spec: { name: "seed", mode, task: { container: { image: "sick:1" } } } });
+  assert.equal((await cluster.deploy(stack(job), { noRollback: true })).state, DeploymentState.FAILED);
+  const { reason, state } = await cluster.deploy(stack(job));
+  assert.equal(state, DeploymentState.FAILED);
+  assert.match(reason, /^service seed is unchanged, and has 0\/1 completed.*update --force seed/);
+});
+
 test("deploys and removes a stack that is larger than any log entry or message", async () => {
   const cluster = new StackCluster();
   const configs = Array.from({ length: 6 }, (_, index) => file(`c${index}`, Buffer.alloc(1_024_000, index)));
