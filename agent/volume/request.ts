@@ -73,7 +73,10 @@ export function checkSameDriver({ driver = VOLUME_DRIVER, name }: VolumeRecord, 
 }
 
 /** An existing volume keeps its options. No options accept any, and the error omits them because they can hold passwords. */
-export function checkSameOptions({ driver, name, options }: VolumeRecord, requested: VolumeRequest["options"]): void {
+export function checkSameOptions(
+  { driver, name, options }: Pick<VolumeRecord, "driver" | "name" | "options">,
+  requested: VolumeRequest["options"],
+): void {
   const meaningOf = (each: VolumeRequest["options"]): object =>
     (driver === undefined ? unlessInvalid(() => sizedOptions(each)) : undefined) ?? { ...each };
   if (Object.keys(requested).length === 0 || isDeepStrictEqual(meaningOf(options), meaningOf(requested))) return;

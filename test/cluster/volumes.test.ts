@@ -65,3 +65,14 @@ test("replicas on a node share a mounted volume, which is unmounted after they s
   assert.deepEqual(leftovers(lab.lab), []);
   assert.deepEqual(mountsNaming(`${volumes}/`), []);
 });
+
+test("a container is rejected if its volume exists with other options", async () => {
+  await lab.run("volume", "create", "plain");
+  const mount = "--mount=src=plain,dst=/v,volume-opt=type=tmpfs,volume-opt=device=tmpfs";
+  const { code, stderr } = await lab.tsswarm("m1", ["run", "--rm", mount, DEMO, "true"]);
+  assert.equal(code, 125);
+  assert.match(stderr, /volume plain already exists on this node with other options/);
+  await lab.run("volume", "rm", "plain");
+  for (let round = 0; round < 2; round += 1) await lab.run("run", "--rm", mount, DEMO, "true");
+  await lab.run("volume", "rm", "plain");
+});

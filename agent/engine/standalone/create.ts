@@ -10,6 +10,7 @@ import { exhausted } from "../../../proto/base/errors.ts";
 import { StoredState } from "../../../proto/gen/containers.ts";
 import type { Mount } from "../../../proto/gen/specs.ts";
 import { withMappedBinds } from "../../../proto/model/volume/docker-paths.ts";
+import { isPlugin } from "../../../proto/model/volume/drivers.ts";
 import { parseStorageOptions } from "../../../proto/parse/storage-options.ts";
 import { withDockerPaths } from "../../container/docker-paths.ts";
 import { checkBindSource } from "../../container/prepare.ts";
@@ -19,7 +20,7 @@ import { specMounts } from "../../container/spec/mounts.ts";
 import { checkUserNamespace } from "../../container/userns/conflicts.ts";
 import { idMapFor } from "../../container/userns/node.ts";
 import { namedMounts, withVolumes } from "../../container/volumes.ts";
-import { checkNoFailover } from "../../volume/request.ts";
+import { checkNoFailover, checkSameOptions } from "../../volume/request.ts";
 import { checkConfig, peerOf, normalizeConfig, withImage } from "../config.ts";
 import { checkName } from "../container-index.ts";
 import { type EngineDeps, longId } from "../deps.ts";
@@ -44,7 +45,7 @@ export async function createStandalone(
     );
   const image = await deps.image(request.config.container?.image ?? "");
   const own = withMappedBinds(normalizeConfig(request.config).container);
-  for (const { volumeDriver: driver, volumeOptions: options } of own) checkNoFailover({ driver, options });
+  for (const mount of own) checkVolumeOptions(deps, mount);
   const mounts = await withImageIds(deps, withMountsFrom(deps, own, request.volumesFrom ?? []));
   const id = longId(random);
   const requested: Stored = {
@@ -77,6 +78,15 @@ export async function createStandalone(
     await releaseVolumes(deps, requested, { remove: true });
     throw wrapDiskFullError(error, deps.dir);
   }
+}
+
+/** An existing volume keeps its options, so the container would write to other storage than it asks for. */
+function checkVolumeOptions({ volumes }: EngineDeps, { source: name, volumeDriver, volumeOptions }: Mount): void {
+  checkNoFailover({ driver: volumeDriver, options: volumeOptions });
+  const options = volumes.optionsOf(name);
+  // A plugin may have its options from another node.
+  if (options !== undefined && !isPlugin(volumes.driverOf(name) ?? ""))
+    checkSameOptions({ name, options }, volumeOptions);
 }
 
 function configOf(
