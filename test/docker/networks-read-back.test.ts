@@ -33,7 +33,9 @@ const NETWORKS = someOf({
   IPAM: someOf({ Driver: fc.constant("default"), Options: LABELS, Config: SUBNETS }),
 })
   // dockerd accepts an overlay with an IPv6 subnet, but never allocates it.
-  .filter((body) => body["Driver"] !== "overlay" || !JSON.stringify(body).includes("fd99"));
+  .filter((body) => body["Driver"] !== "overlay" || !JSON.stringify(body).includes("fd99"))
+  // dockerd drops an overlay's auxiliary addresses, which tsswarm rejects.
+  .filter((body) => body["Driver"] !== "overlay" || !JSON.stringify(body).includes("AuxiliaryAddresses"));
 
 const VOLUMES = someOf({
   Driver: fc.constantFrom("", "local"),

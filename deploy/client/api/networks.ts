@@ -8,7 +8,7 @@ import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { HOST_DRIVER, NULL_DRIVER } from "../../../proto/model/network/driver.ts";
 import { normalizeNetwork } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
-import { auxiliaryWarnings } from "../../../proto/model/network/ipam.ts";
+import { checkAuxiliaryUnassigned } from "../../../proto/model/network/ipam.ts";
 import { type ListedNetwork, networkMetadataJson, networkJson } from "../../docker/json/network.ts";
 import type { Json } from "../../docker/json/value.ts";
 import { OWN_FORM, filtersQuery } from "./query.ts";
@@ -61,8 +61,9 @@ export class NetworkClient {
       ).call("POST /networks/create", { body: requestJson(spec, auxiliary, scope) });
       return { id: Id, warnings: splitWarnings(Warning, "\n") };
     }
+    checkAuxiliaryUnassigned(spec, auxiliary);
     const { network, warnings } = await (await control()).createNetwork({ spec }, { signal });
-    return { id: network?.id ?? "", warnings: [...auxiliaryWarnings(auxiliary), ...warnings] };
+    return { id: network?.id ?? "", warnings };
   }
 
   async remove(ref: string): Promise<void> {

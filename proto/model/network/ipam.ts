@@ -1,5 +1,6 @@
 // Validates the subnets, IP ranges, gateways and MTUs of cluster and local networks.
 
+import { invalid } from "../../base/errors.ts";
 import {
   type IpRange,
   covers,
@@ -11,7 +12,6 @@ import {
   printCidr,
   toIpRange,
 } from "../../base/ip.ts";
-import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { IpamConfig, NetworkSpec } from "../../gen/specs.ts";
 
 const SUBNETS_MAX = 65_536;
@@ -81,16 +81,25 @@ export function usedSubnets(ipam: readonly IpamConfig[]): readonly IpamConfig[] 
   return ipam.filter((config) => ipam.find((each) => isIpv6(each) === isIpv6(config)) === config);
 }
 
-/** For a cluster network, which does not store them. Docker's does not either. */
-export function auxiliaryWarnings(auxiliary: Readonly<Record<string, string>>): readonly WarningText[] {
-  return Object.keys(auxiliary).length === 0
-    ? []
-    : [
-        asWarning(
-          "network-setting-ignored",
-          "auxiliary addresses have no effect on a swarm-scoped network: use --ip-range to exclude them",
-        ),
-      ];
+/** For a cluster network, which does not store auxiliary addresses. Throws InvalidArgument if it could assign one. */
+export function checkAuxiliaryUnassigned(
+  { ipam }: Pick<NetworkSpec, "ipam">,
+  auxiliary: Readonly<Record<string, string>>,
+): void {
+  for (const address of Object.values(auxiliary))
+    if (
+      usedSubnets(ipam)
+        .map(withIpamDefaults)
+        .some(({ gateway, ipRange }) => address !== gateway && isInRange(address, ipRange))
+    )
+      throw invalid(
+        `a swarm-scoped network cannot reserve auxiliary address ${address}, and could give it to a container: exclude it with --ip-range`,
+      );
+}
+
+function isInRange(text: string, cidr: string): boolean {
+  const [address, range] = [parseCidr(`${text}/${text.includes(":") ? 128 : 32}`), parseCidr(cidr)];
+  return address !== undefined && range !== undefined && covers(range, address);
 }
 
 /** Fills in the default IP range and gateway. */

@@ -4,7 +4,7 @@ import { isSwarmError, notFound, rewrap } from "../../../../proto/base/errors.ts
 import { joinWarnings } from "../../../../proto/base/warning.ts";
 import type { PortConfig } from "../../../../proto/gen/specs.ts";
 import { isPredefined } from "../../../../proto/model/network/filters.ts";
-import { auxiliaryWarnings } from "../../../../proto/model/network/ipam.ts";
+import { checkAuxiliaryUnassigned } from "../../../../proto/model/network/ipam.ts";
 import { localNetworkWarnings } from "../../../../proto/model/network/options.ts";
 import { requireSimplePatterns } from "../../../../proto/model/users/patterns.ts";
 import { limitedUser } from "../../../../proto/model/users/permissions.ts";
@@ -63,14 +63,12 @@ export const NETWORK_ROUTES: Routes = {
         },
         201,
       );
+    checkAuxiliaryUnassigned(spec, auxiliary);
     const { network, warnings } = await createClusterNetwork(backend, { spec }, request).catch((error: unknown) => {
       const isSecondIngress = isSwarmError(error, "InvalidArgument") && (spec.ingress || spec.name === "ingress");
       throw isSecondIngress ? rewrap(error, error.message, "AlreadyExists") : error;
     });
-    return json(
-      { Id: network?.id ?? "", Warning: joinWarnings([...auxiliaryWarnings(auxiliary), ...warnings], "\n") },
-      201,
-    );
+    return json({ Id: network?.id ?? "", Warning: joinWarnings(warnings, "\n") }, 201);
   },
   "POST /networks/prune": async (request, backend) =>
     json({ NetworksDeleted: listOrNull(await pruneNetworks(backend, request.query.filters(), request)) }),
