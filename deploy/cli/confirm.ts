@@ -1,10 +1,24 @@
 // Prompts for confirmation before a permanent removal.
 
 import { createInterface } from "node:readline/promises";
-import type { Context } from "./context.ts";
+import { preconditionError } from "../../proto/base/errors.ts";
+import { sanitizeText } from "../../proto/base/sanitize.ts";
+import { type Context, inform } from "./context.ts";
 
 /** Readline would store a line of any length. */
 const INPUT_BYTES_MAX = 1_048_576;
+
+/** The option `confirm` of an operation, for a command with the flag --yes. */
+export function confirmUnless(context: Context, yes: boolean | undefined): (question: string) => Promise<void> {
+  return async (question) => {
+    if (yes === true) inform(context, question);
+    else if (context.stdin.isTTY !== true)
+      throw preconditionError(
+        `${question}\nNothing was changed, because there is no terminal to confirm this: add --yes`,
+      );
+    else if (!(await confirmed(context, sanitizeText(question)))) throw preconditionError("Nothing was changed");
+  };
+}
 
 /** Returns whether the user confirmed the warning. End of input and an endless line count as no. */
 export async function confirmed({ signal, stderr, stdin }: Context, warning: string): Promise<boolean> {

@@ -7,6 +7,8 @@ interface ErrorReasons {
   "deployment-failed": "stack";
   /** A deploy would change where data is stored, and the user has not agreed to that. */
   "data-changes": never;
+  /** A call would end backups or replicas, or remove backups. Repeating it with `losses` confirms that. */
+  "protection-ends": "losses";
   /** The server's release does not have the call. */
   unimplemented: never;
   /** The user's role may not make the call. `alternative` is a command that it may run. */

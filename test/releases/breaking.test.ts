@@ -19,6 +19,8 @@ const ACCEPTED = [
   // Each new type has the only field of the old one, with the same number.
   'RPC "NeededVolumes" on service "Dispatcher" changed response type from "tsswarm.v1.VolumeNames" to "tsswarm.v1.NeededVolumesResponse".',
   'RPC "RemoveNode" on service "Control" changed response type from "tsswarm.v1.RemoveResponse" to "tsswarm.v1.RemoveNodeResponse".',
+  // The new type has every field of the old one, with the same numbers.
+  'RPC "SetBackupSchedule" on service "Control" changed request type from "tsswarm.v1.BackupSchedule" to "tsswarm.v1.SetBackupScheduleRequest".',
 ];
 
 function breakingChanges(dir: string, release: EarlierRelease): readonly string[] {

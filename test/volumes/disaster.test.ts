@@ -128,7 +128,7 @@ test("cluster, stack and database are rebuilt after every node was destroyed", a
 
   const listed = async (): Promise<string> => lab.run("volume", "backups", "shop_data", "--quiet");
   const manual = await lab.run("volume", "backup", "shop_data", "--quiet");
-  await lab.run("volume", "backup", "shop_data", "--schedule", "* * * * *", "--keep-last", "1");
+  await lab.run("volume", "backup", "shop_data", "--schedule", "* * * * *", "--keep-last", "1", "--yes");
   const seen = new Set<string>();
   const remaining = await eventually(
     async () => {

@@ -23,7 +23,7 @@ const volume = async (line: string): Promise<string> => (await lab.run("volume",
 const rowsOf = (name: string): string => `${stateDir}/volumes/${name}/_data/rows`;
 const ids = async (): Promise<readonly string[]> => (await volume("backups data -q")).split("\n");
 const keepLast = (count: string): Promise<string> =>
-  lab.run("volume", "backup", "data", "--schedule", "*/10 * * * *", "--keep-last", count);
+  lab.run("volume", "backup", "data", "--schedule", "*/10 * * * *", "--keep-last", count, "--yes");
 const until = (what: string, holds: () => boolean | Promise<boolean>): Promise<true> =>
   eventually(
     async () => (await holds()) || undefined,

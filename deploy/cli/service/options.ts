@@ -13,6 +13,10 @@ export function addDetachFlag(command: Command): Command {
   });
 }
 
+export function addYesFlag(command: Command): Command {
+  return command.option("-y, --yes", "Do not ask before data in use loses backups or replicas");
+}
+
 export function addQuietFlag(command: Command): Command {
   return command.option("-q, --quiet", "Suppress progress output");
 }

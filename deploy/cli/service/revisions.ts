@@ -15,10 +15,11 @@ import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { rollbackService } from "../../client/operations/service/rollback.ts";
 import { networkNameResolver } from "../../client/queries/network-names.ts";
+import { confirmUnless } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
 import { FORMAT_HELP, parseIntegerFlag } from "../options.ts";
-import { addDetachFlag, addQuietFlag } from "./options.ts";
+import { addDetachFlag, addQuietFlag, addYesFlag } from "./options.ts";
 import { showProgress } from "./progress.ts";
 
 const COLUMNS: Columns = [
@@ -53,13 +54,17 @@ export function addRevisions(command: Command, context: Context): void {
       ),
     );
 
-  addQuietFlag(addDetachFlag(command.command("rollback").description("Revert changes to a service's configuration")))
+  addYesFlag(addQuietFlag(addDetachFlag(command.command("rollback"))))
+    .description("Revert changes to a service's configuration")
     .option("--to <uint>", "Revision to roll back to (default: the previous one)")
     .argument("<service>")
-    .action((ref: string, { detach, quiet, to }: { to?: string; detach?: boolean; quiet?: boolean }) => {
-      const revision = to === undefined ? 0 : parseIntegerFlag(to, { flag: "--to", min: 1, max: UINT32_MAX });
-      return showProgress(context, { ref, quiet }, (on) => rollbackService(context, { ref, revision, detach }, on));
-    });
+    .action(
+      (ref: string, { detach, quiet, to, yes }: { to?: string; detach?: boolean; quiet?: boolean; yes?: boolean }) => {
+        const revision = to === undefined ? 0 : parseIntegerFlag(to, { flag: "--to", min: 1, max: UINT32_MAX });
+        const request = { ref, revision, detach, confirm: confirmUnless(context, yes) };
+        return showProgress(context, { ref, quiet }, (on) => rollbackService(context, request, on));
+      },
+    );
 }
 
 async function serviceHistory(context: Context, ref: string, options: ListOptions): Promise<void> {

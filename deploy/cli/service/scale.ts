@@ -7,6 +7,7 @@ import type { ConvergeRequest } from "../../client/operations/service/progress/t
 import { type ScaleRequest, scaleService } from "../../client/operations/service/scale.ts";
 import { convergeService } from "../../client/operations/service/converge.ts";
 import { convergeTarget } from "../../client/operations/service/change.ts";
+import { confirmUnless } from "../confirm.ts";
 import { type Context, failureText, inform, print, warn } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
 import { endsCommand } from "../refs.ts";
@@ -25,12 +26,13 @@ function parseScale(text: string): ScaleRequest {
 export async function scaleServices(
   context: Context,
   pairs: readonly string[],
-  options: { readonly detach?: boolean },
+  options: { readonly detach?: boolean; readonly yes?: boolean },
 ): Promise<void> {
+  const confirm = confirmUnless(context, options.yes);
   const scaled: ConvergeRequest[] = [];
   for (const { ref, replicas } of pairs.map(parseScale)) {
     try {
-      const service = await scaleService(context, { ref, replicas, detach: true }, (event) => {
+      const service = await scaleService(context, { ref, replicas, confirm, detach: true }, (event) => {
         if (event.kind === "warning") warn(context, labeled(event.message, ref));
       });
       print(context, `${ref} scaled to ${replicas}`);

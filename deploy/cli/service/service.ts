@@ -25,7 +25,7 @@ import { addListFlags } from "./flags/list-flags.ts";
 import { type LogsFlags, showLogs } from "./logs.ts";
 import { listServices } from "./ls.ts";
 import { listOutdated } from "./outdated.ts";
-import { addDetachFlag } from "./options.ts";
+import { addDetachFlag, addYesFlag } from "./options.ts";
 import { PLAN_HELP } from "./plan.ts";
 import { addRebalance } from "./rebalance.ts";
 import { addRevisions } from "./revisions.ts";
@@ -55,7 +55,7 @@ export function addService(command: Command, context: Context, words?: readonly 
       runCreate(context, { image, args, given: options }),
     );
 
-  withSpecFlags("update")
+  addYesFlag(withSpecFlags("update"))
     .description("Update a service")
     .option("--image <string>", "Service image tag")
     .option("--args <command>", "Service command args")
@@ -138,9 +138,11 @@ export function addService(command: Command, context: Context, words?: readonly 
       });
     });
 
-  addDetachFlag(command.command("scale").description("Scale one or multiple replicated services"))
+  addYesFlag(addDetachFlag(command.command("scale").description("Scale one or multiple replicated services")))
     .argument("<service=replicas...>")
-    .action(async (pairs: readonly string[], options: { detach?: boolean }) => scaleServices(context, pairs, options));
+    .action(async (pairs: readonly string[], options: { detach?: boolean; yes?: boolean }) =>
+      scaleServices(context, pairs, options),
+    );
 
   command
     .command("run")

@@ -7,6 +7,7 @@ import { splitWords } from "../../../proto/parse/words.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
 import { type UpdateRequest, planUpdateService, updateService } from "../../client/operations/service/update.ts";
 import { rollbackService } from "../../client/operations/service/rollback.ts";
+import { confirmUnless } from "../confirm.ts";
 import { type Context, print, warn } from "../context.ts";
 import { parseCanary } from "../../../proto/fields/text-forms.ts";
 import type { FlagValues } from "./flags/types.ts";
@@ -19,7 +20,7 @@ import { printPlan } from "./plan.ts";
 import { showProgress } from "./progress.ts";
 
 /** The flags that may be combined with --rollback, because they do not change the spec. */
-const WITH_ROLLBACK: readonly string[] = ["rollback", "detach", "quiet"];
+const WITH_ROLLBACK: readonly string[] = ["rollback", "detach", "quiet", "yes"];
 
 /** Applies the flags to the spec, except --image and --force. Pure. Throws InvalidArgument. */
 export function updatedSpec(
@@ -34,7 +35,7 @@ export function updatedSpec(
 
 export async function runUpdate(context: Context, ref: string, requested: FlagValues): Promise<void> {
   const given = await withNetworkIds(context, requested);
-  const { force, image, plan, quiet, rollback } = given;
+  const { force, image, plan, quiet, rollback, yes } = given;
   if (rollback === true && Object.keys(given).some((name) => !WITH_ROLLBACK.includes(name)))
     throw invalid("other flags may not be combined with --rollback");
   let shown: readonly string[] = [];
@@ -44,6 +45,7 @@ export async function runUpdate(context: Context, ref: string, requested: FlagVa
     ref,
     image: typeof image === "string" ? image : undefined,
     force: force === true,
+    confirm: confirmUnless(context, yes === true),
     edit: (before) => {
       const { spec, warnings: ignored } = withSupportedLogs(updatedSpec(before, given, context.env), given);
       const warnings = [...ignored, ...missingRemovals(before, given)];

@@ -42,7 +42,7 @@ export function addDeployOptions(command: Command): Command {
       timeoutOf,
     )
     .option("--with-registry-auth", "Send registry authentication details to Swarm agents")
-    .option("-y, --yes", "Do not ask before data is replaced, left behind, or left without backups or replicas");
+    .option("-y, --yes", "Do not ask before data is replaced or left behind, or loses backups or replicas");
 }
 
 export function addConsentAndImageOptions(command: Command): Command {

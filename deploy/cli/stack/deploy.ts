@@ -1,12 +1,11 @@
 // `tsswarm stack deploy`, `stack diff` and `up`.
 
-import { preconditionError } from "../../../proto/base/errors.ts";
-import { confirmed } from "../confirm.ts";
+import { confirmUnless } from "../confirm.ts";
 import { sanitizeText } from "../../../proto/base/sanitize.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
 import { type StackDeployRequest, deployStack, planStack } from "../../client/operations/stack/deploy.ts";
 import { planLines, planSummary } from "../../client/operations/stack/report.ts";
-import { type Context, inform, print } from "../context.ts";
+import { type Context, print } from "../context.ts";
 import type { FileOptions } from "./files.ts";
 import { showDeployment } from "./progress.ts";
 
@@ -53,18 +52,10 @@ function requestOf(context: Context, source: StackDeployRequest, flags: DeployFl
   return {
     ...flags,
     ...source,
-    confirm: async (question) => (flags.yes === true ? inform(context, question) : ask(context, question)),
+    confirm: confirmUnless(context, flags.yes),
     timeoutMs: flags.timeout,
     expiresMs: flags.expires,
     credentialEnv: context.env,
     build: flags.build === true ? build : undefined,
   };
-}
-
-async function ask(context: Context, question: string): Promise<void> {
-  if (context.stdin.isTTY !== true)
-    throw preconditionError(
-      `${question}\nNothing was changed, because there is no terminal to confirm this: add --yes`,
-    );
-  if (!(await confirmed(context, sanitizeText(question)))) throw preconditionError("Nothing was changed");
 }

@@ -3,8 +3,7 @@
 import { equalValues } from "../../../proto/base/equal.ts";
 import { exhausted, notFound } from "../../../proto/base/errors.ts";
 import { type WarningText, asWarning, labeled, reworded } from "../../../proto/base/warning.ts";
-import type { SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
-import { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
+import type { SetBackupScheduleRequest, SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
@@ -17,10 +16,11 @@ import {
   nextBackupAtMs,
   unschedulableReason,
 } from "../../../proto/model/volume/backup-schedule.ts";
-import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
+import { loweredRetention, scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { sourceOf } from "../../volumes/backups/source.ts";
+import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { checkBackupSchedule } from "../validate/backups.ts";
 import { fieldError } from "../validate/fields.ts";
 import { findDestination } from "./find.ts";
@@ -29,7 +29,10 @@ const SCHEDULES_MAX = 500;
 /** The removal of a service with very many volumes must still fit in one transaction. */
 const MARKS_MAX = 100;
 
-export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupScheduleResponse {
+export function setSchedule(
+  tx: WriteTx,
+  { confirmedLosses, ...request }: SetBackupScheduleRequest,
+): SetBackupScheduleResponse {
   const { cron, volume } = request;
   if (request.test !== undefined) throw fieldError("test", "schedule tests with ScheduleRestoreTest");
   if (volume !== "") checkVolumeName(volume);
@@ -53,6 +56,8 @@ export function setSchedule(tx: WriteTx, request: BackupSchedule): SetBackupSche
     keep: effectiveRetention(request.keep),
   };
   checkBackupSchedule({ path: "schedule", value: schedule });
+  const lowered = loweredRetention({ before, after: [schedule] });
+  checkLossesConfirmed(lowered, { command: "volume backup", confirmed: confirmedLosses });
   if (others.length >= SCHEDULES_MAX) throw exhausted(`destination ${name} already has ${SCHEDULES_MAX} schedules`);
   tx.backupDestinations.update({ ...destination, schedules: [...others, schedule] });
   const source = volume === "" ? undefined : sourceOf(tx, { volume, services, manual: undefined });

@@ -1,7 +1,7 @@
 // `service create --plan` and `service update --plan`: shows what would change and where tasks would go. The real write
 // is tried and undone, and the passes are simulated on a copy of the state.
 
-import { type WarningText, labeled } from "../../../proto/base/warning.ts";
+import { type WarningText, asWarning, labeled } from "../../../proto/base/warning.ts";
 import type { PlanServiceRequest, PlanServiceResponse } from "../../../proto/gen/control.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
@@ -33,12 +33,15 @@ export async function planService(
   const dryRun = (change: PlanServiceRequest): WrittenService =>
     deps.store.dryRun((tx) => {
       const update = { ...change, imageResolved: true, knowsFiles: true, knowsUserns: true, knowsApparmor: true };
-      const write = before === undefined ? createWrite(deps, change, context) : updateWrite(deps, update, context);
+      const write =
+        before === undefined
+          ? createWrite(deps, change, context)
+          : updateWrite(deps, { ...update, isPlan: true }, context);
       const written = write(tx);
       deps.admitPlan?.(tx);
       return written;
     });
-  const { service, warnings } = dryRun(request);
+  const { losses = [], service, warnings } = dryRun(request);
   const showsPromotion = request.canary !== undefined && request.trafficCanary === undefined;
   const after = showsPromotion ? dryRun({ ...request, canary: undefined }).service : service;
   const present = before === undefined ? [] : desiredTasks(view.tasks.byService(before.id));
@@ -46,7 +49,12 @@ export async function planService(
   return {
     differences: [...specDifferences(withNetworkNames(view, before?.spec), withNetworkNames(view, after.spec))],
     tasks: plannedTasks({ present, future }, (task) => volumeErrorOf(task) !== undefined),
-    warnings: [...warnings, ...future.flatMap(dataWarning)],
+    warnings: [
+      ...losses.map((text) => asWarning("deploy-asks-first", text)),
+      ...warnings,
+      ...future.flatMap(dataWarning),
+    ],
+    ...(losses.length > 0 && { losses: losses.join("\n") }),
   };
 }
 

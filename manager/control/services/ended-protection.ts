@@ -1,7 +1,7 @@
-// Finds the backups and replicas that a deploy would end although the data stays in use. That rarely shows in the file:
-// both belong to a volume's name, which changes when a volume or a bound directory is renamed.
+// Finds the data whose backups or replicas a deploy, update or rollback would end while the data stays in use, and the
+// backups that a lower retention would remove. That hardly shows in a file or a flag: backups and replicas belong to a
+// volume's name, which changes when a volume or a bound directory is renamed.
 
-import { preconditionError } from "../../../proto/base/errors.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
@@ -9,6 +9,7 @@ import { isJob } from "../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { backupSchedulesOf, unschedulableReason } from "../../../proto/model/volume/backup-schedule.ts";
 import { inFirstSlot, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
+import { loweredRetention } from "../../../proto/model/volume/schedule-warnings.ts";
 import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { dataMountsOf } from "../../../proto/model/volume/storage.ts";
 import { deployedServices } from "../../store/lookups.ts";
@@ -27,12 +28,12 @@ const isScheduled: Protection = (view, specs, volume) =>
 
 /** A schedule outlives a change that gives each node its own copy, but no backup can then hold the service's data. */
 const isBackedUp: Protection = (view, specs, volume) =>
-  isScheduled(view, specs, volume) &&
-  specs
-    .filter((spec) => !isJob(spec) && mountsOf([spec], volume).some(({ readOnly }) => !readOnly))
-    .every((writer) => unschedulableReason(writer, volume) === undefined);
+  isScheduled(view, specs, volume) && writersOf(specs, volume).every((writer) => hasHome(writer, volume));
 
 const isReplicated: Protection = (view, specs, volume) => {
+  const writers = writersOf(specs, volume);
+  // Only a home is replicated.
+  if (writers.length > 0 && !writers.some((writer) => hasHome(writer, volume))) return false;
   const requested = mountsOf(specs, volume).flatMap((mount) => sizedOptionsOf(mount)?.replicas ?? []);
   // Without options, a volume keeps the number that it was created with.
   const own = view.volumes.byName(inFirstSlot(volume)).map(({ disk }) => disk?.replicas ?? 0);
@@ -51,27 +52,16 @@ export function endedProtection(
   { planned, view }: Readonly<Record<"planned" | "view", ReadTx>>,
   stack: string,
 ): readonly string[] {
-  return lossesOf(view, stack, { before: specsIn(view), after: specsIn(planned) });
+  const isOurs = ({ labels }: Spec): boolean => labels[STACK_LABEL] === stack;
+  return lossesOf(view, isOurs, { before: specsIn(view), after: specsIn(planned) });
 }
 
-/**
- * `docker stack deploy` and `service update` cannot ask, so they may not put another volume in the place of a stack's
- * protected one. Throws FailedPrecondition.
- */
-export function checkProtectionKept(view: ReadTx, { before: old, spec }: Change): void {
-  const stack = spec.labels[STACK_LABEL];
-  const isReplaced = ({ source, target }: Mount): boolean =>
-    mountsOf([spec], source).length === 0 && heirsOf({ before: old, spec }, target).length > 0;
-  if (stack === undefined || !dataMountsOf(old.task.container.mounts).some(isReplaced)) return;
+/** The same for an update or rollback of one service. */
+export function endedByUpdate(view: ReadTx, { before: old, spec }: Change): readonly string[] {
+  if (dataMountsOf(old.task.container.mounts).length === 0) return [];
+  const isOurs = ({ name }: Spec): boolean => name === spec.name;
   const before = specsIn(view);
-  const [loss] = lossesOf(view, stack, {
-    before,
-    after: before.map((each) => (each.name === spec.name ? spec : each)),
-  });
-  if (loss !== undefined)
-    throw preconditionError(
-      `${loss}: make this change with "tsswarm stack deploy" or "tsswarm up", which can confirm it`,
-    );
+  return lossesOf(view, isOurs, { before, after: before.map((each) => (isOurs(each) ? spec : each)) });
 }
 
 function specsIn(view: ReadTx): readonly Spec[] {
@@ -80,10 +70,9 @@ function specsIn(view: ReadTx): readonly Spec[] {
 
 function lossesOf(
   view: ReadTx,
-  stack: string,
+  isOurs: (spec: Spec) => boolean,
   { after, before }: Readonly<Record<"after" | "before", readonly Spec[]>>,
 ): readonly string[] {
-  const isOurs = ({ labels }: Spec): boolean => labels[STACK_LABEL] === stack;
   const lines = before.filter(isOurs).flatMap((old) =>
     dataMountsOf(old.task.container.mounts).flatMap(({ source, target, type }) =>
       (type === Mount_Type.VOLUME ? PROTECTIONS : []).flatMap(([noun, has]) => {
@@ -99,7 +88,20 @@ function lossesOf(
       }),
     ),
   );
-  return [...new Set(lines)];
+  // A schedule counts only the backups that it has made under the same service's name.
+  const lowered = before.filter(isOurs).flatMap((old) => {
+    const spec = after.find(({ name }) => name === old.name);
+    return loweredRetention({ before: backupSchedulesOf(old), after: backupSchedulesOf(spec ?? {}) });
+  });
+  return [...new Set([...lines, ...lowered])];
+}
+
+function writersOf(specs: readonly Spec[], volume: string): readonly Spec[] {
+  return specs.filter((spec) => !isJob(spec) && mountsOf([spec], volume).some(({ readOnly }) => !readOnly));
+}
+
+function hasHome(writer: Spec, volume: string): boolean {
+  return unschedulableReason(writer, volume) === undefined;
 }
 
 function mountsOf(specs: readonly Spec[], volume: string): readonly Mount[] {

@@ -58,6 +58,8 @@ export interface ServiceDeps extends RollbackDeps {
 export interface WrittenService {
   readonly service: NormalizedService;
   readonly warnings: readonly WarningText[];
+  /** The backups and replicas that an update ends. */
+  readonly losses?: readonly string[];
 }
 
 export type ServiceWrite = (tx: WriteTx) => WrittenService;

@@ -31,6 +31,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { spreadVolumesAfter, withGatheredReplicas } from "../../volumes/spread.ts";
 import { authorOf } from "../author.ts";
 import { backupWarnings, rollbackWarnings } from "../backups/schedule.ts";
+import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { withExistingFiles } from "../secrets/references.ts";
 import { withKeptVariables } from "../secrets/variables.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
@@ -49,7 +50,7 @@ import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 import { spreadWarnings, withDeclaredSharing } from "./split-data.ts";
 import { checkUnlistedSidecars } from "./sidecars.ts";
 import { changedMounts, checkNotSwitched } from "./data-changes.ts";
-import { checkProtectionKept } from "./ended-protection.ts";
+import { endedByUpdate } from "./ended-protection.ts";
 import { renewForService } from "../stack/expiry.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 
@@ -57,8 +58,8 @@ const CANARY_MAX = 100_000;
 
 type TimedTx = ReadTx & Pick<WriteTx, "atMs">;
 
-/** A plan has no version. */
-type UpdateRequest = Omit<UpdateServiceRequest, "version"> & { readonly version?: number };
+/** A plan has no version, and lists the losses that the change would ask about. */
+type UpdateRequest = Omit<UpdateServiceRequest, "version"> & { readonly version?: number; readonly isPlan?: boolean };
 
 /** The new spec, and the action recorded in the revision. */
 interface Change {
@@ -105,11 +106,13 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     // The stack may have left a volume that another has taken since, so this includes rollbacks.
     checkServiceOwnership(tx, spec);
     if (!change.isRollback) checkNotSwitched(tx, { before: before.spec, spec });
-    if (!change.isRollback) checkProtectionKept(tx, { before: before.spec, spec });
     const splitsTraffic = request.trafficCanary !== undefined;
     const after = changedService(tx, before, { ...change, spec, canary, splitsTraffic });
     const changed = withRequestedCanary(tx, { before, after }, request);
     if (canary > 0 || splitsTraffic) checkCanaryBase(tx, changed);
+    const losses = endedByUpdate(tx, { before: before.spec, spec: changed.spec });
+    const command = change.isRollback ? "service rollback" : "service update";
+    if (request.isPlan !== true) checkLossesConfirmed(losses, { command, confirmed: request.confirmedLosses });
     renewForService(tx, spec);
     addServiceCredentials(tx, changed, logins);
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: change.action };
@@ -129,7 +132,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
       ...warningsOf(tx, service.spec, imageVolumes),
       ...aliasWarnings(tx, { before: before.spec, spec: service.spec }),
     ];
-    return { service, warnings };
+    return { service, warnings, losses };
   };
 }
 

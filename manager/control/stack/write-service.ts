@@ -35,6 +35,7 @@ import { checkAgainstCluster } from "../services/prepare.ts";
 import { takeMaintenance } from "./take-maintenance.ts";
 import { yieldTo } from "./take-routes.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
+import { withRetentionOf } from "../../../proto/model/volume/schedule-warnings.ts";
 
 export interface Writer {
   readonly tx: WriteTx;
@@ -47,7 +48,7 @@ export function withRollbackSpec(tx: WriteTx, step: NormalizedStep): NormalizedS
   const service = liveService(tx, step.objectId);
   if (service === undefined || step.specBefore !== undefined || step.action === Action.CREATE) return step;
   const { runningTasks, desiredTasks } = serviceWithCounts(tx, service);
-  const to = lastWorkingSpec(tx, service, tx.atMs);
+  const to = withRetentionOf(lastWorkingSpec(tx, service, tx.atMs), { as: service.spec });
   const specBefore = to === service.spec || whyNoRollback({}, tx, { service, to }) === undefined ? to : service.spec;
   const runningBefore = runningTasks < desiredTasks ? runningTasks : undefined;
   return { ...step, specBefore, runningBefore, backups: service.spec.backups };

@@ -21,6 +21,7 @@ import { because } from "../../../proto/base/reason.ts";
 import { slotLabel } from "../../../proto/model/task/name.ts";
 import { isServing } from "../../../proto/model/task/state.ts";
 import { type Note, compose, quoted, coded, asMessage } from "../../../proto/model/note.ts";
+import { withRetentionOf } from "../../../proto/model/volume/schedule-warnings.ts";
 import type { UpdateView } from "./view.ts";
 
 export type Verdict =
@@ -161,7 +162,7 @@ export function rolledBack(service: NormalizedService, reason: Note, { now, whyN
     kind: "rollBack",
     service: {
       ...service,
-      spec: withScaledCount(spec, service.spec),
+      spec: withRetentionOf(withScaledCount(spec, service.spec), { as: service.previousSpec }),
       previousSpec: undefined,
       workingSpec: undefined,
       specVersion: service.specVersion + 1,

@@ -1,33 +1,52 @@
-// The warnings of every command that ends a backup schedule, or makes it keep less.
+// Describes the changes that end a backup schedule, or make it keep less.
 
 import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { BackupSchedule } from "../../gen/backup-specs.ts";
+import type { ServiceSpec } from "../../gen/specs.ts";
 import { backupSubject } from "./backup-health.ts";
-import { KEEP_RULES, effectiveRetention, printRetention, timesKey } from "./backup-schedule.ts";
+import { KEEP_RULES, backupSchedulesOf, effectiveRetention, printRetention, timesKey } from "./backup-schedule.ts";
 
-/** Takes the schedules of one service, or those of one destination. */
-export function scheduleWarnings({
-  after,
-  before,
-}: Readonly<Record<"after" | "before", readonly BackupSchedule[]>>): readonly WarningText[] {
+/** The schedules of one service, or those of one destination. */
+type Change = Readonly<Record<"after" | "before", readonly BackupSchedule[]>>;
+
+export function scheduleWarnings({ after, before }: Change): readonly WarningText[] {
   return before.flatMap((old) => {
-    const name = `the backup schedule "${old.cron}" of ${backupSubject(old)} to ${old.destination}`;
-    const successors = after.filter((each) => isSameSchedule(each, old));
-    if (successors.some((each) => keepsAsMuch(each, { as: old }))) return [];
-    const [successor] = successors;
-    if (successor !== undefined)
-      return asWarning(
-        "retention-lowered",
-        `${name} now keeps ${printRetention(successor.keep)} instead of ${printRetention(old.keep)}: its next run removes the others`,
-      );
+    if (after.some((each) => isSameSchedule(each, old))) return [];
     const isReplaced = after.some(
       (each) => each.volume === old.volume && !before.some((had) => isSameSchedule(had, each)),
     );
     return asWarning(
       "schedule-ends",
-      `${name} ${isReplaced ? "is replaced" : "ends"}: its existing backups are kept until they are removed by hand`,
+      `${titleOf(old)} ${isReplaced ? "is replaced" : "ends"}: its existing backups are kept until they are removed by hand`,
     );
   });
+}
+
+/** Returns one line for each schedule that would remove backups that it keeps now. */
+export function loweredRetention({ after, before }: Change): readonly string[] {
+  return before.flatMap((old) => {
+    const successors = after.filter((each) => isSameSchedule(each, old));
+    const [successor] = successors;
+    if (successor === undefined || successors.some((each) => keepsAsMuch(each, { as: old }))) return [];
+    return `${titleOf(old)} would keep ${printRetention(successor.keep)} instead of ${printRetention(old.keep)}, so its next run removes the other backups`;
+  });
+}
+
+/** An automatic rollback cannot ask, so it keeps no less than `as`, the spec from before the change that failed. */
+export function withRetentionOf<Spec extends Pick<ServiceSpec, "backups">>(
+  spec: Spec,
+  { as = {} }: { readonly as: Pick<ServiceSpec, "backups"> | undefined },
+): Spec {
+  const own = backupSchedulesOf(spec);
+  const schedules = own.map((each) => {
+    const old = backupSchedulesOf(as).find((other) => isSameSchedule(other, each));
+    return old === undefined || keepsAsMuch(each, { as: old }) ? each : { ...each, keep: old.keep };
+  });
+  return schedules.every((each, at) => each === own[at]) ? spec : { ...spec, backups: { ...spec.backups, schedules } };
+}
+
+function titleOf(schedule: BackupSchedule): string {
+  return `the backup schedule "${schedule.cron}" of ${backupSubject(schedule)} to ${schedule.destination}`;
 }
 
 export function isSameSchedule(a: BackupSchedule, b: BackupSchedule): boolean {

@@ -14,7 +14,9 @@ import {
   printRetention,
   retentionOf,
 } from "../../../../proto/model/volume/backup-schedule.ts";
+import { confirmingLosses } from "../../../client/operations/confirm-losses.ts";
 import { type BackupRequest, backupVolume } from "../../../client/operations/volume/backup.ts";
+import { confirmUnless } from "../../confirm.ts";
 import { type Context, print, warnAll } from "../../context.ts";
 import { jobPrinter, subjectOf } from "./progress.ts";
 
@@ -29,6 +31,7 @@ export interface BackupOptions extends Omit<BackupRequest, "volume">, Readonly<P
   readonly preCommandTimeout?: string;
   readonly dismissAlerts?: boolean;
   readonly quiet?: boolean;
+  readonly yes?: boolean;
 }
 
 export async function backUp(context: Context, name: string | undefined, options: BackupOptions): Promise<void> {
@@ -50,7 +53,10 @@ export async function backUp(context: Context, name: string | undefined, options
   const keep = retentionOf(countOf);
   const request = { volume, cron, timeZone, keep, preCommand, destination: options.to ?? "" };
   const control = await context.control();
-  const { destination, nextAtMs, warnings } = await control.setBackupSchedule(request, { signal: context.signal });
+  const { destination, nextAtMs, warnings } = await confirmingLosses(
+    { confirm: confirmUnless(context, options.yes) },
+    (confirmedLosses) => control.setBackupSchedule({ ...request, confirmedLosses }, { signal: context.signal }),
+  );
   const what = `backups of ${backupSubject(request)} to ${destination}`;
   const first = printUtc(nextAtMs);
   if (cron === "") print(context, `Removed the schedule for ${what}. Existing backups are kept.`);

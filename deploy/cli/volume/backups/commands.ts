@@ -36,6 +36,7 @@ export function addBackupCommands(command: Command, context: Context): void {
     )
     .addOption(new Option("-d, --detach", "Exit without waiting for the backup").conflicts("schedule"))
     .option("-q, --quiet", "Only display the backup's ID")
+    .option("-y, --yes", "Do not ask before a schedule keeps fewer backups")
     .action((name: string | undefined, options: BackupOptions) => backUp(context, name, options));
   for (const rule of KEEP_RULES) {
     const what =

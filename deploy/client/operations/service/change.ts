@@ -6,12 +6,13 @@ import { type NormalizedService, normalizeService } from "../../../../proto/mode
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { retryOnConflict } from "../../retry-conflict.ts";
+import { type Confirmable, confirmingLosses } from "../confirm-losses.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
 import { type ConvergeProgress, convergeService } from "./converge.ts";
 import { type ImageKept, specCall } from "./images.ts";
 import type { ConvergeRequest } from "./progress/tracker.ts";
 
-export interface ChangeRequest {
+export interface ChangeRequest extends Confirmable {
   /** The service's name, ID or ID prefix. */
   readonly ref: string;
   /** Resolves as soon as the change is stored. */
@@ -29,11 +30,11 @@ export async function currentService(client: OperationClient, ref: string): Prom
 /** Updates a service based on its current spec. Throws OutOfSequence if every attempt loses to a concurrent update. */
 export async function changeService(
   client: OperationClient,
-  ref: string,
+  { confirm, ref }: ChangeRequest,
   change: (service: NormalizedService) => Promise<Partial<UpdateServiceRequest>>,
 ): Promise<UpdateServiceResponse> {
   const control = await client.control();
-  return retryOnConflict(async () => {
+  const attempt = async (confirmedLosses: string | undefined): Promise<UpdateServiceResponse> => {
     const service = await currentService(client, ref);
     const { id, meta } = service;
     const request = UpdateServiceRequest.create({
@@ -42,9 +43,11 @@ export async function changeService(
       knowsFiles: true,
       knowsUserns: true,
       knowsApparmor: true,
+      confirmedLosses,
     });
     return control.updateService({ ...request, ...(await change(service)) }, specCall(client));
-  });
+  };
+  return confirmingLosses({ confirm }, (losses) => retryOnConflict(() => attempt(losses)));
 }
 
 /** Reports a stored change, and waits until the service has converged and its routes are served. */

@@ -17,10 +17,10 @@ export interface RollbackRequest extends ChangeRequest {
 
 export async function rollbackService(
   client: OperationClient,
-  { detach, ref, revision = 0 }: RollbackRequest,
+  { confirm, detach, ref, revision = 0 }: RollbackRequest,
   onProgress: OnProgress<ServiceProgress>,
 ): Promise<NormalizedService> {
-  const response = await changeService(client, ref, async (current) => ({
+  const response = await changeService(client, { confirm, ref }, async (current) => ({
     rollbackTo: revision,
     imageVolumes: await imageVolumesOf(client, await earlierSpec(client, current, revision)),
   }));

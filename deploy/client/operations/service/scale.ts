@@ -16,10 +16,10 @@ const WRONG_MODE = "scale can only be used with replicated or replicated-job mod
 
 export async function scaleService(
   client: OperationClient,
-  { detach, ref, replicas }: ScaleRequest,
+  { confirm, detach, ref, replicas }: ScaleRequest,
   onProgress: OnProgress<ServiceProgress>,
 ): Promise<NormalizedService> {
-  const { service, warnings } = await changeService(client, ref, async ({ spec }) => ({
+  const { service, warnings } = await changeService(client, { confirm, ref }, async ({ spec }) => ({
     spec: scaledSpec(spec, replicas),
     imageVolumes: replicas === 1 ? await imageVolumesOf(client, spec) : undefined,
   }));

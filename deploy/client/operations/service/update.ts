@@ -39,7 +39,7 @@ export async function updateService(
   onProgress: OnProgress<ServiceProgress>,
 ): Promise<NormalizedService> {
   let first: Lookups | undefined;
-  const response = await changeService(client, request.ref, async (before) => {
+  const response = await changeService(client, request, async (before) => {
     const { change, lookups } = await prepare(client, { ...request, before, first }, onProgress);
     first ??= lookups;
     return { ...change, imageResolved: true, logins: first.logins };

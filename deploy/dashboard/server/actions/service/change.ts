@@ -54,14 +54,16 @@ function operationOf(
   };
   if (kind === "promote" || kind === "pause" || kind === "resume")
     return { run: () => steerUpdate(client, { ref, action: kind }, show) };
+  // An action runs only if the user has confirmed its current plan, which shows the losses.
+  const confirm = (): Promise<void> => Promise.resolve();
   if (kind === "rollback") {
-    const request = { ref, revision: change.revision };
+    const request = { ref, revision: change.revision, confirm };
     return {
       plan: () => planRollbackService(client, request),
       run: () => rollbackService(client, request, show),
     };
   }
-  const request = { ...updateOf(change, print), ref, credentialEnv };
+  const request = { ...updateOf(change, print), ref, credentialEnv, confirm };
   return {
     plan: () => planUpdateService(client, request, show),
     run: () => updateService(client, request, show),

@@ -66,7 +66,8 @@ export async function describeChange(
     note,
     ...route,
     warnings,
-    dependsOn: released,
+    ...(planned.losses !== undefined && { loss: { name: service.spec.name, text: planned.losses } }),
+    dependsOn: [released, planned.losses],
   };
 }
 

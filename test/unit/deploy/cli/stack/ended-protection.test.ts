@@ -1,4 +1,4 @@
-// A deploy asks before it ends the backups or replicas of data that stays in use.
+// A deploy, update or rollback asks before it ends the backups or replicas of data that stays in use, or keeps fewer backups.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -6,9 +6,13 @@ import { VolumeSupport } from "../../../../../proto/gen/objects.ts";
 import { BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
 import { BackupDestination } from "../../../../../proto/gen/backups.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { BoundProject } from "./support/bound-project.ts";
 
 const BACKUP = "{x-tsswarm: {backup: {destination: offsite, schedule: '0 3 * * *'}}}";
+const keeping = (last: number): string =>
+  `db: {x-tsswarm: {backup: {destination: offsite, schedule: '0 3 * * *', keep: {last: ${last}}}}}`;
 const REPLICAS = "{driver_opts: {size: 1g, replicas: '2'}}";
 
 async function deployed(t: TestContext, mount: string, volumes: string): Promise<BoundProject> {
@@ -35,6 +39,23 @@ async function assertAsks(project: BoundProject, question: RegExp, ...flags: rea
   await project.up(...flags);
 }
 
+async function assertRuns({ cluster }: BoundProject, line: string): Promise<string> {
+  const { code, err, out } = await runCommand(line.split(" "), { control: cluster.client });
+  assert.equal(code, 0, err);
+  return err + out;
+}
+
+async function assertCommandAsks(project: BoundProject, line: string, question: RegExp): Promise<void> {
+  const { client: control, fake } = project.cluster;
+  const before = fake.view.services.all();
+  const { code, err } = await runCommand(line.split(" "), { control });
+  assert.match(err, question);
+  assert.match(err, /add --yes/);
+  assert.deepEqual([code, fake.view.services.all()], [1, before]);
+  assert.match(await assertRuns(project, `${line} --yes`), question);
+  assert.notDeepEqual(fake.view.services.all(), before);
+}
+
 for (const [noun, settings] of [
   ["backups", BACKUP],
   ["replicas", REPLICAS],
@@ -53,6 +74,32 @@ for (const [noun, settings] of [
       project.edit({ [key]: { image: "db:1", volumes: ["new:/db"] } }, "volumes: {new: {}}");
       await assertAsks(project, replaced, "--remove-orphans");
     }
+  });
+
+  const ended = new RegExp(`volume shop_db is still in use, but its ${noun} end`);
+
+  test(`an update asks before it replaces a volume with ${noun}, but not for other mounts`, async (t) => {
+    const project = await deployed(t, "db:/db", `db: ${settings}`);
+    for (const flags of ["--mount-add src=one,dst=/tmp", "--mount-add src=two,dst=/tmp", "--mount-rm /tmp"])
+      await assertRuns(project, `service update -d shop_db ${flags}`);
+    const line = "service update -d shop_db --mount-add src=shop_new,dst=/db";
+    assert.match(await assertRuns(project, `${line} --plan`), replaced);
+    await assertCommandAsks(project, line, replaced);
+  });
+
+  test(`an update asks before a copy on each node ends the ${noun}`, async (t) => {
+    const project = await deployed(t, "db:/db", `db: ${settings}`);
+    await assertCommandAsks(project, "service update -d shop_db --replicas 2 --mount-update dst=/db,per-node", ended);
+  });
+
+  test(`a rollback asks before it ends the ${noun}, and fails for a client that cannot ask`, async (t) => {
+    const project = await deployed(t, "db:/db", "db: {driver_opts: {size: 1g}}");
+    project.edit({ db: ["db:/db"] }, `volumes: {db: ${settings}}`);
+    await project.up();
+    const { id, meta } = project.cluster.service("shop_db");
+    const request = { id, version: meta.version, spec: undefined, rollbackTo: 0 };
+    await assert.rejects(project.cluster.client.updateService(request, LOCAL), /use "tsswarm service rollback --yes"/);
+    await assertCommandAsks(project, "service rollback -d shop_db", ended);
   });
 
   test(`${noun} that move along, or end with the use of the data, need no question`, async (t) => {
@@ -86,4 +133,35 @@ test("giving each node its own copy asks about the backups that the CLI has sche
   await project.up();
   scaled("per_node_volumes");
   await assertAsks(project, /volume shop_db is still in use, but its backups end/);
+});
+
+test("a service outside a stack is asked before it drops its replicas", async (t) => {
+  const project = await deployed(t, "db:/db", "db: {}");
+  const mount = "src=own,dst=/own,volume-opt=size=1g";
+  await assertRuns(
+    project,
+    `service create -d --no-resolve-image --name own --mount ${mount},volume-opt=replicas=2 db:1`,
+  );
+  await assertCommandAsks(
+    project,
+    `service update -d own --mount-add ${mount}`,
+    /own is still in use, but its replicas end/,
+  );
+});
+
+test("removing a mount ends its backups without a question only if no other service uses the volume", async (t) => {
+  const project = await deployed(t, "db:/db", `db: ${BACKUP}`);
+  const line = "service update -d shop_db --mount-rm /db";
+  assert.doesNotMatch(await assertRuns(project, `${line} --plan`), /still in use/);
+  await assertRuns(project, "service create -d --no-resolve-image --name other --mount src=shop_db,dst=/db,ro db:1");
+  await assertCommandAsks(project, line, /volume shop_db is still in use, but its backups end/);
+});
+
+test("a deploy and a rollback ask before a schedule keeps fewer backups", async (t) => {
+  const project = await deployed(t, "db:/db", keeping(9));
+  project.edit({ db: ["db:/db"] }, `volumes: {${keeping(3)}}`);
+  await assertAsks(project, /would keep last 3 instead of last 9/);
+  project.edit({ db: ["db:/db"] }, `volumes: {${keeping(5)}}`);
+  await project.up();
+  await assertCommandAsks(project, "service rollback -d shop_db", /would keep last 3 instead of last 5/);
 });

@@ -7,8 +7,10 @@ import type { Action, ActionItem } from "../../../../../deploy/dashboard/api/act
 import type { DeployAction } from "../../../../../deploy/dashboard/api/stack-files.ts";
 import type { StreamContext } from "../../../../../deploy/dashboard/server/handlers.ts";
 import { STACK_FILE_STREAMS } from "../../../../../deploy/dashboard/server/views/stack-files.ts";
+import { checkLossesConfirmed } from "../../../../../manager/control/confirm-losses.ts";
 import { checkConfirmed } from "../../../../../manager/control/services/data-changes.ts";
 import { preconditionError } from "../../../../../proto/base/errors.ts";
+import { PlanServiceResponse, type UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import { StoredSource } from "../../../../../proto/gen/stack-versions.ts";
 import { type DeployStackRequest, Deployment } from "../../../../../proto/gen/stacks.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
@@ -115,6 +117,28 @@ test("a deploy that ends backups needs the stack's name typed, and then confirms
   assert.deepEqual(accepted, []);
   await daemon.serve(deployOf(WEB), { token: shown.plan.token, typedName: "shop" });
   assert.deepEqual(accepted, [dataChanges]);
+});
+
+test("a service's rollback that ends backups needs its name typed, and then confirms that to the managers", async () => {
+  const daemon = new RecordingDaemon();
+  const losses = "volume db is still in use, but its backups end";
+  const accepted: unknown[] = [];
+  Object.assign(daemon.control, {
+    planService: () => Promise.resolve(PlanServiceResponse.create({ losses })),
+    updateService: ({ confirmedLosses: confirmed }: UpdateServiceRequest) =>
+      Promise.try(() => {
+        checkLossesConfirmed([losses], { command: "service rollback", confirmed });
+        accepted.push(confirmed);
+        return { warnings: [] };
+      }),
+  });
+  const action = { kind: "rollback", service: "web", revision: 0 } as const;
+  const shown = (await daemon.serve(action)).at(-1);
+  assert.equal(shown?.type, "plan");
+  assert.match(JSON.stringify(await daemon.serve(action, { token: shown.plan.token })), /type web to confirm/);
+  assert.deepEqual(accepted, []);
+  await daemon.serve(action, { token: shown.plan.token, typedName: "web" });
+  assert.deepEqual(accepted, [losses]);
 });
 
 test("an edit is not planned without the variables and options of its version", async () => {

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { confirmingLosses } from "../../../../../deploy/client/operations/confirm-losses.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { BackupRepository, BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
@@ -14,6 +15,8 @@ import { runCommand } from "../../../../support/cli/run-command.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 import { shop, web } from "../../../deploy/docker/compose/support/project.ts";
 import { Bench, assertDenied, service } from "../../users/deployer/support/bench.ts";
+
+const YES = { confirm: (): Promise<void> => Promise.resolve() };
 
 const daily = (volume: string, destination = "disk"): Pick<ServiceSpec, "backups"> => ({
   backups: { schedules: [BackupSchedule.create({ volume, destination, cron: "@daily" })] },
@@ -123,7 +126,9 @@ test("a service's schedules are checked, kept by other updates, and restart no t
   const spec = specOf("db", [local("data")]);
   const update = async (next: ServiceSpec): Promise<number | undefined> => {
     const request = UpdateServiceRequest.create({ id: "db", version: cluster.service("db").meta.version });
-    await control.updateService({ ...request, spec: next }, LOCAL);
+    await confirmingLosses(YES, (confirmedLosses) =>
+      control.updateService({ ...request, spec: next, confirmedLosses }, LOCAL),
+    );
     await cluster.pass();
     return cluster.service("db").spec.backups?.schedules.length;
   };
@@ -231,7 +236,10 @@ test("an update that ends the backups of a volume says so", async (t) => {
   const warningsOf = async (source: string): Promise<readonly string[]> => {
     const request = UpdateServiceRequest.create({ id: "db", version: cluster.service("db").meta.version });
     const spec = specOf("db", [local(source)]);
-    return (await createControl(cluster.deps).updateService({ ...request, spec }, LOCAL)).warnings;
+    const { warnings } = await confirmingLosses(YES, (confirmedLosses) =>
+      createControl(cluster.deps).updateService({ ...request, spec, confirmedLosses }, LOCAL),
+    );
+    return warnings;
   };
   assert.deepEqual(await warningsOf("data"), []);
   assert.match((await warningsOf("data2")).join(), /schedule "@daily" of volume data to disk ends/);
@@ -243,7 +251,10 @@ test("an update after which a schedule cannot work says so", async (t) => {
   const warningsOf = async (replicas: number): Promise<string> => {
     const request = UpdateServiceRequest.create({ id: "db", version: cluster.service("db").meta.version });
     const spec = specOf("db", [local("data", { volumePerNode: replicas > 1 })], { replicas });
-    return (await createControl(cluster.deps).updateService({ ...request, spec }, LOCAL)).warnings.join();
+    const { warnings } = await confirmingLosses(YES, (confirmedLosses) =>
+      createControl(cluster.deps).updateService({ ...request, spec, confirmedLosses }, LOCAL),
+    );
+    return warnings.join();
   };
   assert.doesNotMatch(await warningsOf(0), /backups/);
   assert.match(await warningsOf(2), /scheduled backups of volume data may now fail: .*one copy of it on each node/);

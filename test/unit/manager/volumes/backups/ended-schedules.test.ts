@@ -81,7 +81,7 @@ test("an update warns if its automatic rollback would return to a version withou
   }
 });
 
-test("a service's rollback warns in the dashboard's plan, and when it is detached", async (t) => {
+test("a service's rollback asks first, and warns in the dashboard's plan and when it is detached", async (t) => {
   const cluster = await deployed();
   await cluster.deploy(shop(file("db")).spec);
   const client = {
@@ -91,7 +91,9 @@ test("a service's rollback warns in the dashboard's plan, and when it is detache
   const action = JSON.stringify({ kind: "rollback", service: "shop_db", revision: 0 });
   const items = await Array.fromAsync(serveAction({ client, env: undefined, signal: t.signal }, { action, token: "" }));
   assert.match(items.flatMap((item) => (item.type === "plan" ? item.plan.warnings : [])).join(), ENDS);
-  assert.match(await stderrOf(cluster, "service rollback -d shop_db"), ENDS);
+  const loss = { name: "shop_db", text: "volume shop_data is still in use, but its backups end" };
+  assert.partialDeepStrictEqual(items.at(-1), { plan: { loss } });
+  assert.match(await stderrOf(cluster, "service rollback -d --yes shop_db"), ENDS);
 });
 
 test("a removal whose warning nobody sees alerts until someone decides about the volume", async (t) => {

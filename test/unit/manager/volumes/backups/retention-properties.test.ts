@@ -89,7 +89,9 @@ for (let seed = 1; seed <= SEEDS; seed += 1)
       const plan = planOf("admin", pick([1, 3]));
       const others = model.plans.filter(({ owner }) => owner !== "admin");
       const ends = others.length < model.plans.length && pick([true, false]);
-      await cluster.ok(`backup data --schedule ${ends ? "none" : `${cronOf(plan)} --keep-${plan.rule} ${plan.count}`}`);
+      await cluster.ok(
+        `backup data --schedule ${ends ? "none" : `${cronOf(plan)} --keep-${plan.rule} ${plan.count}`} --yes`,
+      );
       model.plans = ends ? others : [...others, plan];
     };
     const startEmpty = async (): Promise<void> => {

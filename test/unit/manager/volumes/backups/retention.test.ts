@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { rolledBack } from "../../../../../manager/orchestrator/update/status.ts";
+import { quoted } from "../../../../../proto/model/note.ts";
 import { BACKUP_SCHEDULES } from "../../../../../manager/migrations/backup-states.ts";
 import { migrateState } from "../../../../../manager/migrations/run.ts";
 import { expiredBackups } from "../../../../../manager/volumes/backups/retention.ts";
@@ -119,9 +121,31 @@ test("a service's shorter retention applies to its earlier backups, but not to t
   const cluster = await database(t, [schedule("@hourly", { last: 9 })]);
   await cluster.ok("backup data --schedule @hourly --keep-last 3");
   await passHours(cluster, 5);
-  assert.match(await reschedule(cluster, [HOURLY]), /now keeps last 1 instead of last 9/);
+  assert.equal(await reschedule(cluster, [HOURLY]), "");
   await passHours(cluster, 1);
   assert.deepEqual(hoursOf(cluster), [4, 5, 6]);
+});
+
+test("an admin's schedule keeps fewer backups only once that is confirmed", async (t) => {
+  const cluster = await database(t, []);
+  await cluster.ok("backup data --schedule @hourly");
+  await passHours(cluster, 3);
+  const lower = "backup data --schedule @hourly --keep-last 1";
+  await cluster.fails(lower, /would keep last 1 instead of all, .*\n.*add --yes/);
+  await passHours(cluster, 1);
+  assert.deepEqual(hoursOf(cluster), [1, 2, 3, 4]);
+  await cluster.ok(`${lower} --yes`);
+  await passHours(cluster, 1);
+  assert.deepEqual(hoursOf(cluster), [5]);
+  await cluster.ok("backup data --schedule @hourly --keep-last 2");
+});
+
+test("an automatic rollback to an older version keeps as many backups as before the failed update", async (t) => {
+  const service = (await database(t, [HOURLY])).service("db");
+  const longer = { ...service.spec, backups: { schedules: [schedule("@hourly", { last: 9 })] } };
+  const failed = { ...service, spec: longer, previousSpec: longer, workingSpec: service.spec };
+  const back = rolledBack(failed, quoted("failed"), { now: 0, whyNoRollback: () => undefined });
+  assert.deepEqual([back.kind, back.service.spec.backups], ["rollBack", longer.backups]);
 });
 
 test("a manual backup of the cluster's state never expires", async (t) => {

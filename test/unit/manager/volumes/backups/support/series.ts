@@ -1,5 +1,6 @@
 // A database with scheduled backups, and the ways in which its volume gets other data.
 
+import { confirmingLosses } from "../../../../../../deploy/client/operations/confirm-losses.ts";
 import type { TestContext } from "node:test";
 import { createControl } from "../../../../../../manager/control/create-control.ts";
 import { storeReports } from "../../../../../../manager/volumes/reports.ts";
@@ -51,7 +52,9 @@ export async function reschedule(cluster: BackupCluster, schedules: readonly Bac
     ...UpdateServiceRequest.create({ id: "db", version: meta.version }),
     spec: { ...spec, backups: { schedules } },
   };
-  const { warnings } = await createControl(cluster.deps).updateService(request, LOCAL);
+  const { warnings } = await confirmingLosses({ confirm: () => Promise.resolve() }, (confirmedLosses) =>
+    createControl(cluster.deps).updateService({ ...request, confirmedLosses }, LOCAL),
+  );
   await cluster.pass();
   return warnings.join("\n");
 }

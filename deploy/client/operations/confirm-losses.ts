@@ -1,0 +1,23 @@
+// Repeats a call that would end backups or replicas, or remove backups, once the user has agreed to that.
+
+import { isSwarmError } from "../../../proto/base/errors.ts";
+import { reasonFields } from "../../../proto/base/reason.ts";
+
+export interface Confirmable {
+  /** Asked before data loses backups or replicas, and throws to refuse. Without it, such a change fails. */
+  readonly confirm?: ((question: string) => Promise<void>) | undefined;
+}
+
+export async function confirmingLosses<T>(
+  { confirm }: Confirmable,
+  send: (confirmedLosses: string | undefined) => Promise<T>,
+): Promise<T> {
+  try {
+    return await send(undefined);
+  } catch (error) {
+    const losses = isSwarmError(error) ? reasonFields(error.reason, "protection-ends")?.losses : undefined;
+    if (losses === undefined || confirm === undefined) throw error;
+    await confirm(`This changes how data is protected:\n${losses}`);
+    return send(losses);
+  }
+}
