@@ -13,7 +13,6 @@ import type { RpcServer } from "../proto/rpc/server.ts";
 import { filesToAttach, loadFiles, missingFiles } from "./backup/project-files.ts";
 import { ACCESS } from "./rpc/access.ts";
 import { Alerts } from "./alerts/alerts.ts";
-import { checkBackupAllowed } from "./control/unlock-key.ts";
 import { followUnlockKey } from "./autolock/follow.ts";
 import { purgeOldRoots } from "./autolock/purge-old-root.ts";
 import { announceAddress } from "./membership/announce-address.ts";
@@ -339,11 +338,10 @@ export class Manager implements GroupManager {
 
   async *backup(
     signal: AbortSignal,
-    passphrase = "",
+    passphrase: string,
     warn?: (warning: WarningText) => void,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     await this.#catchUp(signal);
-    checkBackupAllowed(this.#store.view(), passphrase);
     const header = { clusterId: this.clusterId, index: this.#store.version, createdAtMs: this.#options.clock.now() };
     const { imageExporter: images, random } = this.#options;
     const files = filesToAttach(this.#store.view(), images, signal);
@@ -355,8 +353,7 @@ export class Manager implements GroupManager {
           `project files that this manager lacks are NOT in this backup (${missing}): back up on another manager, or again after "tsswarm up"`,
         ),
       );
-    if (passphrase === "") yield* encodeWithAttachments(header, this.#store.save("without secrets"), files);
-    else yield* encryptBackup(encodeWithAttachments(header, this.#store.save(), files), passphrase, random);
+    yield* encryptBackup(encodeWithAttachments(header, this.#store.save(), files), passphrase, random);
   }
 
   missingFiles(): string {

@@ -184,10 +184,10 @@ export interface GroupManager extends EventSource {
    */
   handOver(signal: AbortSignal): Promise<void>;
   /**
-   * Streams the state, including the CA key and join tokens. Secret contents are included only if a passphrase encrypts
-   * the backup. Throws Unavailable without a quorum, and FailedPrecondition without a passphrase if autolock is on.
+   * Streams the state with all keys and secrets, encrypted. Throws Unavailable without a quorum, and InvalidArgument
+   * without a passphrase.
    */
-  backup(signal: AbortSignal, passphrase?: string, warn?: (warning: WarningText) => void): AsyncIterable<Uint8Array>;
+  backup(signal: AbortSignal, passphrase: string, warn?: (warning: WarningText) => void): AsyncIterable<Uint8Array>;
   /** Names the project files that services use and this node lacks. Returns "" if there are none. */
   missingFiles(): string;
   /**

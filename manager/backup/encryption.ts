@@ -3,6 +3,7 @@
 // truncation.
 
 import { scrypt } from "node:crypto";
+import { invalid } from "../../proto/base/errors.ts";
 import type { Random } from "../../proto/base/random.ts";
 import { ENCRYPTED_BACKUP_HEADER } from "../../proto/model/encrypted-backup.ts";
 import { BackupReader, lengthPrefix, invalidBackup } from "./format.ts";
@@ -22,11 +23,13 @@ const CHUNK_BYTES_MAX = 1_048_576;
 /** The scrypt cost of version 1: 64 MiB and a few tenths of a second per guess. */
 const COST = { N: 65_536, r: 8, p: 2, maxmem: 134_217_728 };
 
+/** Throws InvalidArgument without a passphrase. */
 export async function* encryptBackup(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   passphrase: string,
   random: Random,
 ): AsyncGenerator<Uint8Array> {
+  if (passphrase === "") throw invalid("a backup must be encrypted: use --passphrase-file");
   const salt = random.bytes(SALT_BYTES);
   const key = await deriveKey(passphrase, salt);
   yield Buffer.concat([MAGIC, Buffer.of(VERSION), salt]);
@@ -38,7 +41,7 @@ export async function* encryptBackup(
 }
 
 /**
- * Decrypts a backup, or passes it through if the passphrase is empty. Throws InvalidArgument if the passphrase does not
+ * Decrypts a backup, or passes it through if the passphrase is empty, as 0.4.0 allowed. Throws InvalidArgument if the passphrase does not
  * fit the backup.
  */
 export async function* decryptBackup(

@@ -1,5 +1,5 @@
-// The backup format: a magic line, a header, the saved state in chunks, and a digest of all of it. Unless it is
-// encrypted (encryption.ts), a backup exposes the CA key and join tokens and must be treated as a secret.
+// The backup format: a magic line, a header, the saved state in chunks, and a digest of all of it. It has every
+// key and secret, so it is only written encrypted (encryption.ts).
 
 import { createHash } from "node:crypto";
 import { inChunks } from "../../proto/base/bytes.ts";

@@ -51,9 +51,3 @@ export function confirmUnlockKey(tx: WriteTx, nodeId: string, generation: number
   if (generation > autolockOf(tx).generation) throw invalid(`there is no unlock key of generation ${generation}`);
   if (generation > (node.unlockKeyGeneration ?? 0)) tx.nodes.update({ ...node, unlockKeyGeneration: generation });
 }
-
-/** An unencrypted backup holds the CA key and the unlock key, so it would undo autolock. */
-export function checkBackupAllowed(view: ReadTx, passphrase: string): void {
-  if (passphrase === "" && autolockOf(view).key !== "")
-    throw preconditionError("autolock is on, so a backup must be encrypted: use --passphrase-file");
-}

@@ -4,7 +4,6 @@
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { StoreChange_Action, StoreChanges } from "../../proto/gen/control.ts";
 import { encoded } from "../../proto/model/encoded.ts";
-import { Omission } from "../../proto/model/service/stack-versions.ts";
 import { levelStamp, stripLevelStamp } from "../../proto/model/stored-changes.ts";
 import { type KindAndObject, messageOf, normalizeObject } from "./events.ts";
 import { KIND_NAMES, type Kind, type Objects } from "./kinds.ts";
@@ -13,14 +12,9 @@ import type { Tables } from "./tables.ts";
 /** Objects per chunk, which takes a millisecond or two to encode. */
 const PIECE_OBJECTS = 200;
 
-export type SaveMode = "whole" | "without secrets";
-
 /** Captures the state at the time of the call. The objects are frozen, so copying the lists is enough. */
-export function savedTables(tables: Tables, saving: SaveMode): Iterable<Uint8Array> {
-  const lists = KIND_NAMES.filter((kind) => kind !== "redisSetting" || saving === "whole").map((kind) => ({
-    kind,
-    objects: saving === "whole" ? tables.rows[kind].all() : withoutSecrets(tables, kind),
-  }));
+export function savedTables(tables: Tables): Iterable<Uint8Array> {
+  const lists = KIND_NAMES.map((kind) => ({ kind, objects: tables.rows[kind].all() }));
   return pieces(lists, levelStamp(tables.needsLevel));
 }
 
@@ -34,36 +28,6 @@ export function* savedObjects(snapshot: Uint8Array): Generator<KindAndObject, vo
     for (const { object } of StoreChanges.decode(bytes.subarray(start, reader.pos)).changes)
       if (object !== undefined) yield normalizeObject(object);
   }
-}
-
-function withoutSecrets({ rows }: Tables, kind: Kind): readonly Objects[Kind][] {
-  if (kind === "webhook") return rows.webhook.all().map((webhook) => ({ ...webhook, url: "", secret: "" }));
-  if (kind === "clusterCheck") return rows.clusterCheck.all().map((check) => ({ ...check, heartbeatUrl: "" }));
-  if (kind === "backupDestination")
-    return rows.backupDestination.all().map(({ repository, ...rest }) => ({
-      ...rest,
-      passphrase: "",
-      repository: repository && {
-        ...repository,
-        password: "",
-        secretAccessKey: "",
-        ssh: repository.ssh && { ...repository.ssh, privateKey: "" },
-      },
-    }));
-  if (kind === "stackVersion") {
-    const omitted = { source: new Uint8Array(0), fingerprints: new Uint8Array(0), omission: Omission.NOT_IN_BACKUP };
-    return rows.stackVersion.all().map((version) => ({ ...version, ...omitted }));
-  }
-  if (kind === "ssoProvider" || kind === "signIn") return [];
-  // A restored cluster obtains new ones.
-  if (kind === "certificate" || kind === "issuer") return [];
-  if (kind !== "fileVersion") return rows[kind].all();
-  // Keep the content only of versions that are known to belong to a config.
-  return rows.fileVersion
-    .all()
-    .map((version) =>
-      rows.config.get(version.fileId) === undefined ? { ...version, data: new Uint8Array(0) } : version,
-    );
 }
 
 function* pieces(

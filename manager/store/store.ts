@@ -15,7 +15,7 @@ import { type LevelGate, OPEN_GATE } from "./level-gate.ts";
 import { logChanges } from "./log-changes.ts";
 import { notAppliedError } from "./not-applied.ts";
 import type { EntryListener, LoggedEntry, ProposalResult, Proposer, ReplayTarget } from "./proposer.ts";
-import { type SaveMode, savedObjects, savedTables } from "./snapshot.ts";
+import { savedObjects, savedTables } from "./snapshot.ts";
 import { type Kind, type Objects, KIND_NAMES } from "./kinds.ts";
 import { Tables } from "./tables.ts";
 import { fieldSharing } from "./field-sharing.ts";
@@ -165,8 +165,8 @@ export class Store implements ReplayTarget {
   }
 
   /** Captures the committed state and returns it as lazily encoded chunks, which `restore` reads concatenated. */
-  save(saving: SaveMode = "whole"): Iterable<Uint8Array> {
-    return savedTables(this.#committed, saving);
+  save(): Iterable<Uint8Array> {
+    return savedTables(this.#committed);
   }
 
   /**

@@ -8,7 +8,6 @@ export const STRICT_VARIABLE = "TSSWARM_STRICT";
 
 /** What each check does when it is on. */
 export const STRICT_CHECKS = {
-  "backup-encryption": "Rejects cluster backups without a passphrase",
   "build-local-addresses": "Stops builds from fetching loopback and link-local addresses without --allow network.host",
   "build-privileges": "Rejects the privileged builds of a Compose file without --allow",
   "build-redirects": "Stops builds from following a redirect from https to http",
@@ -31,13 +30,18 @@ export const NOT_STRICT: Strict = new Set();
 
 const NAMES = (Object.keys(STRICT_CHECKS) as StrictCheck[]).sort();
 
+/** Checks that have become the default. A daemon whose settings name one must still start. */
+const ALWAYS_ON: readonly string[] = ["backup-encryption"];
+
 /** The checks that only the CLI applies. */
 const CLI_CHECKS: readonly StrictCheck[] = ["build-privileges", "compose-paths"];
 
 /** Each text is a comma-separated list of checks, or "all". The result is sorted. Throws InvalidArgument. */
 export function parseStrict(texts: readonly string[]): Strict {
   const names = texts.flatMap((text) => text.split(",")).map((name) => name.trim());
-  const unknown = names.find((name) => name !== "" && name !== "all" && !Object.hasOwn(STRICT_CHECKS, name));
+  const unknown = names.find(
+    (name) => !["", "all", ...ALWAYS_ON].includes(name) && !Object.hasOwn(STRICT_CHECKS, name),
+  );
   if (unknown !== undefined)
     throw invalid(`invalid strict check ${JSON.stringify(unknown)}: use "all" or any of ${NAMES.join(", ")}`);
   return new Set(NAMES.filter((name) => names.includes(name) || names.includes("all")));

@@ -34,11 +34,6 @@ test("a test alert reports which webhook accepted it", async () => {
   await arrives(/\[TEST\]/);
 });
 
-test("an unencrypted backup reports that it omits the URLs", async () => {
-  const { stderr } = await lab.tsswarm("m1", ["system", "backup", "-o", `${lab.scratch}/backup`]);
-  assert.match(stderr, /webhooks are NOT in this backup/);
-});
-
 test("alerts for a crash loop and a failed update are delivered and recorded as events", async () => {
   await lab.create("loop", "--restart-delay", "100ms", "--restart-max-attempts", "3", DEMO, "false");
   await lab.create("web", "--update-failure-action", "rollback", "--stop-grace-period", "1s", DEMO);

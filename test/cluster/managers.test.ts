@@ -13,6 +13,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { collectPages } from "../../proto/rpc/pages.ts";
 import { bound, eventually } from "./support/timeouts.ts";
 import { openTestLab } from "./support/test-lab.ts";
+import { passphraseFlag } from "./support/passphrase.ts";
 
 const lab = await openTestLab({ name: "many", managers: 3, workers: 1, heartbeatPeriodMs: 1_000 });
 const DEMO = "tsswarm/demo:1";
@@ -188,10 +189,16 @@ const backup = `${lab.scratch}/swarm.backup`;
 
 test("a backup is written while the cluster runs, is readable only by root, and never overwrites a file", async () => {
   lab.entryNode = "m2";
-  assert.match(await lab.run("system", "backup", "-o", backup), /Backup of the swarm written to/);
+  assert.match(await lab.run("system", "backup", "-o", backup, passphraseFlag(lab)), /Backup of the swarm written to/);
   assert.equal(statSync(backup).mode & 0o777, 0o600);
-  assert.match(await refused("m2", "system", "backup", "-o", backup), /exists; choose another name/);
-  assert.match(await refused("w1", "system", "backup", "-o", `${backup}.2`), /This node is not a swarm manager/);
+  assert.match(
+    await refused("m2", "system", "backup", "-o", backup, passphraseFlag(lab)),
+    /exists; choose another name/,
+  );
+  assert.match(
+    await refused("w1", "system", "backup", "-o", `${backup}.2`, passphraseFlag(lab)),
+    /This node is not a swarm manager/,
+  );
   assert.ok(!existsSync(`${backup}.2`) && !existsSync(`${backup}.2.part`));
 });
 
@@ -238,18 +245,24 @@ test("a restore returns the cluster to the time of the backup, and an invalid ba
   }
   const cut = `${lab.scratch}/cut.backup`;
   writeFileSync(cut, readFileSync(backup).subarray(0, -7));
-  assert.match(await refused("m2", "system", "restore", cut), /the backup cannot be used: it is truncated/);
+  assert.match(
+    await refused("m2", "system", "restore", cut, passphraseFlag(lab)),
+    /the backup cannot be used: it is truncated/,
+  );
   assert.match(await refused("m2", "system", "restore", "/dev/null"), /is not a regular file/);
   assert.match(await refused("m2", "system", "restore", `${cut}.none`), /cannot read the backup/);
   assert.equal((await lab.local("m2").info({}, { signal: bound() })).state, InfoResponse_LocalNodeState.INACTIVE);
   lab.entryNode = "m2";
-  assert.match(await lab.run("system", "restore", backup), /Swarm restored: current node \(\w+\) is now its manager/);
+  assert.match(
+    await lab.run("system", "restore", backup, passphraseFlag(lab)),
+    /Swarm restored: current node \(\w+\) is now its manager/,
+  );
   const shown = await lab.run("service", "ls");
   for (const name of ["web", "after", "parked"]) assert.match(shown, new RegExp(` ${name} `));
   assert.doesNotMatch(shown, / late /);
   const token = (await lab.run("swarm", "join-token", "-q", "worker")).trim();
   const joined = await lab.tsswarm("w1", ["swarm", "join", "--token", token, `${lab.address("m2")}:2377`]);
   assert.equal(joined.stdout, "This node joined a swarm as a worker.\n", joined.stderr);
-  assert.match(await refused("m2", "system", "restore", backup), /already part of a swarm/);
+  assert.match(await refused("m2", "system", "restore", backup, passphraseFlag(lab)), /already part of a swarm/);
   await lab.untilRunning("web", 4);
 });

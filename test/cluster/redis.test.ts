@@ -109,8 +109,6 @@ describe("with a real Redis", { concurrency: true }, () => {
     assert.match((await lab.tsswarm("w1", ["info"])).stdout, /Retention:\s+48h0m0s\s+State:\s+ready/);
     assert.equal(await tls.cli("acl", "log"), "");
 
-    const backup = await lab.tsswarm("m1", ["system", "backup", "-o", `${lab.scratch}/backup`]);
-    assert.match(backup.stderr, /Redis setting is NOT in this backup/);
     const search = ["grep", "-rls", "--exclude-dir=engine", "hush-hush", labDir(lab.lab.name)];
     assert.equal((await lab.on("m1", search)).stdout, "");
 

@@ -15,6 +15,7 @@ import {
   untilLateAnswers,
 } from "./support/restore-fixture.ts";
 import { openTestLab } from "./support/test-lab.ts";
+import { passphraseFlag } from "./support/passphrase.ts";
 
 const lab = await openTestLab({ name: "hold", workers: 1 });
 for (const name of ["own", "dead"]) await lab.create(name, "--constraint", "node.role==manager", ...QUICK, DEMO);
@@ -28,7 +29,10 @@ test("a restore keeps and lists the tasks that differ, adopts a restarted one, a
   assert.ok(dead.status.container !== undefined);
   process.kill(dead.status.container.pid, "SIGKILL");
   await startWithout(lab, ["node", "manager"]);
-  assert.match(await lab.run("system", "restore", scene.backup), /run 'tsswarm system restore --apply'/);
+  assert.match(
+    await lab.run("system", "restore", scene.backup, passphraseFlag(lab)),
+    /run 'tsswarm system restore --apply'/,
+  );
   await running(lab, "dead", dead);
   const listed = await lab.run("system", "restore", "--status");
   assert.match(listed, new RegExp(`^${scene.db.id} +db\\.1 +w1 +running +differs in env$`, "m"));

@@ -202,22 +202,19 @@ test("they stay mounted while the daemons are down, are removed with the contain
 });
 
 test("a secret's content appears in no node's files, no backup and no response", async () => {
-  const [plain, sealed] = [`${lab.scratch}/plain`, `${lab.scratch}/sealed`];
+  const sealed = `${lab.scratch}/sealed`;
   // A deploy that never finishes, for the restore test.
   const web = { image: DEMO, deploy: { placement: { constraints: ["node.hostname==none"] } } };
   await lab.run("stack", "deploy", "-d", "-c", file("late.yml", JSON.stringify({ services: { web } })), "late");
-  assert.match((await lab.tsswarm("m1", ["system", "backup", "-o", plain])).stderr, /secrets are NOT in this backup/);
+  assert.match((await lab.tsswarm("m1", ["system", "backup", "-o", sealed])).stderr, /must be encrypted/);
   await lab.run("system", "backup", "-o", sealed, "--passphrase-file", file("phrase", "open sesame\n"));
-  assert.equal(await filesWithSecrets(plain, sealed), "");
+  assert.equal(await filesWithSecrets(sealed), "");
   assert.ok(!readFileSync(sealed).includes("PRIVATE KEY"));
   for (const line of ["secret inspect db", "config inspect --pretty url", "service inspect app", "service history app"])
     assert.doesNotMatch(await lab.run(...line.split(" ")), /hush|aHVzaC/);
 });
 
-test("an encrypted backup restores its secrets with the passphrase, and a plain one lists those it lacks", async () => {
-  await lab.run("swarm", "leave", "--force");
-  const plain = await lab.tsswarm("m1", ["system", "restore", `${lab.scratch}/plain`]);
-  assert.match(plain.stderr, /did not include the contents of these secrets: db, env_token\./);
+test("a backup restores its secrets with the passphrase", async () => {
   await lab.run("swarm", "leave", "--force");
   const restore = ["system", "restore", `${lab.scratch}/sealed`, "--passphrase-file"];
   assert.match(

@@ -67,17 +67,13 @@ test("a new leader has the file and the differences", async () => {
   assert.match(stderr, /service shop_web was changed\n +~ replicated.replicas: 1 -> 0\n$/);
 });
 
-test("only an encrypted backup has the file", async () => {
+test("a backup has the file", async () => {
   writeFileSync(path("phrase"), "open sesame");
   const passphrase = ["--passphrase-file", path("phrase")];
-  await lab.run("system", "backup", "-o", path("plain"));
   await lab.run("system", "backup", "-o", path("sealed"), ...passphrase);
-  assert.ok(!readFileSync(path("plain")).includes(MARK));
+  assert.ok(!readFileSync(path("sealed")).includes(MARK));
   await lab.kill("m3");
   await lab.replaceHosts(["m2"]);
-  await lab.run("system", "restore", path("plain"));
-  assert.match((await lab.tsswarm("m2", SHOW)).stderr, /restored from a backup without secrets/);
-  await lab.run("swarm", "leave", "--force");
   await lab.run("system", "restore", path("sealed"), ...passphrase);
   assert.equal(await lab.run(...SHOW), FILE);
 });

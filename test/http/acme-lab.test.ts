@@ -80,8 +80,6 @@ test("each host gets one certificate although the leader dies during the orders"
   assert.equal(pebble.issued(), hosts.length);
   const events = await lab.run("events", "--since", "10m", "--until", "0s", "--filter", "type=certificate");
   assert.match(events, /certificate issued .*name=h7\.example\.com/);
-  const { stderr } = await lab.tsswarm("m2", ["system", "backup", "-o", `${lab.scratch}/backup`]);
-  assert.match(stderr, /certificates .* are NOT in this backup/);
 });
 
 test("turning ACME off keeps the certificates in service", async () => {

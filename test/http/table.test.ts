@@ -12,6 +12,7 @@ import { startWithout } from "../cluster/support/restore-fixture.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { HEALTH_PATH, hasPrivateKey, routerDir, statusOf, untilServed, untilStatus } from "./support/route-probes.ts";
+import { passphraseFlag } from "../cluster/support/passphrase.ts";
 
 const lab = await openTestLab({ name: "table", workers: 1 });
 const NODES = ["m1", "w1"];
@@ -61,12 +62,12 @@ test("a drained router fails its health URL and goes on serving", async () => {
 
 test("routes work after a restore, even one that is newer than the backup", async () => {
   const backup = `${lab.scratch}/nightly.backup`;
-  await lab.run("system", "backup", "-o", backup);
+  await lab.run("system", "backup", "-o", backup, passphraseFlag(lab));
   await lab.create("late", "--constraint=node.hostname==w1", "--route=late.test:80", DEMO);
   await untilStatus(lab, { node: "w1", host: "late.test" }, "200");
   await lab.kill("m1");
   await startWithout(lab, ["node", "manager"]);
-  await lab.run("system", "restore", backup);
+  await lab.run("system", "restore", backup, passphraseFlag(lab));
   await untilServed(lab);
   for (const node of NODES) await untilStatus(lab, { node, host }, "200");
   assert.equal(await statusOf(lab, { node: "w1", host: "late.test" }), "200");

@@ -62,7 +62,7 @@ try {
   if (release.level >= 3) await record(join(scratch, "repository"), "repository");
   if (release.level >= 2)
     await lab.onM1("system", "backup", "--output", join(target, "sealed.backup"), "--passphrase-file", passphrase);
-  await lab.onM1("system", "backup", "--output", join(target, "cluster.backup"));
+  if (release.level < 5) await lab.onM1("system", "backup", "--output", join(target, "cluster.backup"));
   await stopManager();
   await record(`${STATE}/state`, "state");
   await trimLog(join(target, "state/manager/wal"));

@@ -50,8 +50,8 @@ test("the CA and the unlock key rotate at the same time", async () => {
 
 test("backups must be encrypted, and a restored cluster prints its key and is locked", async () => {
   const [backup, passphrase] = [`${lab.scratch}/backup`, `${lab.scratch}/passphrase`];
-  const refused = await lab.tsswarm("m1", ["system", "backup", "--unencrypted", "-o", backup]);
-  assert.match(refused.stderr, /backup must be encrypted/);
+  const refused = await lab.tsswarm("m1", ["system", "backup", "-o", backup]);
+  assert.match(refused.stderr, /must be encrypted/);
   assert.equal(existsSync(backup), false);
   writeFileSync(passphrase, "a long enough passphrase");
   await lab.run("system", "backup", "-o", backup, "--passphrase-file", passphrase);

@@ -12,6 +12,7 @@ import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { Traffic } from "../cluster/support/traffic.ts";
 import { HEALTH_PATH, statusOf, untilServed, untilStatus } from "../http/support/route-probes.ts";
 import { readState } from "./support/state-copy.ts";
+import { passphraseFlag } from "../cluster/support/passphrase.ts";
 
 const lab = await openTestLab({ name: "lock", managers: 3, workers: 1 });
 const SECRET = "the-secret-7f3a9c";
@@ -100,7 +101,12 @@ test("turning autolock on leaves nothing readable, even with the keys of an earl
 
 test("a restarted manager serves its task while locked, and only the right key unlocks it", async () => {
   assert.equal(await restart("m2"), "locked");
-  for (const words of ["node ls", "swarm unlock-key", "swarm init --force-new-cluster", "system backup -o -"])
+  for (const words of [
+    "node ls",
+    "swarm unlock-key",
+    "swarm init --force-new-cluster",
+    `system backup -o - ${passphraseFlag(lab)}`,
+  ])
     assert.match((await lab.tsswarm("m2", words.split(" "))).stderr, LOCKED, words);
   assert.match((await lab.tsswarm("m2", ["swarm", "leave"])).stderr, /Please unlock it first/);
   assert.match((await lab.tsswarm("m2", ["swarm", "init"])).stderr, /already part of a swarm/);

@@ -7,6 +7,7 @@ import { running, startWithout } from "../cluster/support/restore-fixture.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { identityDir, storedRoots } from "./support/rotation.ts";
+import { passphraseFlag } from "../cluster/support/passphrase.ts";
 
 const lab = await openTestLab({ name: "carest", workers: 1 });
 
@@ -16,13 +17,13 @@ test("a node with a certificate from a later root rejoins with a token, and its 
   const rows = ({ status }: typeof task): string => `/proc/${status.container?.pid ?? 0}/root/data/rows`;
   writeFileSync(rows(task), "kept");
   const [backup, root] = [`${lab.scratch}/backup`, storedRoots(lab, "w1")];
-  await lab.run("system", "backup", "-o", backup);
+  await lab.run("system", "backup", "-o", backup, passphraseFlag(lab));
   await lab.run("swarm", "ca", "--rotate", "--quiet");
   assert.notEqual(storedRoots(lab, "w1"), root);
 
   await lab.kill("m1");
   await startWithout(lab, ["node", "manager"]);
-  await lab.run("system", "restore", backup);
+  await lab.run("system", "restore", backup, passphraseFlag(lab));
   let info = "";
   await eventually(
     async () =>

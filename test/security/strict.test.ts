@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { labDir, labNodePaths } from "../../deploy/lab/lab.ts";
 import { labUp } from "../../deploy/lab/up-down.ts";
@@ -49,7 +48,7 @@ function untilConnected(users: string): Promise<true> {
 
 test("info shows the checks", async () => {
   assert.match(await on("m1", "info"), /^Strict Checks: +none$/m);
-  assert.match(await on("w1", "info"), /^Strict Checks: +backup-encryption, .*pids-limit/m);
+  assert.match(await on("w1", "info"), /^Strict Checks: +build-local-addresses, .*pids-limit/m);
   assert.doesNotMatch(await on("w1", "info"), /build-privileges|compose-paths/, "only the CLI applies these");
 });
 
@@ -120,24 +119,10 @@ test("a worker ships with its own Redis user, and redis-log-tails leaves other d
   assert.equal(await redis.cli("default", "acl", "log"), "");
 });
 
-test("the Redis user follows the role, and backup-encryption rejects a backup without a passphrase", async () => {
+test("the Redis user follows the role", async () => {
   await on("m1", "node promote w1");
   await untilConnected("tsswarm");
-  const backup = (node: string, ...flags: string[]) =>
-    lab.tsswarm(node, ["system", "backup", "-o", `${lab.scratch}/${node}${flags.join("")}`, ...flags], {
-      input: "sesame",
-    });
   await eventually(async () => (await lab.tsswarm("w1", ["node", "ls"])).code === 0 || undefined);
-  assert.match((await backup("w1", "--unencrypted")).stderr, /strict check "backup-encryption"/);
-  assert.ok(!existsSync(`${lab.scratch}/w1--unencrypted`));
-  assert.partialDeepStrictEqual(await backup("w1", "--passphrase-file", "-"), { code: 0, stderr: "" });
-  assert.match(
-    (await backup("m1")).stderr,
-    /not encrypted, and has the CA's key and any stored registry passwords and project files/,
-  );
-  const accepted = await backup("m1", "--unencrypted");
-  assert.match(accepted.stdout, /^Backup of .*\nIt contains .* as a manager\.\n$/, "the two lines of 0.1.0");
-  assert.doesNotMatch(accepted.stderr, /not encrypted/);
   await on("m1", "node demote w1");
   await untilConnected("tsswarm-worker");
 });

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { VERSION } from "../../proto/model/levels.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
+import { passphraseFlag } from "../cluster/support/passphrase.ts";
 
 const mixed = await MixedLab.open({ name: "back", managers: 1, workers: 1 });
 const file = (of: string): string => `${mixed.lab.scratch}/${of}.backup`;
@@ -22,19 +23,22 @@ await mixed.earlier("m1", "service", "create", "-d", ...nightly);
 await mixed.lab.untilRunning("web", 2);
 const before = await services(mixed.earlier, "m1");
 
-test("a backup of the earlier release is restored by this version", async () => {
+test("an unencrypted backup of the earlier release is restored by this version, which lists what it lacks", async () => {
+  await mixed.earlier("m1", "secret", "create", "db", import.meta.filename);
   await mixed.earlier("m1", "system", "backup", "--output", file("earlier"));
   await mixed.earlier("w1", ...LEAVE);
   await mixed.replace("w1", "current");
-  await mixed.current("w1", "system", "restore", file("earlier"));
+  const { code, stderr } = await mixed.lab.tsswarm("w1", ["system", "restore", file("earlier")]);
+  assert.equal(code, 0, stderr);
+  assert.match(stderr, /did not include the contents of these secrets: db\./);
   assert.equal(await services(mixed.current, "w1"), before);
 });
 
 test("a backup of this version is rejected by the earlier release, which names the version to install", async () => {
-  await mixed.current("w1", "system", "backup", "--output", file("current"));
+  await mixed.current("w1", "system", "backup", "--output", file("current"), passphraseFlag(mixed.lab));
   await mixed.earlier("m1", ...LEAVE);
   await assert.rejects(
-    mixed.earlier("m1", "system", "restore", file("current")),
+    mixed.earlier("m1", "system", "restore", file("current"), passphraseFlag(mixed.lab)),
     new RegExp(`install ${VERSION} or later`),
   );
 });

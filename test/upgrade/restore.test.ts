@@ -13,6 +13,7 @@ import {
   startWithout,
 } from "../cluster/support/restore-fixture.ts";
 import { MixedLab } from "./support/mixed-lab.ts";
+import { passphraseFlag } from "../cluster/support/passphrase.ts";
 
 const mixed = await MixedLab.open({ name: "hold", managers: 1, workers: 1 });
 const { lab } = mixed;
@@ -24,7 +25,7 @@ const scene = await changeAfterBackup(lab, (...words) => mixed.earlier("m1", ...
 test("an older worker keeps its post-backup tasks after a restore, also when the manager restarts", async () => {
   await lab.powerOff("m1");
   await startWithout(lab, ["node", "manager", "agent"]);
-  await lab.run("system", "restore", scene.backup);
+  await lab.run("system", "restore", scene.backup, passphraseFlag(lab));
   await running(lab, "dead", dead);
   const listed = await lab.run("system", "restore", "--status");
   for (const { id } of [scene.db, scene.late]) assert.match(listed, new RegExp(`^${id} +\\S+ +w1 +running`, "m"));

@@ -45,6 +45,10 @@ test("the only manager goes back from a package that cannot lead, and the confir
 });
 
 test("both nodes are upgraded, and finish by themselves", async () => {
-  await upgrade(`${cluster.build(5, LINK_NODE)} --backup backup --finish-after 5s`, /exit 0$/);
+  await manager.must("echo sesame > /tmp/passphrase");
+  await upgrade(
+    `${cluster.build(5, LINK_NODE)} --backup backup --passphrase-file /tmp/passphrase --finish-after 5s`,
+    /exit 0$/,
+  );
   await cluster.assertSettledAt(5);
 });

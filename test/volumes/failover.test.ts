@@ -8,6 +8,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { QUICK, isAlive, running, startWithout } from "../cluster/support/restore-fixture.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
+import { passphraseFlag } from "../cluster/support/passphrase.ts";
 
 const lab = await openTestLab({ name: "fail", workers: 2, heartbeatPeriodMs: 1_000 });
 const OPTIONS = "volume-opt=size=256m,volume-opt=replicas=2,volume-opt=replica-interval=10s";
@@ -94,14 +95,14 @@ test("after a restore of an older state, the home is the copy that a move made",
   const [source, target] = await nodesOf("files");
   appendFileSync(rowsOf(before), "before\n");
   const backup = `${lab.scratch}/state.backup`;
-  await lab.run("system", "backup", "-o", backup);
+  await lab.run("system", "backup", "-o", backup, passphraseFlag(lab));
   await lab.run("volume", "move", "files", target);
   const moved = await running(lab, "app", before);
   appendFileSync(rowsOf(moved), "moved\n");
 
   await lab.kill("m1");
   await startWithout(lab, ["node", "manager"]);
-  await lab.run("system", "restore", backup);
+  await lab.run("system", "restore", backup, passphraseFlag(lab));
   await untilListed("files", `${source} stale`, `${target} home`);
   await eventually(
     async () => (await lab.run("service", "ps", "-q", "--no-trunc", "app")).includes(moved.id) || undefined,

@@ -13,7 +13,7 @@ import {
 import { type Context, print } from "../context.ts";
 import { collect } from "../options.ts";
 import { printing } from "../progress.ts";
-import { backUp } from "./backup.ts";
+import { backupAction } from "./backup.ts";
 import { printStatus, printStep, printSummary } from "./maintenance-view.ts";
 
 interface Flags {
@@ -42,10 +42,7 @@ export function addUpgrade(command: Command, context: Context): void {
     .option("--previous <file>", "The installed package, for nodes that have no copy of it", collect)
     .option("--plan", "Check the cluster and show the order, without changing anything")
     .option("--backup <file>", "Back up the cluster's state to a new file instead of the backup destination")
-    .option(
-      "--passphrase-file <file>",
-      "Encrypt --backup with the passphrase in this file (required to include secrets)",
-    )
+    .option("--passphrase-file <file>", "Encrypt --backup with the passphrase in this file (required with it)")
     .addOption(new Option("--backup-to <string>", "The backup destination, if there are several").conflicts("backup"))
     .option("--no-backup", "Do not back up the cluster's state")
     .option("--monitor <duration>", "How long each node must stay healthy (default 1m)", parseTime)
@@ -97,7 +94,7 @@ async function upgrade(context: Context, files: readonly string[], flags: Flags)
 
 function backupOf(context: Context, { backup, backupTo, passphraseFile }: Flags): Required<UpgradeRequest>["backup"] {
   if (backup === "-") throw invalid("--backup must be a file");
-  if (typeof backup === "string") return () => backUp(context, { output: backup, passphraseFile, unencrypted: true });
+  if (typeof backup === "string") return backupAction(context, { output: backup, passphraseFile });
   if (passphraseFile !== undefined) throw invalid("--passphrase-file needs --backup");
   return backup === false ? (): Promise<void> => Promise.resolve() : { to: backupTo };
 }

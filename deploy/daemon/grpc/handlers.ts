@@ -15,7 +15,6 @@ import {
   type RestoreUpload,
   VersionResponse,
 } from "../../../proto/gen/local.ts";
-import { strictError } from "../../../proto/model/strict.ts";
 import type { CallContext, Caller } from "../../../proto/rpc/caller.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { type Access, sameAccess } from "../../../proto/rpc/server.ts";
@@ -51,9 +50,8 @@ export function localHandlers(
     images,
     kernelWarning,
     repositories,
-    strict,
     volumeLeases,
-  }: Pick<AgentComponents, "images" | "kernelWarning" | "repositories" | "strict" | "volumeLeases">,
+  }: Pick<AgentComponents, "images" | "kernelWarning" | "repositories" | "volumeLeases">,
   audit: AuditLog,
 ): Omit<Handlers<typeof LocalService>, keyof MigrateHandlers> {
   const withKernelWarning = async <T>(response: Promise<T>): Promise<T> => {
@@ -96,8 +94,6 @@ export function localHandlers(
     readPast: (request, context) => node.manager().queries.readPast(request, context),
     diffPast: (request, context) => node.manager().queries.diffPast(request, context),
     async *backup({ passphrase }, { signal }) {
-      if (passphrase === "" && strict.has("backup-encryption"))
-        throw strictError("backup-encryption", "this daemon writes only encrypted backups: use --passphrase-file");
       const warnings: WarningText[] = [];
       for await (const chunk of node.manager().backup(signal, passphrase, (text) => warnings.push(text)))
         yield { chunk };

@@ -8,6 +8,7 @@ import { TaskState } from "../../../proto/model/task/state.ts";
 import { eventually } from "./timeouts.ts";
 import { DEMO } from "./network-probes.ts";
 import type { TestLab } from "./test-lab.ts";
+import { passphraseFlag } from "./passphrase.ts";
 
 export const QUICK: readonly string[] = ["--restart-delay", "100ms", "--stop-grace-period", "1s"];
 const ON_W1 = ["--constraint", "node.hostname==w1", ...QUICK];
@@ -40,7 +41,7 @@ export async function changeAfterBackup(
   await create("db", "-e", "V=1", "--mount", "type=volume,source=db,target=/data", DEMO, "sh", "-c", WRITER);
   const [same, again, db] = [await running(lab, "same"), await running(lab, "again"), await running(lab, "db")];
   const backup = `${lab.scratch}/nightly.backup`;
-  await run("system", "backup", "-o", backup);
+  await run("system", "backup", "-o", backup, passphraseFlag(lab));
 
   await run("service", "update", "-d", "--force", "again");
   await run("service", "update", "-d", "--env-add", "V=2", "db");

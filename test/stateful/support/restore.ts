@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isAlive } from "../../cluster/support/processes.ts";
 import { SERVICE } from "./database-lab.ts";
 import { type Situation, pick } from "./operation.ts";
+import { passphraseFlag } from "../../cluster/support/passphrase.ts";
 
 /** Time for the restored manager to stop a task that it should leave running. */
 const STOP_MS = 2_000;
@@ -14,7 +15,7 @@ export async function backupAndRestore(situation: Situation): Promise<void> {
   const { database, random } = situation;
   const { machines } = database;
   const backup = database.path("cluster.backup");
-  await machines.run(["system", "backup", "--output", backup]);
+  await machines.run(["system", "backup", "--output", backup, passphraseFlag(machines.lab)]);
   await machines.run(["service", "update", "--detach", "--env-add", `AFTER_BACKUP=${random.int(0, 1e9)}`, SERVICE]);
   const task = await database.successor(situation.task);
 
@@ -26,7 +27,7 @@ export async function backupAndRestore(situation: Situation): Promise<void> {
   await machines.untilHealthy(1);
   const former = await machines.lab.until((view) => view.node(manager));
   await machines.run(["swarm", "leave", "--force"]);
-  await machines.run(["system", "restore", backup]);
+  await machines.run(["system", "restore", backup, passphraseFlag(machines.lab)]);
   await rm(backup);
 
   await machines.untilHealthy(1);

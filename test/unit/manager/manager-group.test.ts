@@ -233,7 +233,11 @@ test("a backup from a follower restores to a single-manager cluster with all the
   const group = await ManagerGroup.of(3, { seed: 10 });
   await group.settle(group.managerOf("m1").control.createService({ spec: webSpec() }, LOCAL));
   const before = await group.settle(group.managerOf("m1").control.getCluster({}, LOCAL));
-  const bytes = await group.settle(collect(group.managerOf("m3").backup(never)));
+  // The quorum responds in simulated time, and the key is derived in real time.
+  const [bytes] = await Promise.all([
+    collect(group.managerOf("m3").backup(never, "sesame")),
+    group.clock.advance(1_000),
+  ]);
   await group.close();
   const again = new ManagerGroup({ seed: 11 });
   const machine = again.addMachine();
@@ -241,6 +245,7 @@ test("a backup from a follower restores to a single-manager cluster with all the
   const { csrPem } = await newKeyAndRequest();
   const request = {
     backup: streamOf(bytes),
+    passphrase: "sesame",
     nodeId: machine.nodeId,
     csrPem,
     availability: NodeSpec_Availability.ACTIVE,

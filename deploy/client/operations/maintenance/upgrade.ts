@@ -83,7 +83,7 @@ async function chooseDestination(client: OperationClient, wanted: string | undef
   if (only !== undefined && others.length === 0) return only;
   throw invalid(
     names.length === 0
-      ? "the cluster has no backup destination: write its backup to a file with --backup FILE, or use --no-backup"
+      ? "the cluster has no backup destination: write its backup to a file with --backup FILE and --passphrase-file FILE, or use --no-backup"
       : `choose the destination of the cluster's backup with --backup-to: ${names.join(", ")}`,
   );
 }

@@ -43,7 +43,7 @@ test("the key changes only when asked, and is in neither the cluster object nor 
   assert.equal((await status()).key, key);
   const recorded = await group.settle(group.leader().history.stateAt(group.clock.now(), never));
   assert.deepEqual(recorded.clusters.all()[0]?.autolock, { key: "", generation: 1 });
-  await assert.rejects(group.settle(Array.fromAsync(group.leader().backup(never))), /backup must be encrypted/);
+  await assert.rejects(group.settle(Array.fromAsync(group.leader().backup(never, ""))), /backup must be encrypted/);
   await update({}, true);
   assert.notEqual((await status()).key, key);
   assert.equal((await update({ autolock: false })).spec?.autolock, undefined);

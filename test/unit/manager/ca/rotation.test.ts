@@ -34,7 +34,7 @@ async function open(
 
 /** Takes a backup. The returned function replaces the group's only manager with one restored from it. */
 async function backUp(group: ManagerGroup): Promise<() => Promise<void>> {
-  const chunks = await group.settle(Array.fromAsync(group.leader().backup(never)));
+  const chunks = await Array.fromAsync(group.leader().backup(never, "sesame"));
   return async () => {
     group.kill(group.machine("m1"));
     const machine = group.addMachine();
@@ -43,10 +43,10 @@ async function backUp(group: ManagerGroup): Promise<() => Promise<void>> {
     const request = { nodeId: machine.nodeId, availability: NodeSpec_Availability.ACTIVE, csrPem };
     const restoring = Manager.restore(
       group.options(machine),
-      { ...request, backup: ReadableStream.from(chunks) },
+      { ...request, backup: ReadableStream.from(chunks), passphrase: "sesame" },
       never,
     );
-    group.run(machine, (await group.settle(restoring)).manager);
+    group.run(machine, (await restoring).manager);
     await group.until("it leads", () => group.leading !== undefined);
   };
 }

@@ -127,9 +127,7 @@ test("expired, revoked and rotated tokens are rejected with the reason, also in 
 test("a restore revokes the backup's tokens", async () => {
   const { clock, clusterId, create, join, random, store, workerToken } = await cluster();
   const token = await create("worker --uses 1");
-  const backup = Readable.from([
-    ...encodeBackup({ clusterId, index: 2, createdAtMs: 1 }, store.save("without secrets")),
-  ]);
+  const backup = Readable.from([...encodeBackup({ clusterId, index: 2, createdAtMs: 1 }, store.save())]);
   const request = { backup, nodeId: "m1", availability: 0 as const, csrPem: (await newKeyAndRequest()).csrPem };
   const { draft } = await restoreGroup({ clock, random, advertiseAddr: "192.0.2.1:2377" }, request);
   await assert.rejects(join(token, { store: draft }), /was revoked by a restore from a backup/);

@@ -263,7 +263,7 @@ test("a certificate outlives its service without being renewed, until it expires
   assert.deepEqual([cluster.certificate(), ca.issued], [undefined, 1]);
 });
 
-test("one internal CA signs exact and wildcard hosts, and a backup without secrets has no key", async (t) => {
+test("one internal CA signs exact and wildcard hosts, and a state that was restored without keys gets new ones", async (t) => {
   const { clock, cluster, until } = await stage(t);
   await assert.rejects(cluster.control.getRouteCa({}, LOCAL), refusal("NotFound", /tls=internal/));
   const hosts = [HOST, "*.example.org"];
@@ -274,10 +274,13 @@ test("one internal CA signs exact and wildcard hosts, and a backup without secre
     const leaf = new X509Certificate(cluster.certificate(host)?.chainPem ?? "");
     assert.deepEqual([leaf.verify(root.publicKey), leaf.subjectAltName, leaf.ca], [true, `DNS:${host}`, false]);
   }
-  assert.match(Buffer.concat([...cluster.store.save("whole")]).toString(), /PRIVATE KEY/);
-  const bytes = Buffer.concat([...cluster.store.save("without secrets")]);
-  assert.doesNotMatch(bytes.toString(), /PRIVATE KEY/);
-  const restored = await stage(t, draftStore(clock, { bytes, index: cluster.store.view().version }));
+  const bytes = Buffer.concat([...cluster.store.save()]);
+  assert.match(bytes.toString(), /PRIVATE KEY/);
+  const draft = draftStore(clock, { bytes, index: cluster.store.view().version });
+  await draft.update((tx) => {
+    for (const table of [tx.certificates, tx.issuers]) for (const { id } of table.all()) table.remove(id);
+  });
+  const restored = await stage(t, draft);
   await restored.nextChain(0);
 });
 

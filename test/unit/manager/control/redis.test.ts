@@ -36,7 +36,6 @@ test("a failed Redis check changes nothing, and omitted settings are kept", asyn
   const value = { url: "rediss://b", caPem: "ca", retentionMs: DAY_MS, clusterId: "c1" };
   assert.partialDeepStrictEqual(new CredentialSet("n1").changes(store.view()), [{ item: { value } }]);
   assert.ok(Buffer.concat([...store.save()]).includes(value.url));
-  assert.ok(!Buffer.concat([...store.save("without secrets")]).includes(value.url));
 });
 
 test("with a workers' URL, only managers get the managers' password", async () => {
@@ -64,7 +63,6 @@ test("with a workers' URL, only managers get the managers' password", async () =
   assert.match(sent(worker), /^(?!.*reads).*writes/);
   assert.ok(worker.isCurrent(store.view()));
   assert.match(sent(new CredentialSet("m1")), /reads/);
-  assert.ok(!Buffer.concat([...store.save("without secrets")]).includes("writes"));
   assert.equal(await set({ url: "redis://m:rotated@a" }), "");
   assert.doesNotMatch(sent(worker), /rotated/);
 

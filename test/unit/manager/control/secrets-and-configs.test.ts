@@ -7,7 +7,6 @@ import { createFile, removeFile, setFile, updateFile } from "../../../../manager
 import { type ServiceDeps, createService, findService } from "../../../../manager/control/services/services.ts";
 import { updateService } from "../../../../manager/control/services/update-service.ts";
 import { taskFiles } from "../../../../manager/dispatcher/task-files.ts";
-import { Store } from "../../../../manager/store/store.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
@@ -209,17 +208,14 @@ test("a node gets only the files of its own tasks", async () => {
   assert.throws(() => taskFiles(site.view, { nodeId: "n1", taskId }), denied);
 });
 
-test("a state saved without secrets keeps configs, and a task reports what is missing", async () => {
+test("a task reports a secret that an unencrypted backup restored without its content", async () => {
   const site = await Site.open();
   await site.set("hush");
   const taskId = site.running(await site.serve())[0]?.id ?? "";
-  await site.add({ name: "db" }, "public", FileKind.CONFIG);
-  await site.add({ name: "gone" }, "hush");
-  await removeFile(site.deps, { ...DB, ref: "gone" });
-  const saved = Buffer.concat([...site.store.save("without secrets")]);
-  assert.deepEqual([saved.includes("hush"), saved.includes("public")], [false, true]);
-  const store = new Store({ now: () => 0 });
-  store.restore(saved, 9);
+  const { store } = site;
+  await store.update((tx) => {
+    for (const version of tx.fileVersions.all()) tx.fileVersions.update({ ...version, data: new Uint8Array(0) });
+  });
   assert.throws(
     () => taskFiles(store.view(), { nodeId: "n1", taskId }),
     refusal("FailedPrecondition", /tsswarm secret set db/),

@@ -104,13 +104,19 @@ test("history begins at a restore, even if files of the previous cluster remain"
   const group = await ManagerGroup.of(1, { seed: 3 });
   const machine = group.machine("m1");
   await createServices(group, 1);
-  const backup = Readable.from(await group.settle(Array.fromAsync(group.leader().backup(never))));
+  const backup = Readable.from(await Array.fromAsync(group.leader().backup(never, "sesame")));
   await group.close();
   for (const path of machine.disk.paths) if (!path.includes("/history/")) await machine.disk.remove(path);
   await group.clock.advance(60_000);
   const restoredMs = group.clock.now();
   const { csrPem } = await newKeyAndRequest();
-  const request = { backup, csrPem, nodeId: "fresh".padEnd(25, "0"), availability: NodeSpec_Availability.ACTIVE };
+  const request = {
+    backup,
+    passphrase: "sesame",
+    csrPem,
+    nodeId: "fresh".padEnd(25, "0"),
+    availability: NodeSpec_Availability.ACTIVE,
+  };
   const { manager } = await Manager.restore(group.options(machine), request, never);
   assert.equal(manager.history.reach().fromMs, restoredMs);
   assert.equal((await manager.history.stateAt(restoredMs, never)).services.count(), 1);

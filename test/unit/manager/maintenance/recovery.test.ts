@@ -37,7 +37,12 @@ test("a forced new cluster and a restore stop an upgrade and withdraw its orders
       .control.startUpgrade(StartUpgradeRequest.create({ version: NEW, packages: [packageOf(NEW)] }), LOCAL),
   );
   assert.deepEqual(await stateOf(group), [Maintenance_State.RUNNING, true]);
-  const backup = Readable.from(await group.settle(Array.fromAsync(group.leader().backup(never))));
+  // The quorum responds in simulated time, and the key is derived in real time.
+  const [chunks] = await Promise.all([
+    Array.fromAsync(group.leader().backup(never, "sesame")),
+    group.clock.advance(200),
+  ]);
+  const backup = Readable.from(chunks);
 
   for (const machine of group.machines) group.kill(machine);
   group.run(first, await group.settle(Manager.forceNewCluster(group.options(first), never)));
@@ -47,7 +52,13 @@ test("a forced new cluster and a restore stop an upgrade and withdraw its orders
   t.after(() => restored.close());
   const fresh = Object.assign(restored.addMachine(), { nodeId: "fresh".padEnd(25, "0") });
   const { csrPem } = await newKeyAndRequest();
-  const request = { backup, csrPem, nodeId: fresh.nodeId, availability: NodeSpec_Availability.ACTIVE };
+  const request = {
+    backup,
+    passphrase: "sesame",
+    csrPem,
+    nodeId: fresh.nodeId,
+    availability: NodeSpec_Availability.ACTIVE,
+  };
   restored.run(fresh, (await Manager.restore(restored.options(fresh), request, never)).manager);
   assert.deepEqual(await stateOf(restored), [Maintenance_State.STOPPED, false]);
 });

@@ -77,13 +77,13 @@ test("the daily check waits for maintenance, and discards a run during which it 
   assert.deepEqual(await lead(1), [1, "host/btrfs"]);
 });
 
-test("an unencrypted backup omits the heartbeat URL, which is then a risk", async () => {
-  const [{ run, store }, restored] = [await openWorld(), await openWorld()];
+test("a heartbeat that an unencrypted backup restored without its URL is a risk", async () => {
+  const { run, store } = await openWorld();
   await run("swarm update --heartbeat-url https://me:hush@monitor.test/hush");
-  const saved = Buffer.concat([...store.save("without secrets")]);
-  assert.doesNotMatch(saved.toString(), /hush/);
-  restored.store.restore(saved, store.version);
-  assert.match((await restored.run("doctor --cluster")).out, /heartbeat-failing: .*not in the backup/);
+  await store.update((tx) => {
+    for (const check of tx.clusterChecks.all()) tx.clusterChecks.update({ ...check, heartbeatUrl: "" });
+  });
+  assert.match((await run("doctor --cluster")).out, /heartbeat-failing: .*not in the backup/);
 });
 
 test("only a leader with a quorum sends the heartbeat, and its failure is a risk", async (t) => {

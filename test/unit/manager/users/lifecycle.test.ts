@@ -186,13 +186,20 @@ for (const apply of [false, true])
     const [ann, bob] = [await lost.create(ANN), await lost.create(BOB)];
     await lost.create({ name: "cat", role: "viewer" });
     await lost.suspend("cat", true);
-    const backup = Readable.from(await lost.group.settle(Array.fromAsync(lost.manager.backup(never))));
+    const backup = Readable.from(await Array.fromAsync(lost.manager.backup(never, "sesame")));
 
     const group = new ManagerGroup({ seed: 2 });
     t.after(() => group.close());
     const machine = Object.assign(group.addMachine(), { nodeId: "fresh".padEnd(25, "0") });
     const { csrPem } = await newKeyAndRequest();
-    const request = { backup, apply, csrPem, nodeId: machine.nodeId, availability: NodeSpec_Availability.ACTIVE };
+    const request = {
+      backup,
+      passphrase: "sesame",
+      apply,
+      csrPem,
+      nodeId: machine.nodeId,
+      availability: NodeSpec_Availability.ACTIVE,
+    };
     group.run(machine, (await Manager.restore(group.options(machine), request, never)).manager);
     const cluster = new Cluster(group);
     assert.deepEqual(await cluster.unconfirmed(), ["ann", "bob"]);

@@ -208,29 +208,29 @@ test("the members of a group do not share the limit on event streams", async (t)
   for (let n = 0; n < 25; n += 1) await follow(`other${n}`);
 });
 
-for (const passphrase of ["", "a long passphrase"])
-  test(`only an encrypted backup has the client secret, and a restore signs nobody in ("${passphrase}")`, async (t) => {
-    const lost = await open(t);
-    const { id } = await lost.signIn();
-    await lost.group.clock.advance(5_000);
-    const past = await lost.group.settle(lost.manager.history.stateAt(lost.group.clock.now(), never));
-    assert.deepEqual(
-      [past.ssoProviders.all()[0]?.clientSecret, lost.manager.users.ssoProvider()?.clientSecret],
-      ["", SECRET],
-    );
-    const backup = Readable.from(await Array.fromAsync(lost.manager.backup(never, passphrase)));
+test("a backup has the client secret, and a restore signs nobody in", async (t) => {
+  const passphrase = "a long passphrase";
+  const lost = await open(t);
+  const { id } = await lost.signIn();
+  await lost.group.clock.advance(5_000);
+  const past = await lost.group.settle(lost.manager.history.stateAt(lost.group.clock.now(), never));
+  assert.deepEqual(
+    [past.ssoProviders.all()[0]?.clientSecret, lost.manager.users.ssoProvider()?.clientSecret],
+    ["", SECRET],
+  );
+  const backup = Readable.from(await Array.fromAsync(lost.manager.backup(never, passphrase)));
 
-    const group = new ManagerGroup({ seed: 2 });
-    t.after(() => group.close());
-    const machine = Object.assign(group.addMachine(), { nodeId: "fresh".padEnd(25, "0") });
-    const { csrPem } = await newKeyAndRequest();
-    const request = { backup, apply: true, csrPem, nodeId: machine.nodeId, availability: NodeSpec_Availability.ACTIVE };
-    const { manager } = await Manager.restore(group.options(machine), { ...request, passphrase }, never);
-    group.run(machine, manager);
-    await assert.rejects(group.settle(manager.users.authenticate(id, never)), ENDED);
-    assert.equal(manager.users.ssoProvider()?.clientSecret, passphrase === "" ? undefined : SECRET);
-    const { meta, spec } = normalizeUser(await group.settle(manager.control.getUser({ ref: "staff" }, LOCAL)));
-    const resume = { ...UpdateUserRequest.create(), ref: "staff", version: meta.version, spec, suspended: false };
-    await group.settle(manager.control.updateUser(resume, LOCAL));
-    await assert.rejects(group.settle(manager.users.authenticate(id, never)), ENDED);
-  });
+  const group = new ManagerGroup({ seed: 2 });
+  t.after(() => group.close());
+  const machine = Object.assign(group.addMachine(), { nodeId: "fresh".padEnd(25, "0") });
+  const { csrPem } = await newKeyAndRequest();
+  const request = { backup, apply: true, csrPem, nodeId: machine.nodeId, availability: NodeSpec_Availability.ACTIVE };
+  const { manager } = await Manager.restore(group.options(machine), { ...request, passphrase }, never);
+  group.run(machine, manager);
+  await assert.rejects(group.settle(manager.users.authenticate(id, never)), ENDED);
+  assert.equal(manager.users.ssoProvider()?.clientSecret, SECRET);
+  const { meta, spec } = normalizeUser(await group.settle(manager.control.getUser({ ref: "staff" }, LOCAL)));
+  const resume = { ...UpdateUserRequest.create(), ref: "staff", version: meta.version, spec, suspended: false };
+  await group.settle(manager.control.updateUser(resume, LOCAL));
+  await assert.rejects(group.settle(manager.users.authenticate(id, never)), ENDED);
+});

@@ -35,3 +35,7 @@ test("the reference has a row for each check", () => {
   const page = readFileSync(join(ROOT, "docs/reference/strict.md"), "utf8");
   assert.deepEqual([...page.matchAll(/^\| `([a-z-]+)` \|/gm)].map(([, name]) => name).sort(), ALL);
 });
+
+test("the name of a check that has become the default is still accepted", () => {
+  assert.deepEqual([...parseStrict(["backup-encryption,link-local"])], ["link-local"]);
+});

@@ -20,3 +20,10 @@ test("a backup that lacks project files is written, and the command exits with 1
     err: "WARNING: project files are NOT in this backup.\n",
   });
 });
+
+test("no backup is written without a passphrase", async () => {
+  const local = { backup: () => Readable.from([{ chunk: Buffer.from("tsswarm backup\n") }]) };
+  const { code, err, out } = await runCommand(["system", "backup", "-o", "-"], { local });
+  assert.deepEqual([code, out], [1, ""]);
+  assert.match(err, /must be encrypted: .*--passphrase-file FILE/);
+});

@@ -50,7 +50,6 @@ async function open(t: TestContext) {
     streams: { connect: () => assert.fail("users need no streams") },
   });
   const local = {
-    backup: () => Readable.from([{ chunk: Buffer.from("state") }]),
     info: () => Promise.resolve(InfoResponse.create()),
   };
   const run = (line: string, input = "hunter2\r\n") =>
@@ -91,16 +90,6 @@ async function open(t: TestContext) {
     },
   };
 }
-
-test("an unencrypted backup warns that it lacks the provider and the heartbeat URL", async (t) => {
-  const { env, run } = await open(t);
-  const backUp = (name: string) => run(`system backup -o ${env.TSSWARM_CONFIG_DIR}/${name}`);
-  assert.match((await backUp("on")).err, /single sign-on provider is NOT in this backup/);
-  await run("sso rm");
-  assert.doesNotMatch((await backUp("off")).err, /single sign-on|heartbeat/);
-  await run("swarm update --heartbeat-url http://127.0.0.1/token");
-  assert.match((await backUp("monitored")).err, /heartbeat URL is NOT in this backup/);
-});
 
 test("events are found by person and by user, also once the user is removed", () => {
   const event = { attributes: { by: "kim@example.com as staff (user)" } } as unknown as EngineEvent;

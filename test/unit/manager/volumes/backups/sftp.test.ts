@@ -75,14 +75,13 @@ test("anything but plain names and keys is rejected before the server is contact
   assert.deepEqual(cluster.calls, ["connect /backups"]);
 });
 
-test("the private key is kept by an update, and is in no response or unencrypted backup", async (t) => {
+test("the private key is kept by an update, and is in no response", async (t) => {
   const cluster = await BackupCluster.open(t);
   await update(cluster, [NAS, ...KEYS]);
   await update(cluster, ["--host-key", `${HOST_KEY}c`]);
   assert.deepEqual(stored(cluster).ssh, { privateKey: KEY, hostKey: `${HOST_KEY}c` });
   const listed = JSON.stringify(await Array.fromAsync(createControl(cluster.deps).listBackupDestinations({}, LOCAL)));
-  for (const text of [listed, Buffer.concat([...cluster.store.save("without secrets")]).toString()])
-    assert.deepEqual([text.includes(HOST_KEY), text.includes("privatepart")], [true, false]);
+  assert.deepEqual([listed.includes(HOST_KEY), listed.includes("privatepart")], [true, false]);
   await update(cluster, ["/mnt/nas"]);
   assert.equal(stored(cluster).ssh, undefined);
 });
