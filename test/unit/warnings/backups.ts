@@ -28,18 +28,12 @@ export const BACKUPS: WarningTable = {
   requested: {
     "backup-of-stale-copy": "The user named the node whose copy is backed up.",
     "schedule-ends":
-      "The user removed the schedule or its service, its backups are kept, and a deploy asks first if the data stays in use.",
+      "The user removed the schedule or its service, its backups are kept, and a deploy, update or rollback asks first if the data stays in use.",
     "recovery-plan": "The user confirms the plan before the recovery begins.",
   },
   leak: {
-    "backup-unencrypted": "Whoever reads the file gets the CA's key.",
     "destination-plain-http": "The network path can tamper with requests, though not read the backups.",
     "repository-key-stays": "Former nodes can still open the repository.",
     "restore-encryption-off": "Overlay traffic is unencrypted again, as it was when the backup was made.",
-  },
-  unsafe: {
-    "retention-lowered": "The next run deletes backups: ask first.",
-    "backup-lacks-secrets":
-      "A state backup without a passphrase exits with 0 and cannot restore secrets: require a passphrase or `--unencrypted`.",
   },
 };
