@@ -213,7 +213,7 @@ test("without rollback, a failed service stays, blocks no other service, and can
 
 test("repeating a deploy does not hide a job that has failed", async () => {
   const cluster = new StackCluster();
-  const mode = { $case: "replicatedJob", value: {} } as const;
+  const mode = { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1 } } as const;
   const job = StackService.create({ spec: { name: "seed", mode, task: { container: { image: "sick:1" } } } });
   assert.equal((await cluster.deploy(stack(job), { noRollback: true })).state, DeploymentState.FAILED);
   const { reason, state } = await cluster.deploy(stack(job));
