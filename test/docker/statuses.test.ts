@@ -21,6 +21,7 @@ for (const api of [docker, tsswarm]) {
 const EXPECTED: Readonly<Record<string, RegExp>> = {
   "a client's mistake is not a server error": /^4\d\d, not 500/,
   "a container that could never start is not created": /^400, not 201: .*("IpcMode":"container:"|"Image":"")/,
+  "a limit is not discarded, as Docker does if the kernel lacks it": /^400, not 201: .*"BlkioWeight"/,
   "options without effect are accepted": /^201, not 400: .*("BindOptions":\{\}|"mode":"odd")/,
   "older API versions may use newer features": /^201, not 400: POST \/v1.43\/containers\/create/,
   "the parameter that Docker has dropped still works": /^404, not 200: GET \/containers\/json\?before=/,

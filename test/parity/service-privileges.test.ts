@@ -80,7 +80,7 @@ test("a redeploy applies shm_size and mount options, with or without --allow", a
   }
 });
 
-test("a create through Docker's API warns about the settings that it only shows", async () => {
+test("a create through Docker's API rejects the settings that it only shows", async () => {
   const cluster = await ServiceCluster.start();
   const ContainerSpec = {
     Privileged: true,
@@ -91,9 +91,10 @@ test("a create through Docker's API warns about the settings that it only shows"
     UsernsMode: "private",
     AppArmorProfile: "strict",
   };
-  assert.deepEqual(await cluster.create("api", { api: { TaskTemplate: { ContainerSpec } } }), await created("api", {}));
-  for (const key of Object.keys(ContainerSpec))
-    assert.match(cluster.warnings, new RegExp(`${key} is ignored: .*tsswarm service update`));
+  await assert.rejects(
+    cluster.create("api", { api: { TaskTemplate: { ContainerSpec } } }),
+    new RegExp(`cannot set ${Object.keys(ContainerSpec).join(", ")} .*tsswarm service update`),
+  );
 });
 
 test("a seccomp profile is stored as the same text by all front ends, and plans abbreviate it", async () => {
