@@ -1,7 +1,7 @@
 // Checks the backup schedules of services against the cluster, and sets those that an admin stores in a destination.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { exhausted, notFound } from "../../../proto/base/errors.ts";
+import { exhausted, notFound, preconditionError } from "../../../proto/base/errors.ts";
 import { type WarningText, asWarning, labeled, reworded } from "../../../proto/base/warning.ts";
 import type { SetBackupScheduleRequest, SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
 import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
@@ -19,7 +19,7 @@ import {
 import { loweredRetention, scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { sourceOf } from "../../volumes/backups/source.ts";
+import { sourceOf, whyNeverBackedUp } from "../../volumes/backups/source.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { checkBackupSchedule } from "../validate/backups.ts";
 import { fieldError } from "../validate/fields.ts";
@@ -58,6 +58,8 @@ export function setSchedule(
   checkBackupSchedule({ path: "schedule", value: schedule });
   const lowered = loweredRetention({ before, after: [schedule] });
   checkLossesConfirmed(lowered, { command: "volume backup", confirmed: confirmedLosses });
+  const why = volume === "" || before.length > 0 ? undefined : whyNeverBackedUp(tx, { volume, services });
+  if (why !== undefined) throw preconditionError(`every scheduled backup would fail: ${why}`);
   if (others.length >= SCHEDULES_MAX) throw exhausted(`destination ${name} already has ${SCHEDULES_MAX} schedules`);
   tx.backupDestinations.update({ ...destination, schedules: [...others, schedule] });
   const source = volume === "" ? undefined : sourceOf(tx, { volume, services, manual: undefined });

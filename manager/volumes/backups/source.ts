@@ -61,6 +61,19 @@ export function sourceOf(tx: ReadTx, state: Pick<BackupState, "manual" | "servic
     : { kind: "waiting", reason: `node ${hostOf(tx, copy)} has not reported yet` };
 }
 
+/** Says why no backup of the volume will work, even once every node is up and its service has started. */
+export function whyNeverBackedUp(tx: ReadTx, state: Pick<BackupState, "services" | "volume">): string | undefined {
+  const source = sourceOf(tx, { ...state, manual: undefined });
+  if (source.kind !== "impossible") return undefined;
+  const found = ownCopies(tx, state);
+  const [copy, ...others] = [...found, ...replicaCopies(tx, state.volume, found)];
+  const isLasting =
+    copy === undefined
+      ? tx.services.byVolume(state.volume).length === 0 && tx.volumes.byName(state.volume).length === 0
+      : others.length > 0 || copy.shared || isOnHost(copy);
+  return isLasting ? source.reason : undefined;
+}
+
 /** A service keeps its home when it is scaled up, but its tasks on other nodes then write to their own copies. */
 function replicaCopies(
   tx: ReadTx,

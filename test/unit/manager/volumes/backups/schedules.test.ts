@@ -117,10 +117,19 @@ test("retries back off and then follow the schedule, and a success clears the fa
   assert.equal(backupHealthOf(cluster.state("data"), cluster.nowMs), "ok");
 });
 
+test("a schedule is rejected if none of its backups could work", async (t) => {
+  const cluster = await scheduled(t);
+  await cluster.fails("backup dtaa --schedule @daily", /every scheduled backup would fail: no node has volume dtaa/);
+  for (const node of ["a", "b"]) cluster.setDisk(`${node}.logs`, {});
+  await cluster.pass();
+  await cluster.fails("backup logs --schedule @daily", /each have their own volume logs/);
+});
+
 test("a node runs two backups at a time, and the cluster's state waits for the volumes", async (t) => {
   const cluster = await scheduled(t);
   for (const name of ["logs", "mail"]) {
     cluster.setDisk(`a.${name}`, {});
+    await cluster.pass();
     await cluster.ok(`backup ${name} --schedule @hourly`);
   }
   await cluster.ok("backup --cluster-state --schedule @hourly");
