@@ -3,32 +3,21 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import { cleanPath } from "../../proto/base/path.ts";
-import { sha256Hex } from "../../proto/base/sha256.ts";
-import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import type { Mount } from "../../proto/gen/specs.ts";
 import { withMounts } from "../../proto/model/image/mounted-images.ts";
 import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
 import { isMigrated } from "../../proto/model/migrated.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
-import { STACK_LABEL } from "../../proto/model/service/stack.ts";
-import {
-  KEPT_LABEL,
-  hasKeptVolumes,
-  isKeptVolume,
-  keptVolumePrefix,
-  withKeptMounts,
-  withKeptVolumesOf,
-} from "../../proto/model/volume/anonymous.ts";
+import { hasKeptVolumes, isKeptVolume, withKeptMounts, withKeptVolumesOf } from "../../proto/model/volume/anonymous.ts";
 import { type NewId, type Pass, type Run, type StepResult, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
 import { wantsToRun, isTerminal } from "../../proto/model/task/state.ts";
+import { newKeptMount } from "../volumes/kept-names.ts";
 import { hasStarted } from "../volumes/uses.ts";
 import { replaceTask } from "./new-task.ts";
 import { keepsAnonymousVolumes } from "../volumes/anonymous.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
-
-/** How much of a path a volume's name shows. */
-const PATH_LENGTH_MAX = 64;
 
 export class AnonymousVolumePass implements Pass {
   readonly name = "anonymous volumes";
@@ -82,7 +71,10 @@ function keepVolumes(tx: WriteTx, id: string, { limit, newId, now }: Run & { rea
   const paths = task.status.container?.anonymousVolumes?.paths ?? [];
   if (paths.length === 0 && !container.mounts.some(isKeptVolume)) return 1;
   const ofService = service.spec.task.container.mounts;
-  const own = [...container.mounts.filter(isKeptVolume), ...paths.map((path) => keptMount(service, { task, path }))];
+  const own = [
+    ...container.mounts.filter(isKeptVolume),
+    ...paths.map((path) => reportedMount(service, { task, path })),
+  ];
   const kept = [...ofService.filter(isKeptVolume), ...own];
   // The task gets only the volumes that its container has, and never a second name for one.
   const isOwn = ({ target }: Mount): boolean => own.some((mount) => cleanPath(mount.target) === cleanPath(target));
@@ -119,21 +111,10 @@ function isLive({ desiredState, status }: NormalizedTask): boolean {
   return wantsToRun(desiredState) && !isTerminal(status.state);
 }
 
-/** The name depends on the task, so that it is never that of a volume which an earlier service left behind. */
-function keptMount(
+function reportedMount(
   { spec }: NormalizedService,
   { path, task }: { readonly task: NormalizedTask; readonly path: string },
 ): Mount {
-  const stack = spec.labels[STACK_LABEL];
-  const readable = path.replaceAll(/[^\w-]/g, ".").slice(1, PATH_LENGTH_MAX);
-  const isDeclared = task.spec.container.mounts.some(({ target }) => cleanPath(target) === path);
-  return Mount.create({
-    type: Mount_Type.VOLUME,
-    source: `${keptVolumePrefix(spec.name)}${readable}.${sha256Hex(task.id + path).slice(0, 8)}.{{.Task.Slot}}`,
-    target: path,
-    volumeLabels: {
-      [KEPT_LABEL]: isDeclared ? "mount" : "image",
-      ...(stack !== undefined && { [STACK_LABEL]: stack }),
-    },
-  });
+  const isVolumeOfImage = !task.spec.container.mounts.some(({ target }) => cleanPath(target) === path);
+  return newKeptMount(spec, { path, isVolumeOfImage, unique: task.id });
 }

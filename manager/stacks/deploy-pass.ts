@@ -7,7 +7,6 @@ import { isSuperseded, newestDeployment } from "../control/stack/deployments.ts"
 import { type NewId, type Pass, earlier, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
-import { keptMountsWithData } from "../volumes/anonymous.ts";
 import { advanceRollback } from "./rollback.ts";
 import { advanceRollout } from "./rollout.ts";
 import { advanceRemoval, release } from "./remove.ts";
@@ -95,27 +94,7 @@ function clearUp(turn: Turn): UnixMs | null {
   for (const step of deferred) release(turn, step);
   if (deferred.length > 0) return now + DEFERRED_POLL_MS;
   const until = deployment.meta.updatedAtMs + (isSuperseded(tx, deployment) ? OLDER_RETENTION_MS : NEWEST_RETENTION_MS);
-  if (until > now) return until;
-  return namesKeptVolumes(turn) ? now + NEWEST_RETENTION_MS : forget(turn);
-}
-
-/**
- * Only a removal's record says where its services mounted their kept volumes. It is needed until a deploy has given them
- * back, or a later removal has recorded the service again.
- */
-function namesKeptVolumes(turn: Turn): boolean {
-  const { deployment, tx } = turn;
-  const later = tx.deployments.byStack(deployment.stack).filter(({ number }) => number > deployment.number);
-  if (!deployment.isRemoval || later.some(({ isRemoval, state }) => !isRemoval && state === DeploymentState.COMPLETE))
-    return false;
-  const recordedAgain = later
-    .flatMap(({ id, isRemoval }) => (isRemoval ? tx.deploymentSteps.byDeployment(id) : []))
-    .map(({ specBefore }) => specBefore?.name);
-  return turn
-    .steps()
-    .some(
-      ({ specBefore: spec }) => spec && !recordedAgain.includes(spec.name) && keptMountsWithData(tx, spec).length > 0,
-    );
+  return until > now ? until : forget(turn);
 }
 
 function forget(turn: Turn): null {

@@ -33,10 +33,10 @@ export const EVERYDAY_MUTANTS: readonly Mutant[] = [
     find: 'isJob(spec) || spec.anonymousVolumes === "discard"',
     replace: "true",
   }),
-  mutant("forgets a kept volume with its stack", {
-    file: "control/stack/service-change.ts",
-    find: "withKeptVolumesOf(meant, removed())",
-    replace: "meant",
+  mutant("forgets a kept volume with its service", {
+    file: "control/services/first-volumes.ts",
+    find: "service === requested.name",
+    replace: 'service === ""',
   }),
   mutant("gives a one-off command a writable stand-in", {
     file: "control/one-off/mounts.ts",

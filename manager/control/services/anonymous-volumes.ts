@@ -9,8 +9,7 @@ import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
 import { isKeptVolume } from "../../../proto/model/volume/anonymous.ts";
 import { isSingleReplica } from "../../../proto/model/volume/storage.ts";
-import type { ReadTx } from "../../store/tx.ts";
-import { keepsAnonymousVolumes, keptMountsWithData } from "../../volumes/anonymous.ts";
+import { keepsAnonymousVolumes } from "../../volumes/anonymous.ts";
 import { fieldError } from "../validate/fields.ts";
 
 const PATHS_SHOWN_MAX = 3;
@@ -27,17 +26,6 @@ export function checkAnonymousVolumes(spec: NormalizedServiceSpec, before: Norma
     `service ${name} keeps data in ${shortList(paths, PATHS_SHOWN_MAX)}, which added replicas would start without: ` +
       `run "tsswarm service update --anonymous-volumes keep ${name}" to give each replica its own, or use "discard" ` +
       "if the data is disposable (in a stack file, x-tsswarm.anonymous_volumes)",
-  );
-}
-
-/** Throws FailedPrecondition if a stack's removed service would return with replicas that lack its kept volumes. */
-export function checkReturningVolumes(view: ReadTx, spec: NormalizedServiceSpec): void {
-  if (spec.anonymousVolumes !== undefined || spec.mode.$case !== "replicated" || isSingleReplica(spec)) return;
-  const paths = keptMountsWithData(view, spec).map(({ target }) => target);
-  if (paths.length === 0) return;
-  throw preconditionError(
-    `service ${spec.name} kept data in ${shortList(paths, PATHS_SHOWN_MAX)}, which added replicas would start without: ` +
-      'set x-tsswarm.anonymous_volumes to "keep" to give each replica its own, or to "discard" if the data is disposable',
   );
 }
 

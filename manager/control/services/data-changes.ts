@@ -14,6 +14,7 @@ import { dataMountsOf, storageKindOf } from "../../../proto/model/volume/storage
 import { deployedServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hasKeptVolumes, isKeptVolume, withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
+import { leftVolumes } from "./left-volumes.ts";
 
 type Spec = NormalizedServiceSpec;
 
@@ -24,11 +25,12 @@ interface Change {
 
 const CHANGES_SHOWN_MAX = 100;
 
-/** Returns one line for each change. `specs` are all that the stack's files have. */
-export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[]): readonly string[] {
+/** Returns one line for each change. `specs` are all that the stack's files have, unless `isPartial`. */
+export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[], isPartial = false): readonly string[] {
   const live = deployedServices(view).flatMap(({ spec }) => (spec.labels[STACK_LABEL] === stack ? [spec] : []));
   const earlier = new Map([...removedSpecs(view, stack), ...live].map((spec) => [spec.name, spec]));
   const others = [...earlier.values()].filter(({ name }) => !specs.some((spec) => spec.name === name));
+  const staying = new Set([...specs, ...(isPartial ? live : [])].map(({ name }) => name));
   return specs.flatMap((spec) => {
     const before = earlier.get(spec.name);
     if (before !== undefined) {
@@ -38,9 +40,10 @@ export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[])
       return checks.flatMap((check) => check({ before, spec }));
     }
     const renamed = others.filter(({ task }) => task.container.image === spec.task.container.image);
-    return isUp(spec)
+    const changes = isUp(spec)
       ? renamed.flatMap((other) => changedMounts({ before: other, spec }))
       : bypassedVolumes(view, spec);
+    return changes.length > 0 ? changes : leftVolumes(view, spec, { earlier, staying });
   });
 }
 
@@ -65,7 +68,7 @@ export function checkNotSwitched(
 ): void {
   const stack = spec.labels[STACK_LABEL];
   if (stack === undefined || isUp(spec) || (before !== undefined && !isUp(before))) return;
-  const [change] = dataChanges(view, stack, [spec]);
+  const [change] = dataChanges(view, stack, [spec], true);
   if (change !== undefined)
     throw preconditionError(`${change}: deploy with "tsswarm up", or confirm the change in "tsswarm stack deploy"`);
 }

@@ -44,6 +44,7 @@ import { checkUnlistedSidecars, sidecarsOf } from "./sidecars.ts";
 import { spreadWarnings } from "./split-data.ts";
 import { checkNotSwitched } from "./data-changes.ts";
 import { renewForService } from "../stack/expiry.ts";
+import { withFirstVolumes } from "./first-volumes.ts";
 import { halted } from "./halted.ts";
 import { isOneOff } from "../../../proto/model/service/one-off.ts";
 
@@ -83,12 +84,13 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
     const requested = checkedScaling(preparedSpec(tx, request, {}), undefined);
     const logins = checkedCredentials(request.logins?.logins ?? [], deps.random, context);
     const id = newId(deps.random);
-    const spec = resolveReferences(tx, requested);
-    if (liveServiceNamed(tx, spec.name) !== undefined)
+    const resolved = resolveReferences(tx, requested);
+    if (liveServiceNamed(tx, resolved.name) !== undefined)
       throw new SwarmError(
         "AlreadyExists",
-        `name conflicts with an existing object: service ${spec.name} already exists`,
+        `name conflicts with an existing object: service ${resolved.name} already exists`,
       );
+    const { spec, warnings: earlierData } = withFirstVolumes(tx, resolved, request.imageVolumes);
     checkAgainstCluster(tx, { id, spec });
     // Only a migration creates a halted job, which already ran like this in Docker.
     if (request.halted !== true) {
@@ -105,6 +107,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
     const service = findService(tx, id);
     addServiceCredentials(tx, service, logins);
     const warnings = [
+      ...earlierData,
       ...warningsOf(tx, service.spec, request.imageVolumes),
       ...spreadWarnings(service),
       ...renameWarnings(tx, service),

@@ -14,7 +14,7 @@ import { isPaused, isUpdateInProgress } from "../../../proto/model/service/updat
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { findNetwork } from "../networks/networks.ts";
-import { checkReturningVolumes } from "../services/anonymous-volumes.ts";
+import { withFirstVolumes } from "../services/first-volumes.ts";
 import { withExplicitSharing } from "../services/mounts.ts";
 import { withNetworkNames } from "../services/networks.ts";
 import { fieldError } from "../validate/fields.ts";
@@ -26,8 +26,7 @@ import { withPublishablePorts } from "./losses.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import type { OrderedService } from "./order.ts";
 import type { StackObstacle } from "../../../proto/gen/stacks.ts";
-import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
-import { removedSpecs } from "../services/data-changes.ts";
+import { labeled } from "../../../proto/base/warning.ts";
 
 export interface ServiceChange extends OrderedService {
   readonly action: Action;
@@ -45,14 +44,11 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
   if (missing !== undefined) throw notFound(missing.message);
   const meant = withPublishablePorts(draft, prepared, before?.spec);
   if (before !== undefined) checkSuccessor(before.spec, { spec: meant, stack });
-  // Like its named volumes, those that were kept for a service outlive the removal of its stack.
-  const removed = (): NormalizedServiceSpec | undefined =>
-    removedSpecs(draft.real, stack).findLast(({ name }) => name === meant.name);
-  const spec =
+  const { spec, warnings } =
     before === undefined
-      ? withKeptVolumesOf(meant, removed())
-      : withoutCosmeticChanges(withSameImage(meant, before), before);
-  if (before === undefined) checkReturningVolumes(draft.real, spec);
+      ? withFirstVolumes(draft.real, meant, requested.imageVolumes)
+      : { spec: withoutCosmeticChanges(withSameImage(meant, before), before), warnings: [] };
+  draft.warnings.push(...warnings.map((warning) => labeled(warning, `service ${spec.name}`)));
   const stored = resolveReferences(view, spec);
   const change = { ...requested, spec, before, differences: [] };
   if (before === undefined) return { ...change, action: Action.CREATE };

@@ -57,7 +57,7 @@ export function isKeepablePath(path: string): boolean {
 /** The mounts as the user wrote them. */
 export function declaredMounts(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.flatMap((mount) => {
-    const { [KEPT_LABEL]: origin, ...volumeLabels } = mount.volumeLabels;
+    const { [KEPT_LABEL]: origin, [STACK_LABEL]: _stack, ...volumeLabels } = mount.volumeLabels;
     if (origin === undefined) return [mount];
     return origin === "mount" ? [{ ...mount, source: "", volumeLabels }] : [];
   });
@@ -72,8 +72,11 @@ export function withKeptMounts(mounts: readonly Mount[], kept: readonly Mount[])
     volumeLabels: { ...mount.volumeLabels, [KEPT_LABEL]: origin },
   });
   const named = declared.map((mount) => {
-    const source = isKeepable(mount) ? keptAt(mount.target)?.source : undefined;
-    return source === undefined ? mount : labeled({ ...mount, source }, "mount");
+    const found = isKeepable(mount) ? keptAt(mount.target) : undefined;
+    if (found === undefined) return mount;
+    const stack = found.volumeLabels[STACK_LABEL];
+    const volumeLabels = { ...mount.volumeLabels, ...(stack !== undefined && { [STACK_LABEL]: stack }) };
+    return labeled({ ...mount, source: found.source, volumeLabels }, "mount");
   });
   const ofImage = kept.filter(({ volumeLabels }) => volumeLabels[KEPT_LABEL] === "image").map(({ target }) => target);
   const added = uncoveredPaths(declared, ofImage)

@@ -77,13 +77,10 @@ export class Ledger {
     this.#writes = this.#writes.map((write) => (write.node === node ? { ...write, isMoved: true } : write));
   }
 
-  /** As in Docker, `service create` does not bring back the anonymous volumes of a removed service. */
   createService(): void {
     this.#spread.clear();
     const homed = this.#writes.flatMap(({ isCommon, mount, phase }) => (isCommon && phase !== "run" ? mount : []));
     this.#homeless = new Set(this.#sequence.mounts.filter((mount) => !homed.includes(mount)));
-    if (this.#sequence.tool === "service")
-      this.#writes = this.#writes.filter(({ mount }) => MOUNTS[mount].scope !== "anonymous");
   }
 
   #hasSeparateCopies(name: MountName, { isDeclared }: Situation): boolean {

@@ -2,11 +2,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import { Mount, Mount_Type, ServiceSpec } from "../../../../proto/gen/specs.ts";
+import { VolumeReport } from "../../../../proto/gen/volumes.ts";
+import { storeReports } from "../../../../manager/volumes/reports.ts";
 import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
 import { effectivePolicy } from "../../../../proto/model/service/effective-policy.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
-import { READ_ONLY_LABEL, isKeptVolume } from "../../../../proto/model/volume/anonymous.ts";
+import { READ_ONLY_LABEL, followsImage, isKeptVolume } from "../../../../proto/model/volume/anonymous.ts";
 import { runCommand } from "../../../support/cli/run-command.ts";
 import { reportAnonymousVolumes } from "../../../support/clusters/anonymous-volumes.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
@@ -42,7 +44,7 @@ for (const flags of ["", "--mount dst=/data", "--mode global", "--replicas 2 --a
   test(`each successor gets its slot's volume, and naming it replaces no task: ${flags}`, async () => {
     const { cluster, fake, ok, places, tasks } = await created(flags);
     const first = places().sort();
-    assert.match(first.join(), /db_anon\.data\.\w{8}\.\{\{\.Task\.Slot\}\}/);
+    assert.match(first.join(), /db_anon\.data\.m?[\da-f]{12}\.\{\{\.Task\.Slot\}\}/);
     await ok("update -d --constraint-add node.role!=nothing --label-add a=b db");
     assert.equal(fake.tasksOf(cluster.service("db").id).length, first.length);
     for (const line of [
@@ -75,6 +77,44 @@ test("scaling needs a choice, and a choice can be taken back while the task runs
   await ok("update -d --anonymous-volumes keep --replicas 2 db");
   await ok("update -d --force db");
   assert.deepEqual([places()[0], places().length], [first, 2]);
+});
+
+for (const flags of ["", "--mount dst=/data", "--mode global", "--replicas 2 --anonymous-volumes keep"])
+  test(`a service that is created again continues with its data, and says so: ${flags}`, async () => {
+    const { fake, ok, places, run } = await created(flags);
+    const first = places().sort();
+    // Only the nodes' reports record the volumes of a global service.
+    for (const [id = "", source = ""] of flags === "--mode global" ? first : []) {
+      const volume = { name: source.replace("{{.Task.Slot}}", id), present: true, hasData: true };
+      fake.commit((tx) => storeReports(tx, id, [VolumeReport.create(volume)]));
+    }
+    await ok("rm db");
+    const { err } = await run(`create -d --no-resolve-image --name db ${flags} db:2`);
+    assert.match(err, /\/data has the data of the earlier service db, .*"tsswarm volume rm --cluster db_anon\.data\./);
+    assert.deepEqual(places().sort(), first);
+  });
+
+test("it is not created again in a way that would leave the data behind, unless that was given up", async () => {
+  const { cluster, fake, ok, places, run } = await created();
+  const first = places();
+  await ok("rm db");
+  const create = (flags: string): string => `create -d --no-resolve-image --name db ${flags} db:1`;
+  assert.match((await run(create("--replicas 2"))).err, /kept data in \/data.*--anonymous-volumes keep.*volume rm/);
+  assert.match((await run(create("--mode global"))).err, /without in another mode: mount volume db_anon/);
+  const spec = ServiceSpec.create({ name: "db", task: { container: { image: "other:1" } } });
+  const { service: other } = await cluster.control.createService({ spec, imageVolumes: { paths: [] } }, LOCAL);
+  assert.deepEqual(other?.spec?.task?.container?.mounts, [], "another program has no use for it");
+  await ok("rm db");
+  fake.commit((tx) => tx.volumes.all().forEach((copy) => tx.volumes.update({ ...copy, homeOf: [], stale: true })));
+  await ok(create(""));
+  assert.notEqual(places()[0]?.[1], first[0]?.[1]);
+});
+
+test("the mount that stops a volume from following its image keeps the volume", async () => {
+  const { ok, places, tasks } = await created();
+  const first = places();
+  await ok("update -d --mount-add dst=/data,volume-nocopy db");
+  assert.deepEqual([places(), tasks()[0]?.spec.container.mounts.map(followsImage)], [first, [false]]);
 });
 
 test("start-first does not put two writers on it", async () => {
