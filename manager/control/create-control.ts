@@ -50,6 +50,7 @@ import { watchDeployment } from "./stack/watch.ts";
 import { stats } from "./stats/stats.ts";
 import { steerUpdate } from "./services/steer-update.ts";
 import { getTask, listTasks } from "./tasks.ts";
+import { undoChange } from "./services/undo.ts";
 import { updateService } from "./services/update-service.ts";
 import { type CredentialDeps, createUser, rotateUser } from "./users/credentials.ts";
 import { currentUser, listUsers, removeUser, resolveUser, updateUser } from "./users/users.ts";
@@ -197,7 +198,7 @@ export function createControl(deps: ControlDeps): ClusterControl {
     listServices: paged((request) => listServices(store.view(), request)),
     checkImages: (request, context) => defined(deps.checks, "the checks").checkImages(request, context),
     getService: asHandler(({ ref }) => findService(store.view(), ref)),
-    updateService: (request, context) => updateService(deps, request, context),
+    updateService: (request, context) => (request.undo ? undoChange : updateService)(deps, request, context),
     removeService: (request) => removeService(deps, request),
     runService: (request, context) => runService(deps, request, context),
     watchRun: (request, context) => watchRun(deps, request, context),

@@ -119,7 +119,8 @@ test("service create exits with status 1 and the reason when it cannot converge"
   const ran = await lab.tsswarm("m1", ["service", "create", ...flags, DEMO, "/no/such"]);
   assert.equal(ran.code, 1);
   assert.match(ran.stderr, /task never\.1: .*\/no\/such/);
-  await lab.remove("never");
+  assert.match(ran.stderr, /Service never was removed/);
+  await assert.rejects(lab.run("service", "inspect", "never"));
 });
 
 test("restart-condition none leaves an ended task alone, whatever its exit code", async () => {

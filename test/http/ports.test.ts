@@ -35,6 +35,8 @@ test("a request to a stopped service is held until its program listens", async (
 test("create, scale and deploy fail if one routed port stays closed", async () => {
   const flags = ["--route=typo.test:3000", "--route=typo.test/api:4000", "--update-progress-deadline=1s", ...QUICK];
   await assertRefused(["service", "create", "--name=typo", ...flags, ...serving("3000")]);
+  // The failed command has removed its service.
+  await lab.run("service", "create", "--detach", "--name=typo", ...flags, ...serving("3000"));
   await assertRefused(["service", "scale", "typo=2"]);
   assert.match(await lab.run("service", "ps", "--no-trunc", "typo"), WRONG_PORT);
   await lab.run("service", "update", "--route-rm=typo.test/api", "--update-progress-deadline=10m", "typo");

@@ -3,10 +3,8 @@
 import { invalid } from "../../../proto/base/errors.ts";
 import { UINT32_MAX } from "../../../proto/base/integer.ts";
 import { labeled } from "../../../proto/base/warning.ts";
-import type { ConvergeRequest } from "../../client/operations/service/progress/tracker.ts";
-import { type ScaleRequest, scaleService } from "../../client/operations/service/scale.ts";
-import { convergeService } from "../../client/operations/service/converge.ts";
-import { convergeTarget } from "../../client/operations/service/change.ts";
+import { type Change, convergeChange } from "../../client/operations/service/change.ts";
+import { type ScaleRequest, storeScale } from "../../client/operations/service/scale.ts";
 import { confirmUnless } from "../confirm.ts";
 import { type Context, failureText, inform, print, warn } from "../context.ts";
 import { parseIntegerFlag } from "../options.ts";
@@ -29,20 +27,22 @@ export async function scaleServices(
   options: { readonly detach?: boolean; readonly yes?: boolean },
 ): Promise<void> {
   const confirm = confirmUnless(context, options.yes);
-  const scaled: ConvergeRequest[] = [];
-  for (const { ref, replicas } of pairs.map(parseScale)) {
-    try {
-      const service = await scaleService(context, { ref, replicas, confirm, detach: true }, (event) => {
-        if (event.kind === "warning") warn(context, labeled(event.message, ref));
-      });
-      print(context, `${ref} scaled to ${replicas}`);
-      scaled.push(convergeTarget(service));
-    } catch (error) {
+  const { detach } = options;
+  const attempt = (ref: string, action: () => Promise<void>): Promise<void> =>
+    action().catch((error: unknown) => {
       if (endsCommand(error)) throw error;
       inform(context, `${ref}: ${failureText(error)}`);
       context.exit(1);
-    }
-  }
-  if (options.detach === true) return;
-  for (const service of scaled) await showProgress(context, {}, (on) => convergeService(context, service, on));
+    });
+  const scaled: (readonly [ref: string, change: Change])[] = [];
+  for (const { ref, replicas } of pairs.map(parseScale))
+    await attempt(ref, async () => {
+      const change = await storeScale(context, { ref, replicas, confirm, detach });
+      for (const warning of change.warnings) warn(context, labeled(warning, ref));
+      print(context, `${ref} scaled to ${replicas}`);
+      scaled.push([ref, change]);
+    });
+  if (detach === true) return;
+  for (const [ref, change] of scaled)
+    await attempt(ref, () => showProgress(context, {}, (on) => convergeChange(context, change, on)));
 }

@@ -6,7 +6,7 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { sameRouteTargets } from "../../../proto/model/routes/targets.ts";
-import { isJob } from "../../../proto/model/service/mode.ts";
+import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { currentPlan, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
@@ -18,6 +18,12 @@ export function lastWorkingSpec(tx: ReadTx, service: NormalizedService, now: Uni
   return earlier === undefined || makesSameTasks(earlier, service.spec) || hasRun(tx, service, now)
     ? service.spec
     : earlier;
+}
+
+/** The spec that a failed deploy returns to. A stopped service stays stopped, although its spec may never have run. */
+export function specAfterFailedDeploy(tx: ReadTx, service: NormalizedService, now: UnixMs): NormalizedServiceSpec {
+  const isStopped = replicasOf(service.spec) === 0 && service.spec.autoscale === undefined;
+  return isStopped ? service.spec : lastWorkingSpec(tx, service, now);
 }
 
 export function makesSameTasks(a: NormalizedServiceSpec, b: NormalizedServiceSpec): boolean {

@@ -28,7 +28,7 @@ import { serviceWithCounts } from "../services/counts.ts";
 import { checkClaims } from "../services/networks.ts";
 import { resolveReferences } from "../services/references.ts";
 import { promoted, staysPaused } from "../services/steer-update.ts";
-import { lastWorkingSpec } from "../services/last-working.ts";
+import { specAfterFailedDeploy } from "../services/last-working.ts";
 import { whyNoRollback } from "../services/rollback-checks.ts";
 import { withEarlierSpec, withSpec } from "../services/update-service.ts";
 import { checkAgainstCluster } from "../services/prepare.ts";
@@ -48,7 +48,7 @@ export function withRollbackSpec(tx: WriteTx, step: NormalizedStep): NormalizedS
   const service = liveService(tx, step.objectId);
   if (service === undefined || step.specBefore !== undefined || step.action === Action.CREATE) return step;
   const { runningTasks, desiredTasks } = serviceWithCounts(tx, service);
-  const to = withRetentionOf(lastWorkingSpec(tx, service, tx.atMs), { as: service.spec });
+  const to = withRetentionOf(specAfterFailedDeploy(tx, service, tx.atMs), { as: service.spec });
   const specBefore = to === service.spec || whyNoRollback({}, tx, { service, to }) === undefined ? to : service.spec;
   const runningBefore = runningTasks < desiredTasks ? runningTasks : undefined;
   return { ...step, specBefore, runningBefore, backups: service.spec.backups };

@@ -16,7 +16,7 @@ import { specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { NOT_ON_MANAGERS } from "../../../proto/model/users/needs.ts";
-import { lastWorkingSpec } from "../../control/services/last-working.ts";
+import { specAfterFailedDeploy } from "../../control/services/last-working.ts";
 import { RUNS_MAX } from "../../orchestrator/jobs/schedule.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
@@ -149,7 +149,7 @@ function currentUse(review: Review, measure: Measure): ReadonlyMap<string, numbe
   }
   for (const { meta, objectId, service, specBefore } of activeDeploymentSteps(view)) {
     const old = service && view.services.get(objectId);
-    for (const spec of [service, specBefore ?? (old && lastWorkingSpec(view, old, meta.createdAtMs))])
+    for (const spec of [service, specBefore ?? (old && specAfterFailedDeploy(view, old, meta.createdAtMs))])
       if (spec !== undefined && review.owns(spec)) raise(spec.name, useOf(view, normalizeServiceSpec(spec), measure));
   }
   return uses;

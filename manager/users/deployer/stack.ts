@@ -15,7 +15,7 @@ import { receiveStack, stackMessages } from "../../../proto/rpc/stack-messages.t
 import type { BackupDeps } from "../../control/backups/types.ts";
 import { findNetwork } from "../../control/networks/networks.ts";
 import { mapReferences } from "../../control/secrets/references.ts";
-import { lastWorkingSpec } from "../../control/services/last-working.ts";
+import { specAfterFailedDeploy } from "../../control/services/last-working.ts";
 import { resolveReferences } from "../../control/services/references.ts";
 import { withSpec } from "../../control/services/update-service.ts";
 import type { Draft } from "../../control/stack/draft.ts";
@@ -131,7 +131,7 @@ function changeOfStep(view: ReadTx & { readonly atMs: number }, step: Normalized
   if (step.service === undefined) return { before, after: isRemoval(step) ? undefined : before };
   const after = resolveReferences(draft.view, normalizeServiceSpec(step.service));
   if (old === undefined) return { before, after };
-  const restored = lastWorkingSpec(view, old, view.atMs);
+  const restored = specAfterFailedDeploy(view, old, view.atMs);
   const change = changeOfService({ old, object: withSpec(view, old, after) });
   return { ...change, restored: restored === before ? undefined : restored };
 }

@@ -72,6 +72,12 @@ class Player {
     const isChanged = !isDeepStrictEqual(before, this.#spec);
     if (code === 0 || isChanged) this.#settings = action.settings ?? this.#settings;
     if (this.#drained.size > 0) for (const id of this.#ofSeveral) this.#stranded.add(id);
+    if (action.node !== undefined) {
+      const inspected = await this.#bed.tsswarm(["node", "inspect", "--format={{.Spec.Availability}}", action.node]);
+      const isDrained = code === 0 || this.#drained.has(action.node);
+      assert.equal(inspected.output.trim(), isDrained ? "drain" : "active");
+      if (isDrained) this.#drained.add(action.node);
+    }
     this.#note(step, { before, node: action.node });
     // A deploy may have been rolled back.
     const most = Math.max(
@@ -81,21 +87,19 @@ class Player {
     for (const access of accesses)
       this.#check(access, access.phase === "stop" ? Math.max(most, replicasIn(before)) : most);
     this.occurred.push(`${step.command} ${code === 0 ? "succeeded" : "failed"}`);
-    // Unlike `up`, `stack deploy` does not wait for a service that it has not changed.
-    const isIdle = action.words[0] === "stack" && !isChanged;
-    if (code === 0) this.#checkHappened({ ...step, isDetached: isIdle || step.isDetached === true }, action, accesses);
-    // A drain stays in effect when its wait fails, and so does a change whose tasks wait for their data.
+    if (code === 0) this.#checkHappened(step, action, accesses);
+    else if (!accesses.some(({ phase }) => phase === "crash"))
+      assert.ok(!isChanged, "the command failed, but changed the service");
+    else if (action.words[0] !== "service" && before !== undefined && replicasIn(before) === 0)
+      assert.ok(!isChanged, "the rollback changed a stopped service");
+    // After --detach, tasks may wait for a drained node or for the choice of a copy.
     const isSingleCopy = this.#settings.isDeclared && this.#sequence.sharing === "single-copy";
     const isSingleReplica = replicasIn(this.#spec) === 1 || action.settings?.replicas === 1;
     const needsChoice = (isSingleReplica || isSingleCopy) && this.#ledger.hasSeveralCopies();
     if (this.#drained.size > 0 || needsChoice) return;
-    // A bad release has run, and as in Docker, every wait fails while its update is paused.
-    const isBad =
-      accesses.some(({ phase }) => phase === "crash") ||
-      this.#spec?.task.container.env.some((entry) => entry.startsWith("RELEASE=bad")) === true;
     assert.ok(
-      code === 0 || isBad || (!isChanged && accesses.length === 0),
-      "the command failed, but changed the service",
+      code === 0 || accesses.length === 0 || accesses.some(({ phase }) => phase === "crash"),
+      "the command failed, but replaced a task",
     );
     assert.equal(this.#running.size, replicasIn(this.#spec), "not all replicas run");
   }
@@ -165,7 +169,6 @@ class Player {
     { before, node }: { before: NormalizedServiceSpec | undefined; node?: string | undefined },
   ): void {
     if (command === "activate") this.#drained.delete([...this.#drained][0] ?? "");
-    if (node !== undefined) this.#drained.add(node);
     if (node !== undefined && command === "drain with volumes") this.#ledger.moveFrom(node);
     if (before === undefined && this.#spec !== undefined) this.#ledger.createService();
   }

@@ -1,22 +1,31 @@
 // What the operations that change a service share: the write, and the wait for its effect.
 
-import { type UpdateServiceResponse, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
+import type { WarningText } from "../../../../proto/base/warning.ts";
+import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
-import { type NormalizedService, normalizeService } from "../../../../proto/model/objects.ts";
+import { type NormalizedService, normalizeService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
-import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { checkRoom, surplusOf, surplusWarning } from "../../../../proto/model/service/surplus.ts";
+import { type OnProgress, type OperationClient, reportLabeled, reportWarnings } from "../../operation.ts";
 import { retryOnConflict } from "../../retry-conflict.ts";
 import { type Confirmable, confirmingLosses } from "../confirm-losses.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
-import { type ConvergeProgress, convergeService } from "./converge.ts";
+import { type ConvergeProgress, tryToConverge } from "./converge.ts";
 import { type ImageKept, specCall } from "./images.ts";
-import type { ConvergeRequest } from "./progress/tracker.ts";
+import { nodesToCount } from "./room.ts";
+import { type StoredChange, giveUp } from "./undo.ts";
 
 export interface ChangeRequest extends Confirmable {
   /** The service's name, ID or ID prefix. */
   readonly ref: string;
-  /** Resolves as soon as the change is stored. */
+  /** Resolves as soon as the change is stored. Otherwise a change whose tasks cannot run is undone. */
   readonly detach?: boolean | undefined;
+}
+
+export interface Change extends StoredChange {
+  readonly warnings: readonly WarningText[];
+  /** Whether the change is independent of updates, so that their pause is not its failure. */
+  readonly ignoresPause?: boolean;
 }
 
 export type ServiceProgress =
@@ -30,11 +39,11 @@ export async function currentService(client: OperationClient, ref: string): Prom
 /** Updates a service based on its current spec. Throws OutOfSequence if every attempt loses to a concurrent update. */
 export async function changeService(
   client: OperationClient,
-  { confirm, ref }: ChangeRequest,
+  { confirm, detach, ref }: ChangeRequest,
   change: (service: NormalizedService) => Promise<Partial<UpdateServiceRequest>>,
-): Promise<UpdateServiceResponse> {
+): Promise<Change> {
   const control = await client.control();
-  const attempt = async (confirmedLosses: string | undefined): Promise<UpdateServiceResponse> => {
+  const attempt = async (confirmedLosses: string | undefined): Promise<Change> => {
     const service = await currentService(client, ref);
     const { id, meta } = service;
     const request = UpdateServiceRequest.create({
@@ -45,7 +54,12 @@ export async function changeService(
       knowsApparmor: true,
       confirmedLosses,
     });
-    return control.updateService({ ...request, ...(await change(service)) }, specCall(client));
+    const changed = { ...request, ...(await change(service)) };
+    const spec = changed.spec && normalizeServiceSpec(changed.spec);
+    if (detach !== true && spec !== undefined)
+      checkRoom(await nodesToCount(client, spec), { before: service.spec, spec });
+    const { service: after = Service.create(), warnings } = await control.updateService(changed, specCall(client));
+    return { before: service, service: normalizeService(after), warnings };
   };
   return confirmingLosses({ confirm }, (losses) => retryOnConflict(() => attempt(losses)));
 }
@@ -53,19 +67,31 @@ export async function changeService(
 /** Reports a stored change, and waits until the service has converged and its routes are served. */
 export async function followChange(
   client: OperationClient,
-  change: UpdateServiceResponse & Pick<ChangeRequest, "detach"> & Pick<ConvergeRequest, "isRollback">,
+  change: Change & Pick<ChangeRequest, "detach">,
   onProgress: OnProgress<ServiceProgress>,
 ): Promise<NormalizedService> {
-  const service = normalizeService(change.service ?? Service.create());
+  const { service } = change;
   reportWarnings(onProgress, change.warnings);
   onProgress({ kind: "accepted", service });
   if (change.detach === true) return service;
-  await convergeService(client, { ...convergeTarget(service), isRollback: change.isRollback === true }, onProgress);
+  await convergeChange(client, change, onProgress);
   if (routesOf(service.spec).length > 0) await untilServed(client, { serviceIds: [service.id] }, onProgress);
   return service;
 }
 
-/** An update that started before the change is not attributed to it. */
-export function convergeTarget({ id, updateStatus }: NormalizedService): ConvergeRequest {
-  return { serviceId: id, updateBeforeMs: updateStatus?.startedAtMs ?? 0 };
+/** Throws FailedPrecondition, after undoing the change if the managers would go on trying. */
+export async function convergeChange(
+  client: OperationClient,
+  change: Change,
+  onProgress: OnProgress<ConvergeProgress>,
+): Promise<void> {
+  const { ignoresPause = false, isRollback = false, service } = change;
+  const surplus = surplusOf(await nodesToCount(client, service.spec), service.spec);
+  // An update that started before the change is not attributed to it.
+  const updateBeforeMs = service.updateStatus?.startedAtMs ?? 0;
+  const request = { serviceId: service.id, updateBeforeMs, ignoresPause, isRollback, surplus };
+  const setback = await tryToConverge(client, request, onProgress);
+  if (setback !== undefined) throw await giveUp(client, { change, setback }, onProgress);
+  const message = surplusWarning(surplus);
+  if (message !== undefined) reportLabeled(onProgress, [message]);
 }

@@ -3,20 +3,20 @@
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { labeled } from "../../../../proto/base/warning.ts";
 import type { UpdateStatus } from "../../../../proto/gen/objects.ts";
-import { drainLimitMs, mayBeDraining } from "../../../../proto/model/routes/drain.ts";
-import { currentPlan } from "../../../../proto/model/service/update-plan.ts";
+import type { NormalizedService, NormalizedTask } from "../../../../proto/model/objects.ts";
+import { currentPlan, isPaused, skippedSlots } from "../../../../proto/model/service/update-plan.ts";
 import { volumeErrorOf, volumeWarningOf } from "../../../../proto/model/volume/wait.ts";
 import { type WatchUpdate, watch } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { portConflictWarnings } from "./port-conflicts.ts";
 import { serviceProgress } from "./progress/convergence.ts";
+import { besidePausedUpdate } from "./progress/paused.ts";
 import { PortWait } from "./progress/port-wait.ts";
+import { stallLimitMs } from "./progress/stall.ts";
 import { type ConvergeRequest, ServiceTracker } from "./progress/tracker.ts";
 import type { ProgressView } from "./progress/view.ts";
 import { volumeNotes } from "./progress/volume-notes.ts";
 
-/** The wait fails if nothing changes for this long while no update is in progress. */
-const STALLED_MS = 60_000;
 /** The wait fails if a task waits this long for its data. A node that is only reconnecting is back by then. */
 const BLOCKED_MS = 10_000;
 const TICK_MS = 1_000;
@@ -36,6 +36,14 @@ export interface TasksProgress {
   readonly verifyMs: number;
 }
 
+/** Why a wait ended although the managers keep trying: tasks cannot start, or they exit. */
+export interface Setback {
+  readonly kind: "blocked" | "exited";
+  readonly reason: string;
+  readonly service: NormalizedService;
+  readonly tasks: readonly NormalizedTask[];
+}
+
 /**
  * Resolves when the service has stayed up for its update monitoring period, when an update stops after its canary, or
  * when a job is complete. Throws FailedPrecondition with the reason if the service does not converge or is rolled back.
@@ -45,6 +53,16 @@ export async function convergeService(
   request: ConvergeRequest,
   onProgress: OnProgress<ConvergeProgress>,
 ): Promise<void> {
+  const setback = await tryToConverge(client, request, onProgress);
+  if (setback !== undefined) throw preconditionError(setback.reason);
+}
+
+/** Like `convergeService`, but throws only if the service is removed, or its update is paused or rolled back. */
+export async function tryToConverge(
+  client: OperationClient,
+  request: ConvergeRequest,
+  onProgress: OnProgress<ConvergeProgress>,
+): Promise<Setback | undefined> {
   const { serviceId } = request;
   const state = new ServiceTracker(request);
   const ports = new PortWait();
@@ -53,51 +71,58 @@ export async function convergeService(
   let verifyMs = 0;
   let stableSinceMs: number | undefined;
   let blockedSinceMs: number | undefined;
-  const check = (update: WatchUpdate, elapsedMs: number): true | undefined => {
+  const check = (update: WatchUpdate, elapsedMs: number): Setback | true | undefined => {
     state.take(update);
     if (update.changes.length > 0) changedMs = elapsedMs;
     const { hadCanary, rolledBack, service, tasks } = state;
     if (service === undefined) throw preconditionError("service was removed before it converged");
     if (state.isCanarySuperseded) throw preconditionError("another update replaced the canary before it was judged");
-    const view = serviceProgress(service, tasks, sinceMs);
+    const view = serviceProgress(service, tasks, sinceMs, request);
     const { outcome } = view;
     stableSinceMs = outcome.kind === "converged" ? (stableSinceMs ?? elapsedMs) : undefined;
     verifyMs = Math.max(0, (stableSinceMs ?? -Infinity) + currentPlan(service).monitorMs - elapsedMs);
     onProgress({ kind: "tasks", serviceId, view, update: service.updateStatus, hadCanary, rolledBack, verifyMs });
-    if (outcome.kind === "failed") throw preconditionError(outcome.reason);
+    const { updateStatus: status } = service;
+    const isBesidePause = request.ignoresPause === true && isPaused(status);
+    const blocked = (reason: string): Setback => ({ kind: "blocked", reason, service, tasks });
+    if (outcome.kind === "failed") {
+      if (isPaused(status) && !isBesidePause) throw preconditionError(outcome.reason);
+      return { ...blocked(outcome.reason), kind: status !== undefined && skippedSlots(status) ? "blocked" : "exited" };
+    }
     if (outcome.kind === "complete" || outcome.kind === "held") return true;
     if (outcome.kind === "converged" && outcome.isOver && verifyMs === 0) {
       if (rolledBack === undefined) return true;
       throw preconditionError(`service rolled back: ${rolledBack}`);
     }
-    const obstacles = volumeNotes(tasks, volumeErrorOf);
+    const awaited = isBesidePause ? besidePausedUpdate(service, tasks).tasks : tasks;
+    const obstacles = volumeNotes(awaited, volumeErrorOf);
     blockedSinceMs = obstacles.length === 0 ? undefined : (blockedSinceMs ?? elapsedMs);
-    if (elapsedMs - (blockedSinceMs ?? elapsedMs) >= BLOCKED_MS) throw preconditionError(blockedReason(obstacles));
+    if (elapsedMs - (blockedSinceMs ?? elapsedMs) >= BLOCKED_MS) return blocked(blockedReason(obstacles));
     if (outcome.kind === "converged" || view.mayBeIdle) return undefined;
-    const closed = ports.check(service, tasks, elapsedMs);
-    if (closed !== undefined) throw preconditionError(closed);
-    // While a stopping task drains its requests, its slot's next task waits.
-    const limitMs = STALLED_MS + (tasks.some(mayBeDraining) ? drainLimitMs(service) : 0);
-    if (!ports.isWaiting && elapsedMs - changedMs >= limitMs) throw preconditionError(stalledReason(view));
-    return undefined;
+    const closed = ports.check(service, awaited, elapsedMs);
+    if (closed !== undefined) return blocked(closed);
+    const limitMs = stallLimitMs(service, awaited);
+    return !ports.isWaiting && elapsedMs - changedMs >= limitMs ? blocked(stalledReason(view, limitMs)) : undefined;
   };
   const tickMs = (): number => Math.min(TICK_MS, verifyMs || TICK_MS);
   onProgress({ kind: "converging", serviceId });
   try {
-    await watch(client, { kinds: ["service", "task"], serviceId, tickMs }, check);
+    const result = await watch(client, { kinds: ["service", "task"], serviceId, tickMs }, check);
+    if (result !== true) return result;
   } finally {
     for (const note of volumeNotes(state.tasks, volumeWarningOf)) reportWarnings(onProgress, [labeled(note)]);
   }
   reportWarnings(onProgress, await portConflictWarnings(client, new Set([serviceId])));
+  return undefined;
 }
 
 function blockedReason(obstacles: readonly string[]): string {
   const lines = obstacles.map((obstacle) => `  ${obstacle}`);
-  return ["service did not converge: the change is saved, but tasks are waiting for their data", ...lines].join("\n");
+  return ["service did not converge: tasks are waiting for their data", ...lines].join("\n");
 }
 
-function stalledReason(view: ProgressView): string {
+function stalledReason(view: ProgressView, limitMs: number): string {
   const stuck = view.slots.find((slot) => slot.done < 1);
   const where = stuck === undefined ? "" : `; ${stuck.label}: ${stuck.text}`;
-  return `service did not converge: ${view.countText}, and nothing changed for ${STALLED_MS / 1000} s${where}; run \`tsswarm why\` for details`;
+  return `service did not converge: ${view.countText}, and nothing changed for ${limitMs / 1000} s${where}`;
 }

@@ -1,14 +1,17 @@
 // Creates a service, or plans that.
 
 import type { CreateServiceRequest } from "../../../../proto/gen/control.ts";
+import { Service } from "../../../../proto/gen/objects.ts";
 import { ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { withPinnedImage } from "../../../../proto/model/image/service-image.ts";
-import type { NormalizedService } from "../../../../proto/model/objects.ts";
+import { type NormalizedService, normalizeService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { checkRoom } from "../../../../proto/model/service/surplus.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type ChangeRequest, type ServiceProgress, followChange } from "./change.ts";
 import { type ImageKept, UNPINNED, specCall } from "./images.ts";
 import { type TaskPlan, planService } from "./plan.ts";
 import { type ImageOptions, prepareSpecs } from "./prepare.ts";
+import { nodesToCount } from "./room.ts";
 
 type DeepPartial<T> = T extends readonly (infer Item)[]
   ? readonly DeepPartial<Item>[]
@@ -25,8 +28,12 @@ export async function createService(
   onProgress: OnProgress<ServiceProgress>,
 ): Promise<NormalizedService> {
   const prepared = await prepare(client, request, onProgress);
-  const response = await (await client.control()).createService(prepared, specCall(client));
-  return followChange(client, { ...response, detach: request.detach }, onProgress);
+  const { detach } = request;
+  const spec = normalizeServiceSpec(prepared.spec);
+  if (detach !== true) checkRoom(await nodesToCount(client, spec), { spec });
+  const { service, warnings } = await (await client.control()).createService(prepared, specCall(client));
+  const created = normalizeService(service ?? Service.create());
+  return followChange(client, { before: undefined, service: created, warnings, detach }, onProgress);
 }
 
 export async function planCreateService(

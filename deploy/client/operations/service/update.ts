@@ -8,6 +8,7 @@ import { tagOfImage } from "../../../../proto/model/image/reference.ts";
 import { imageWithDigest, pinnedImageOf } from "../../../../proto/model/image/service-image.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { withReplicas } from "../../../../proto/model/service/mode.ts";
+import { isPaused } from "../../../../proto/model/service/update-plan.ts";
 import { withoutStaleEdits } from "../../../docker/json/swarm/api-spec.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type ChangeRequest, type ServiceProgress, changeService, currentService, followChange } from "./change.ts";
@@ -44,7 +45,11 @@ export async function updateService(
     first ??= lookups;
     return { ...change, imageResolved: true, logins: first.logins };
   });
-  return followChange(client, { ...response, detach: request.detach }, onProgress);
+  const { before, service } = response;
+  // Repeating the request that was paused must fail again.
+  const isAnother = service.revision !== before?.revision && request.image === undefined;
+  const ignoresPause = isAnother && isPaused(service.updateStatus);
+  return followChange(client, { ...response, ignoresPause, detach: request.detach }, onProgress);
 }
 
 export async function planUpdateService(

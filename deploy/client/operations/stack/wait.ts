@@ -1,6 +1,6 @@
 // Follows a deployment across leader changes. It only watches: interrupting it does not affect the deployment.
 
-import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError } from "../../../../proto/base/errors.ts";
 import { shortList } from "../../../../proto/base/text.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { deployedServices } from "./deployed.ts";
@@ -11,10 +11,10 @@ import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../..
 import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
+import { reportOutput } from "../task/last-output.ts";
 import type { FilesStored } from "../up/types.ts";
 import type { ExpiryEvent } from "./expiry.ts";
 
-const OUTPUT_LINES = 10;
 const NAMES_MAX = 5;
 
 export interface StackTarget {
@@ -134,28 +134,5 @@ export async function watchSteps(
     );
     if (last !== undefined) onProgress({ kind: "warning", message });
     throw error;
-  }
-}
-
-/** Reads a failed task's last output from its capsule, because the service and its logs may already be removed. */
-async function reportOutput(client: OperationClient, task: string, onProgress: OnProgress): Promise<void> {
-  if (task === "") return;
-  const control = await client.control();
-  const request = { task, service: "", nodeRef: "", withLog: true };
-  try {
-    for await (const { capsules } of control.capsules(request, { signal: client.signal })) {
-      const capsule = capsules[0]?.capsule;
-      if (capsule === undefined || capsule.log.length === 0) continue;
-      onProgress({
-        kind: "warning",
-        message: asWarning("progress", `Last output of task ${capsule.taskName} (${task}):`),
-      });
-      for (const { data } of capsule.log.slice(-OUTPUT_LINES))
-        onProgress({ kind: "warning", message: asWarning("progress", `  ${Buffer.from(data).toString()}`) });
-      return;
-    }
-  } catch (error) {
-    // The failure is still reported without the output.
-    if (!isSwarmError(error)) throw error;
   }
 }

@@ -4,6 +4,9 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createControl } from "../../../../manager/control/create-control.ts";
+import { simulateDrain } from "../../../../manager/leader/dry-run.ts";
+import { systemClock } from "../../../../proto/base/clock.ts";
+import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { type CommandSetup, runCommand } from "../../cli/run-command.ts";
@@ -33,12 +36,19 @@ export class ModelTestbed implements Testbed {
   constructor(projectDir: string, seed: number) {
     const cluster = new ModelCluster(seededRandom(seed));
     const clock = new ManualClock(cluster.fake.nowMs);
+    const instant = { ...systemClock, now: () => cluster.fake.nowMs, sleep: () => Promise.resolve() };
     const control = createControl({
       store: cluster.fake.store,
       clock,
       random: seededRandom(seed),
       members: () => [],
       playOut: () => Promise.resolve([]),
+      playOutDrain: (nodes, signal) =>
+        simulateDrain(
+          { clock: instant, logger: silentLogger, random: seededRandom(seed), view: cluster.fake.view },
+          nodes,
+          signal,
+        ),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: ({ nodeId }, { open }) => Readable.from([...cluster.answer(nodeId, open)]) },
     });

@@ -76,6 +76,15 @@ test("a service that already has such replicas can be updated, and the deploy do
   assert.equal(state, DeploymentState.ROLLED_BACK);
 });
 
+test("a deploy that is rolled back does not start a service that had no replicas", async () => {
+  const cluster = new StackCluster();
+  await deploy(cluster, {});
+  await deploy(cluster, { image: "good:2", replicas: 0 });
+  const { spec } = cluster.service("shop_web");
+  assert.equal((await cluster.deploy(stack({ image: "sick:3" }))).state, DeploymentState.ROLLED_BACK);
+  assert.deepEqual([cluster.service("shop_web").spec, running(cluster)], [spec, []]);
+});
+
 test("a deploy waits for replicas whose nodes are down or drained", async () => {
   const cluster = new StackCluster();
   cluster.fake.setState("n2", NodeStatus_State.DOWN);

@@ -1,6 +1,7 @@
 // Computes a service's progress from its tasks and decides when to stop waiting. Pure: progress.ts supplies the changes
 // and draws the result. Jobs are handled in convergence-job.ts.
 
+import { truncateLines } from "../../../../../proto/base/text.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { canaryTaskCount, extraCanarySlots } from "../../../../../proto/model/routes/canary-tasks.ts";
 import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
@@ -18,22 +19,29 @@ import {
 import { awaitedReplicas } from "../../../../../proto/model/service/autoscale.ts";
 import { isStandby, volumeErrorOf } from "../../../../../proto/model/volume/wait.ts";
 import { jobProgress } from "./convergence-job.ts";
+import { besidePausedUpdate } from "./paused.ts";
+import type { ConvergeRequest } from "./tracker.ts";
 import { type Outcome, type ProgressView, type TasksBySlot, failureOf, groupBySlot, slotViews } from "./view.ts";
 
 /** The wait fails once this many tasks of one slot have exited successfully since it began. */
 const EXITS_MAX = 3;
+const LINES_MAX = 10;
 
 /** `sinceMs` is when the wait began. */
 export function serviceProgress(
   service: NormalizedService,
   all: readonly NormalizedTask[],
   sinceMs: number,
+  { ignoresPause = false, surplus = 0 }: Pick<ConvergeRequest, "ignoresPause" | "surplus"> = {},
 ): ProgressView {
   // A restored state reuses the version and run numbers of the tasks that it keeps.
-  const tasks = all.filter(({ kept }) => kept === undefined);
-  if (isJob(service.spec)) return jobProgress(service, tasks, sinceMs);
+  const own = all.filter(({ kept }) => kept === undefined);
+  if (isJob(service.spec)) return jobProgress(service, own, sinceMs);
+  const isBeside = ignoresPause && isPaused(service.updateStatus);
+  const { excused, tasks } = isBeside ? besidePausedUpdate(service, own) : { excused: 0, tasks: own };
+  const judged = isBeside ? { ...service, updateStatus: undefined } : service;
   const replicas = replicasOf(service.spec);
-  const wanted = wantedTasks(service, tasks);
+  const wanted = Math.max(0, wantedTasks(judged, tasks) - surplus - (replicas === undefined ? 0 : excused));
   const slots = groupBySlot(tasks.filter((task) => task.specVersion === service.specVersion));
   // A task with a standby is about to be replaced, or its node is down and its running state is stale.
   const unsettled = new Set(
@@ -42,7 +50,7 @@ export function serviceProgress(
   const running = [...slots].filter(([slot, inSlot]) => inSlot.some(isUp) && !unsettled.has(slot)).length;
   // A global service's tasks are all created at once. Until then the number of nodes is unknown.
   const isUnmade = replicas === undefined && wanted === 0;
-  const noun = pendingCanary(service.updateStatus) === undefined ? "tasks" : "canary tasks";
+  const noun = pendingCanary(judged.updateStatus) === undefined ? "tasks" : "canary tasks";
   const countText = isUnmade ? "waiting for new tasks" : `${running} out of ${wanted} ${noun}`;
   const isBack = isUpdateInProgress(service.updateStatus) && isRollback(service.updateStatus);
   const shown = new Map([...slots].filter(([, inSlot]) => inSlot.some((task) => wantsToRun(task.desiredState))));
@@ -54,7 +62,7 @@ export function serviceProgress(
     slots: slotViews(shown, { service, wanted, last: TaskState.RUNNING }),
     mayBeIdle: isUpdateInProgress(service.updateStatus),
     outcome: outcomeOf({
-      service,
+      service: judged,
       slots,
       sinceMs,
       isThere: !isUnmade && !awaitsScaleDown(service, running) && running >= wanted,
@@ -100,10 +108,20 @@ function outcomeOf(info: {
   if (ends !== undefined) return { kind: "failed", reason: ends };
   if (isThere) return { kind: "converged", isOver };
   if (update !== undefined && skippedSlots(update) && update.completedAtMs >= sinceMs)
-    return { kind: "failed", reason: `${update.message}; run "tsswarm why ${service.spec.name}" for details` };
+    return { kind: "failed", reason: [update.message, ...obstacleLines(slots)].join("\n") };
   // During an update, the update config decides how many failures are tolerated.
   const reason = isOver ? (failureOf(slots, sinceMs) ?? finalExitReason(slots)) : undefined;
   return reason === undefined ? { kind: "waiting" } : { kind: "failed", reason };
+}
+
+function obstacleLines(slots: TasksBySlot): readonly string[] {
+  const waiting = [...slots.values()]
+    .flat()
+    .filter(({ desiredState, status }) => wantsToRun(desiredState) && status.error !== "");
+  return truncateLines(
+    waiting.map((task) => `${taskName(task)}: ${task.status.error}`),
+    LINES_MAX,
+  ).map((line) => `  ${line}`);
 }
 
 /** Detects a process that always exits with status 0. It restarts forever without failing or staying up. */

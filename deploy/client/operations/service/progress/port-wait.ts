@@ -30,7 +30,7 @@ export class PortWait {
       const limitMs = deadline.limitMs(task);
       return [
         `service did not converge within ${printDuration(limitMs)}: task ${taskName(task)}: ${task.status.error}`,
-        "The task is served as soon as it accepts connections. To wait longer, set --update-progress-deadline.",
+        "To wait longer, set --update-progress-deadline.",
       ].join("\n");
     }
     return undefined;

@@ -18,6 +18,10 @@ export interface ConvergeRequest {
   readonly updateBeforeMs?: number;
   /** The user requested a rollback, so rolling back is not a failure. */
   readonly isRollback?: boolean;
+  /** The change replaces no tasks, so an update that is paused is not its failure. */
+  readonly ignoresPause?: boolean;
+  /** Replicas that the limit per node had no room for before the change either. */
+  readonly surplus?: number;
 }
 
 export class ServiceTracker {

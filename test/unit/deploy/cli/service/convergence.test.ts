@@ -93,9 +93,10 @@ test("an update that completed without a slot ends the wait as a failure, but no
       why: because("slots-skipped"),
     }),
   );
-  assert.deepEqual(serviceProgress(left, [], 5).outcome, {
+  const waiting = task(1, TaskState.PENDING, { error: "no suitable node" });
+  assert.deepEqual(serviceProgress(left, [waiting], 5).outcome, {
     kind: "failed",
-    reason: `${message}; run "tsswarm why ${left.spec.name}" for details`,
+    reason: `${message}\n  web.1: no suitable node`,
   });
   assert.equal(serviceProgress(left, [], 20).outcome.kind, "waiting");
 });

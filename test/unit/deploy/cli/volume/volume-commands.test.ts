@@ -71,10 +71,13 @@ test("drain --wait changes nothing if a task cannot move, and with --force repor
 });
 
 test("service ps and a waiting command give the full reason of a blocked task", async () => {
-  const { run } = setUp(VolumePolicy.WAIT);
+  const { cluster, run } = setUp(VolumePolicy.WAIT);
+  // This gives the service the revision that an undo returns to.
+  await run("service update --detach --label-add a=b db");
+  const [before] = cluster.view.services.all();
   assert.match((await run("node update --availability drain a")).err, /^db\.1 keeps running on host-a/);
-  const reason = /db\.1: volume data is on host-a, which is drained: .* --on-volume-unavailable empty db"\n$/;
-  assert.match((await run("service ps db")).err, reason);
+  const reason = /db\.1: volume data is on host-a, which is drained: .* --on-volume-unavailable empty db"\n/;
+  assert.match((await run("service ps db")).err, new RegExp(`${reason.source}$`));
   const whole = await run("service ps --no-trunc db");
   assert.deepEqual([/--on-volume-unavailable empty db/.test(whole.out), whole.err], [true, ""]);
   assert.match((await run("service update --plan --force db")).out, /^= +db\.1 +host-a +volume data is on host-a/m);
@@ -83,6 +86,7 @@ test("service ps and a waiting command give the full reason of a blocked task", 
     assert.equal(code, 1, line);
     assert.match(err, reason);
     assert.doesNotMatch(out, /converged/);
+    assert.deepEqual(cluster.view.services.all()[0]?.spec, before?.spec);
   }
 });
 

@@ -1,0 +1,149 @@
+// A service command that gives up leaves the service as it was, and one that has happened succeeds.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { replicasOf } from "../../../../proto/model/service/mode.ts";
+import { isPaused } from "../../../../proto/model/service/update-plan.ts";
+import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
+import { runCommand } from "../../../support/cli/run-command.ts";
+import { skippingClock } from "../../../support/cli/skipping-clock.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { UpdateCluster, image, placed, replicas } from "../../../support/clusters/update-cluster.ts";
+
+const CREATE = "service create --no-resolve-image --name web";
+const ONE_PER_NODE = placed({ maxReplicasPerNode: 1 });
+
+/** The cluster's time passes with the command's. */
+async function run(cluster: UpdateCluster, line: string, onTick?: () => unknown) {
+  const startMs = cluster.fake.nowMs;
+  const clock = skippingClock((nowMs) => {
+    onTick?.();
+    cluster.until(() => cluster.fake.nowMs >= startMs + nowMs);
+  });
+  const capsules = async function* () {
+    const log = [{ data: Buffer.from("no DATABASE_URL") }];
+    yield await Promise.resolve({ capsules: [{ capsule: { taskName: "web.1", log } }] });
+  };
+  const setup = { control: { ...cluster.client, capsules }, clock, now: () => cluster.fake.nowMs };
+  const outcome = await runCommand(line.split(" "), setup as Parameters<typeof runCommand>[1]);
+  cluster.pass(30);
+  return outcome;
+}
+
+/** Three replicas with a previous spec, and no room for a fourth. */
+async function crowded(): Promise<UpdateCluster> {
+  const cluster = new UpdateCluster();
+  await cluster.create(ONE_PER_NODE, replicas(2), image("good:0"));
+  await cluster.update([image("good:1")]);
+  cluster.pass(60);
+  const used = cluster.fake.running(cluster.web.id).map(({ nodeId }) => nodeId);
+  for (const { id } of cluster.fake.view.nodes.all())
+    if (!used.includes(id)) cluster.fake.setAvailability(id, NodeSpec_Availability.PAUSE);
+  return cluster;
+}
+
+test("a create that fails removes its service, and reports the cause", async () => {
+  const cluster = new UpdateCluster();
+  const blocked = await run(cluster, `${CREATE} --constraint node.labels.zone==x good:1`);
+  assert.equal(blocked.code, 1);
+  assert.match(blocked.err, /no suitable node.*\nService web was removed\. .*--detach/);
+  const crashed = await run(cluster, `${CREATE} crash:1`);
+  assert.equal(crashed.code, 1);
+  assert.match(crashed.err, /no DATABASE_URL\n.*task web\.1: .*\nService web was removed/);
+  assert.deepEqual(cluster.fake.view.services.all(), []);
+});
+
+test("a create waits for a task that starts slowly", async () => {
+  const cluster = new UpdateCluster();
+  const { fate, nowMs } = cluster.fake;
+  cluster.fake.fate = (task) =>
+    task.status.state === TaskState.STARTING && cluster.fake.nowMs < nowMs + 90_000 ? TaskState.STARTING : fate(task);
+  const { code, err } = await run(cluster, `${CREATE} good:1`);
+  assert.equal(code, 0, err);
+});
+
+test("a job that has failed is kept, and one that cannot start never runs", async () => {
+  const cluster = new UpdateCluster();
+  const failed = await run(cluster, `${CREATE} --mode replicated-job --restart-condition none crash:1`);
+  assert.match(failed.err, /stays in effect, because the job has begun to run/);
+  const { spec } = cluster.web;
+  assert.match((await run(cluster, "service update --constraint-add node.labels.zone==x web")).err, /was undone/);
+  assert.deepEqual(cluster.web.spec, spec);
+  assert.ok(!cluster.fake.tasksOf(cluster.web.id).some(({ desiredState }) => wantsToRun(desiredState)));
+});
+
+for (const line of ["service scale web=3", "service update --replicas 3 --env-add A=1 --no-resolve-image web"])
+  test(`a blocked ${line} is undone, and keeps the target of a rollback`, async () => {
+    const cluster = await crowded();
+    const { previousSpec, spec } = cluster.web;
+    const { code, err } = await run(cluster, line);
+    assert.equal(code, 1);
+    assert.match(err, /The change was undone/);
+    assert.deepEqual([cluster.web.spec, cluster.web.previousSpec], [spec, previousSpec]);
+    for (const { id } of cluster.fake.view.nodes.all()) cluster.fake.setAvailability(id, NodeSpec_Availability.ACTIVE);
+    cluster.pass(60);
+    assert.deepEqual(
+      cluster.fake.running(cluster.web.id).map((task) => task.spec),
+      [spec.task, spec.task],
+    );
+  });
+
+test("a change is not undone after another one", async () => {
+  const cluster = await crowded();
+  let other: Promise<void> | undefined;
+  const label = () => (other ??= cluster.update([(spec) => ({ ...spec, labels: { team: "shop" } })]));
+  assert.match((await run(cluster, "service scale web=3", label)).err, /not undone, because .* changed again/);
+  assert.deepEqual([replicasOf(cluster.web.spec), cluster.web.spec.labels], [3, { team: "shop" }]);
+});
+
+test("an undo takes only a spec that the service has had as the previous one", async () => {
+  const cluster = await crowded();
+  const { id, meta, revision, spec } = cluster.web;
+  const undo = { previousSpec: image("other:1")(spec) };
+  await cluster.client.updateService(
+    { id, version: meta.version, spec: undefined, rollbackTo: revision - 1, undo },
+    LOCAL,
+  );
+  assert.deepEqual([cluster.web.spec.task.container.image, cluster.web.previousSpec], ["good:0", undefined]);
+});
+
+test("an undo does not spread a version that a canary held back", async () => {
+  const cluster = await crowded();
+  await cluster.update([image("good:2")], { canary: 1 });
+  cluster.pass(60);
+  assert.match((await run(cluster, "service update --replicas 3 --env-add A=1 web")).err, /was undone/);
+  cluster.pass(60);
+  assert.equal(cluster.images(), "good:1 good:1");
+});
+
+test("a paused update stays, and the service can be scaled and labeled meanwhile", async () => {
+  const cluster = new UpdateCluster();
+  await cluster.create();
+  const paused = await run(cluster, "service update --no-resolve-image --image crash:1 web");
+  assert.deepEqual([paused.code, cluster.web.spec.task.container.image], [1, "crash:1"]);
+  for (const line of ["service scale web=5", "service update --label-add a=b web"]) {
+    const { code, err } = await run(cluster, line);
+    assert.equal(code, 0, err);
+    assert.equal(cluster.images().match(/good:1/g)?.length, 4);
+    assert.ok(isPaused(cluster.web.updateStatus));
+  }
+});
+
+test("replicas beyond the limit per node need --detach, and do not block later updates", async () => {
+  const cluster = new UpdateCluster();
+  const assertRejected = async (line: string): Promise<void> => {
+    const before = cluster.fake.view.services.all().map(({ revision }) => revision);
+    const { code, err } = await run(cluster, line);
+    assert.deepEqual([code, cluster.fake.view.services.all().map(({ revision }) => revision)], [1, before]);
+    assert.match(err, /only 3 of 4 replicas can run/);
+  };
+  await assertRejected(`${CREATE} --replicas 4 --replicas-max-per-node 1 good:1`);
+  await cluster.create(ONE_PER_NODE);
+  await assertRejected("service scale web=4");
+  await assertRejected("service update --replicas 4 web");
+  assert.equal((await run(cluster, "service scale --detach web=4")).code, 0);
+  const { code, err } = await run(cluster, "service update --no-resolve-image --image good:2 web");
+  assert.deepEqual([code, cluster.images()], [0, "good:2 good:2 good:2"]);
+  assert.match(err, /1 more will start when there are more nodes/);
+});
