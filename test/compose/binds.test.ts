@@ -23,16 +23,17 @@ test("directories and anonymous volumes keep their data through down and a new p
     extra: "extra ",
   });
   await project.useDeployer();
-  await project.run("up");
+  await project.run("up", "--ignore=missing_binds");
   await project.exec("app", "echo -n 'new ' > /uploads/new; echo -n kept > /state/file");
   const seen = await project.exec("web", "ls /none && cat /site/index /site/deep/extra /first /site/uploads/new");
   assert.equal(seen.trim(), "index extra first new");
-  assert.match(await project.run("up"), /is up to date/);
+  assert.match(await project.run("up", "--ignore=missing_binds"), /is up to date/);
   await project.run("down");
 
   const edited = compose({ app: "./site:/site", web: "./site/uploads:/uploads:ro, ./site/logs:/logs" });
   project.write({ "compose.yml": edited, "site/uploads/first": "edited " });
-  assert.match(await project.run("up"), /tsswarm up --replace \.\/site\/uploads/);
+  await assert.rejects(project.run("up"), /--keep \.\/site\/uploads.*--replace \.\/site\/uploads/);
+  await project.run("up", "--keep", "./site/uploads");
   await project.exec("web", "cat /uploads/new > /logs/copy");
   const kept = await project.exec("app", "cat /site/index /site/uploads/first /site/logs/copy /state/file");
   assert.equal(kept.trim(), "index first new kept");

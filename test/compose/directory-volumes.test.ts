@@ -8,7 +8,7 @@ import { eventually } from "../cluster/support/timeouts.ts";
 import { Project } from "./support/project.ts";
 
 const VOLUME = "shop_dir.data";
-const CHANGED = /lacks the local changes/;
+const CHANGED = /has local changes/;
 const lab = await openTestLab({ name: "seed", workers: 2 });
 const deploy = { placement: { constraints: ["node.role==worker"] }, update_config: { monitor: "100ms" } };
 const base = { image: "tsswarm/demo:1", stop_grace_period: "0s", deploy };
@@ -70,7 +70,7 @@ test("a replacement returns once the services run on the local files", async () 
   assert.equal(await contents(), "33:750 conf sample one");
   assert.match(await project.run("up"), /up to date/);
   project.write({ "data/conf": "two\n" });
-  assert.match(await project.run("up", "--plan"), CHANGED);
+  await assert.rejects(project.run("up", "--plan"), CHANGED);
   await project.run("up", "--replace", "./data", "--yes");
   assert.equal(await contents(), "33:750 conf sample two");
 });
@@ -92,7 +92,7 @@ test("its replica gets the new files, and it outlives down", async () => {
     "two\n",
   );
   project.write({ "data/conf": "three\n" });
-  assert.match(await project.run("up", "--plan"), CHANGED);
+  await assert.rejects(project.run("up", "--plan"), CHANGED);
   await project.run("up", "--replace", "./data", "--yes");
   assert.equal(await contents(), "33:750 conf sample three");
 });

@@ -3,7 +3,6 @@
 
 import { basename, dirname, resolve } from "node:path";
 import { exhausted, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
-import type { WarningText } from "../../../proto/base/warning.ts";
 import { checkStackSize } from "../../../proto/model/service/stack-size.ts";
 import { Losses } from "./losses.ts";
 import { Notes } from "./notes.ts";
@@ -31,6 +30,8 @@ export interface LoadRequest extends Pick<ReadContext, "obstacles"> {
   readonly cwd: string;
   readonly env: Variables;
   readonly files: Files;
+  /** Those of the env files that `env` was read from. */
+  readonly envLosses?: Losses | undefined;
 }
 
 export interface Project {
@@ -67,10 +68,10 @@ export function loadProject(request: LoadRequest): Project {
 /** The variables for interpolation. It reads no Compose file. */
 export function loadVariables(request: LoadRequest): {
   readonly env: Variables;
-  readonly warnings: readonly WarningText[];
+  readonly losses: Losses;
 } {
-  const { env, hints, warnings } = begin(request, new Sources(request.files, request.cwd), "compose").reading;
-  return { env, warnings: [...warnings.lines(), ...hints.lines()] };
+  const { env, losses } = begin(request, new Sources(request.files, request.cwd), "compose").reading;
+  return { env, losses };
 }
 
 /** The name that Compose gives the project. The rest of the files need not be valid. */
@@ -97,6 +98,7 @@ function begin(request: LoadRequest, sources: Sources, dialect: Dialect): Combin
   const { cwd, files, interpolates, isUp = false, obstacles } = request;
   const directory = dirname(resolve(cwd, request.paths[0] ?? "-"));
   const notes = { obstacles, warnings: new Notes(), hints: new Notes(), losses: new Losses() };
+  notes.losses.addAll(request.envLosses);
   const dotEnv = resolve(directory, ".env");
   const skipped = isUp || request.envFiles.length > 0 ? undefined : { path: dotEnv, name: sources.nameOf(dotEnv) };
   const variables = { env: request.env, envByFile: new Map(), lossOfUnset: skippedVariables(files, skipped) };

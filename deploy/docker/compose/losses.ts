@@ -3,7 +3,7 @@
 
 import { rewrap } from "../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
-import { type SourceLocation, errorAt } from "./location.ts";
+import { type SourceLocation, errorAt, withLocation } from "./location.ts";
 import { Notes } from "./notes.ts";
 
 export interface Loss {
@@ -13,6 +13,7 @@ export interface Loss {
 }
 
 const LINES_MAX = 100;
+const COMMENT = /^# Needs --ignore (\S+) to deploy: (.*)$/;
 
 export class Losses {
   readonly #settings = new Map<
@@ -24,6 +25,35 @@ export class Losses {
     const first = this.#settings.get(setting) ?? { notes: new Notes(), message, ...(at && { at }) };
     first.notes.add(at, asWarning("setting-dropped", message));
     this.#settings.set(setting, first);
+  }
+
+  /** Adds the first occurrence of each setting. */
+  addAll(other: Losses | undefined): void {
+    if (other === undefined) return;
+    for (const [setting, { at, message }] of other.#settings) this.add(at, { setting, message });
+  }
+
+  /**
+   * YAML comments for the top of a printed project. The lost settings are no longer in its text, so a deploy of that
+   * text would otherwise succeed without them.
+   */
+  comments(): string {
+    const oneLine = (text: string): string => text.replace(/[\s\p{Cc}]+/gu, " ");
+    return [...this.#settings]
+      .map(([setting, { at, message }]) => {
+        const name = oneLine(setting).replaceAll(" ", "_");
+        return `# Needs --ignore ${name} to deploy: ${oneLine(withLocation(at, message))}\n`;
+      })
+      .join("");
+  }
+
+  /** Adds the losses that `comments` has put at the top of a file. */
+  addCommented({ file, text }: { readonly file: string; readonly text: string }): void {
+    for (const [index, line] of text.split("\n", LINES_MAX).entries()) {
+      const [, setting, reason = ""] = COMMENT.exec(line) ?? [];
+      if (setting === undefined) return;
+      this.add({ file, line: index + 1 }, { setting, message: `"stack config" printed this file despite ${reason}` });
+    }
   }
 
   settings(): readonly string[] {

@@ -37,7 +37,7 @@ export function printProject({ model, reading }: Project): string {
   const services = mapNamed(model.services, (service: Service) =>
     inOrder({ ...service, env_file: service.env_file?.map(({ path }) => path) }, SERVICE_KEYS),
   );
-  return blockYaml(printable(inOrder({ ...model, services }, TOP_KEYS), "", reading));
+  return reading.losses.comments() + blockYaml(printable(inOrder({ ...model, services }, TOP_KEYS), "", reading));
 }
 
 /** Restores the order of the keys, because merging appends new ones. */

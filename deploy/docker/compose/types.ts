@@ -12,6 +12,7 @@ type Texts = readonly string[];
 /** Keys for what the file implies, which are not printed. */
 export const INACTIVE: unique symbol = Symbol("inactive");
 export const RELATIVE: unique symbol = Symbol("relative");
+export const SHORT: unique symbol = Symbol("short");
 
 export type Model = Mapping<{
   /** The services of profiles that are not enabled. */
@@ -143,6 +144,8 @@ export type Port = Mapping<{
 export type ServiceMount = Mapping<{
   /** A bind whose source was written as a relative path. */
   [RELATIVE]: boolean;
+  /** A bind in the short syntax, where Compose implies `create_host_path`. */
+  [SHORT]: boolean;
   type: string;
   source: string;
   target: string;

@@ -5,6 +5,7 @@ import { IMAGE, type Sample, on } from "./sample.ts";
 const readOnly: Sample = {
   title: "read-only files reach every node, with their modes, owners and links",
   name: "settings",
+  ignore: "missing_binds",
   grants: [],
   files: {
     "compose.yaml": `

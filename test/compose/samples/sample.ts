@@ -10,6 +10,8 @@ export interface Sample {
   readonly directory?: string;
   readonly files: Files;
   readonly flags?: readonly string[];
+  /** For `tsswarm up` only. */
+  readonly ignore?: string;
   readonly env?: Readonly<Record<string, string>>;
   /** Where `up` runs, relative to the project. */
   readonly cwd?: string;

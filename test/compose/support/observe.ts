@@ -35,10 +35,11 @@ export async function underCompose(sample: Sample, dockerd: Dockerd, scratch: st
 
 /** Also checks that a second `up` replaces no task, and that no node created the client's directory. */
 export async function underUp(sample: Sample, lab: TestLab): Promise<Observed> {
-  const { cwd = ".", files, flags = [], grants, name, directory = name } = sample;
+  const { cwd = ".", files, flags = [], grants, ignore, name, directory = name } = sample;
   const project = new Project(lab, name, files, directory);
   if (grants !== undefined) await project.useDeployer(...grants);
-  const up = () => project.tsswarm(["up", ...flags], { cwd, env: { ...sample.env, HOST_ADDRESS: lab.address("w1") } });
+  const words = ["up", ...flags, ...(ignore === undefined ? [] : ["--ignore", ignore])];
+  const up = () => project.tsswarm(words, { cwd, env: { ...sample.env, HOST_ADDRESS: lab.address("w1") } });
   linesOf(await up());
   const running = await lab.until((view) => [...view.running()].filter((each) => each.startsWith(`${name}_`)));
   const services = running.map((each) => each.slice(name.length + 1));

@@ -7,6 +7,7 @@ import { asUtf8 } from "../../../../proto/base/text-file.ts";
 import type { StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
 import { type Project, loadProject } from "../../../docker/compose/load.ts";
+import type { Losses } from "../../../docker/compose/losses.ts";
 import { type Files, type ReadContext, attempt } from "../../../docker/compose/read-context.ts";
 import { hostPathNotes } from "../../../docker/compose/stack/host-paths.ts";
 import { withPreviewImages } from "../../../docker/compose/stack/preview-images.ts";
@@ -48,6 +49,8 @@ export interface StackSource extends ConsentOptions {
   readonly renamesImages?: boolean | undefined;
   /** @internal Has the files that were already read. */
   readonly disk?: Files | undefined;
+  /** @internal Those of the env files that `variables` were read from. */
+  readonly envLosses?: Losses | undefined;
 }
 
 /** @internal Warns of each ignored setting. Throws SwarmError, naming the file and the line. */
@@ -114,6 +117,7 @@ export function readProject(
       name,
       obstacles,
       isUp: source.up,
+      envLosses: source.envLosses,
       env: source.variables ?? {},
     }),
     paths,

@@ -8,6 +8,8 @@ import {
   normalizeServiceSpec,
 } from "../../../../proto/model/objects.ts";
 import type { ServiceBuild } from "../../../docker/compose/stack/builds.ts";
+import { withRequiredSources } from "../../../docker/compose/stack/relative-binds.ts";
+import { relativeBinds } from "../../../docker/compose/up/binds.ts";
 import { checkRequests } from "../../compatibility.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type ImageKept, type Pinned, UNPINNED } from "../service/images.ts";
@@ -17,6 +19,7 @@ import { allowedStack } from "./allow.ts";
 import { consentedBuilds } from "./build-consent.ts";
 import { deployedServices } from "./deployed.ts";
 import type { ExpiryOptions } from "./expiry.ts";
+import { hasFiles } from "./has-files.ts";
 import { type StackSource, loadStack, readProject } from "./load.ts";
 import { storedSourceOf } from "./stored-source.ts";
 
@@ -25,6 +28,8 @@ export interface StackOptions extends StackSource, ImageOptions {
   readonly prune?: boolean | undefined;
   /** With `up`, the writable directories whose copy in the cluster is replaced with the local one. */
   readonly replace?: readonly string[] | undefined;
+  /** With `up`, the writable directories and files whose copy in the cluster stays in use despite local edits. */
+  readonly keep?: readonly string[] | undefined;
   /** With `up`, "always" follows tags that have moved in their registries. The default is each `pull_policy`. */
   readonly pull?: "always" | "missing" | undefined;
   /** @internal Runs the builds and returns their images by name. Without it, nothing is built. */
@@ -54,7 +59,9 @@ export async function prepareStack(
   onProgress: OnProgress<ImageKept>,
 ): Promise<PreparedStack> {
   const project = readProject(request, onProgress);
-  const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress, project);
+  const current = relativeBinds(project.model.services).length > 0 ? await deployedServices(client, request.name) : [];
+  const model = withRequiredSources(project.model, { deployed: current, hasFiles });
+  const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress, { ...project, model });
   const { keptImages } = loaded;
   const stack = await allowedStack(client, loaded);
   if (loaded.builds.length > 0) await checkRequests(client, "deployStack", [{ part: stack }]);

@@ -11,9 +11,9 @@ import { type StackScope, fullName } from "../../../docker/compose/stack/scope.t
 import { type BindPlan, type LocalSource, planBinds, relativeBinds } from "../../../docker/compose/up/binds.ts";
 import type { OperationClient } from "../../operation.ts";
 import { directoryVolumes } from "../../queries/directory-volumes.ts";
-import { noteLocalChanges } from "./local-changes.ts";
+import { checkDirectoryUnedited, noteKeptDirectory } from "./local-changes.ts";
 import type { LocalPaths } from "./local-paths.ts";
-import { volumeToReplace } from "./replace.ts";
+import { type Choices, chosenVolumes } from "./replace.ts";
 import type { ScannedFiles } from "./scan-files.ts";
 import { withSidecars } from "../../../docker/compose/up/sidecars.ts";
 import type { BoundFileCopy } from "../../../../proto/gen/volumes.ts";
@@ -37,10 +37,10 @@ type Scope = StackScope & { readonly local: LocalPaths };
 export async function scanBinds(
   client: OperationClient,
   scope: Scope,
-  { deployed, replace }: { readonly deployed: readonly NormalizedService[]; readonly replace: readonly string[] },
+  { deployed, ...choices }: Choices & { readonly deployed: readonly NormalizedService[] },
 ): Promise<ScannedBinds | undefined> {
   const { local, model, stack } = scope;
-  if (relativeBinds(model.services).length + replace.length === 0) return undefined;
+  if (relativeBinds(model.services).length + choices.replace.length === 0) return undefined;
   const { files, volumes } = await directoryVolumes(client, stack);
   const changed = changedCopies(files);
   const stored = volumes.filter(
@@ -61,14 +61,16 @@ export async function scanBinds(
     { ...scope, model: withSidecars(scope) },
     { inspect, existing, changedFiles: changed.flatMap(({ volume }) => fileOf(volume)) },
   );
-  const requested = replace.map((path) => scope.obstacles.attempt(() => volumeToReplace(path, plan, local)));
+  const { keep: kept, replace: requested } = chosenVolumes(choices, plan, scope);
+  const planned = { ...scope, model: plan.model };
   const names = new Set([...stored.map(({ name }) => name), ...files.map(({ volume }) => volume)]);
   const replaced = [...names].filter((name) => requested.includes(name));
   const replacedPaths = replaced.flatMap((name) => plan.volumes.get(name)?.path ?? []);
   const needed = [...plan.files.values()];
   for (const [name, source] of plan.volumes) {
     if (source.isFile) {
-      if (local.inspect(source.path).kind === "file") needed.push(source);
+      const isKept = kept.includes(name) && storedFiles.includes(source.path);
+      if (local.inspect(source.path).kind === "file" && !isKept) needed.push(source);
       if (!storedFiles.includes(source.path))
         scope.notes.add(
           source.at,
@@ -81,12 +83,13 @@ export async function scanBinds(
     }
     const volume = stored.find((each) => each.name === name);
     if (replaced.includes(name)) needed.push(source);
-    else if (volume !== undefined) await noteLocalChanges({ source, volume, mounts }, { ...scope, model: plan.model });
+    else if (volume !== undefined && kept.includes(name)) noteKeptDirectory({ source, volume, mounts }, planned);
+    else if (volume !== undefined) await checkDirectoryUnedited({ source, volume, mounts }, planned);
     else if (announceVolume(source, name, scope)) needed.push(source);
     if (volume !== undefined && !replaced.includes(name) && replacedPaths.some((path) => isWithin(source.path, path)))
       scope.notes.add(
         source.at,
-        asWarning("local-edits-not-sent", `${source.path} is a separate volume, so it needs its own --replace`),
+        asWarning("data-in-volume", `${source.path} is a separate volume, so it needs its own --replace`),
       );
     // A new volume gets the local files anyway.
     const isNew = needed.includes(source) && !mounted.includes(source.path);

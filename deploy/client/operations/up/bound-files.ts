@@ -33,8 +33,8 @@ export function checkUnedited(
   const path = shellWord(source.path);
   obstacles.add(
     source.at,
-    `${source.path} has changed both here and in volume ${copy.volume} on ${copy.hostname}: to keep the cluster's, undo the ` +
-      `local edit; to deploy the local one, merge what you need ("tsswarm cp") and run "tsswarm up --replace ${path}"`,
+    `${source.path} has changed both here and in volume ${copy.volume} on ${copy.hostname}: to keep the cluster's, add ` +
+      `--keep ${path}; to deploy the local one, merge what you need ("tsswarm cp") and run "tsswarm up --replace ${path}"`,
   );
 }
 

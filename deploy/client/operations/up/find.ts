@@ -6,6 +6,7 @@ import { notFound } from "../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import { splitCommas } from "../../../../proto/model/image/build-job.ts";
 import { type LoadRequest, loadName, loadVariables } from "../../../docker/compose/load.ts";
+import { Losses } from "../../../docker/compose/losses.ts";
 import type { Variables } from "../../../docker/compose/read-context.ts";
 import { type OnProgress, reportWarnings } from "../../operation.ts";
 import { objectionOf } from "../stack/consent.ts";
@@ -33,12 +34,13 @@ export function findProject(request: ProjectRequest, onProgress: OnProgress): St
     const files = projectOf(paths).guard(disk);
     return { paths, env, files, envFiles: [], profiles: [], interpolates: true, isUp: true, cwd: resolve() };
   };
+  const envLosses = new Losses();
   const withEnvBeside = (path: string, env: Variables): Variables => {
     const read = loadVariables({
       ...loading([path], env),
       envFiles: envFiles.length > 0 ? envFiles : dotEnv(path, env),
     });
-    reportWarnings(onProgress, read.warnings);
+    envLosses.addAll(read.losses);
     return read.env;
   };
   // The working directory's variables can select files in another directory, which has further variables.
@@ -57,6 +59,7 @@ export function findProject(request: ProjectRequest, onProgress: OnProgress): St
     files,
     disk,
     envFiles: [],
+    envLosses,
     variables: { ...variables, COMPOSE_PROJECT_NAME: name },
     up: true,
   };

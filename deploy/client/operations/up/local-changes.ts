@@ -1,4 +1,5 @@
-// Notes that a local directory differs from what filled its volume, because `up` does not send it again.
+// Rejects a local directory that differs from what filled its volume, because `up` does not send it again. The user
+// chooses a side with `--keep` or `--replace`.
 
 import { shellWord } from "../../../../proto/base/shell.ts";
 import { isSwarmError } from "../../../../proto/base/errors.ts";
@@ -9,7 +10,12 @@ import { directoryKey } from "../../../../proto/model/volume/project-volumes.ts"
 import { locationOf } from "../../../docker/compose/location.ts";
 import type { StackScope } from "../../../docker/compose/stack/scope.ts";
 import type { LocalSource } from "../../../docker/compose/up/binds.ts";
+import { hasFiles } from "../stack/has-files.ts";
 import type { LocalPaths } from "./local-paths.ts";
+import { writtenInside } from "./replace.ts";
+
+/** Its model has volume mounts in place of its binds. */
+type Scope = StackScope & { readonly local: LocalPaths };
 
 interface Directory {
   readonly source: LocalSource;
@@ -18,29 +24,38 @@ interface Directory {
   readonly mounts: readonly Mount[];
 }
 
-/** The model has volume mounts in place of its binds. */
-export async function noteLocalChanges(
-  { mounts, source, volume }: Directory,
-  { local, model, notes }: StackScope & { readonly local: LocalPaths },
-): Promise<void> {
+/** A directory without files is no edit, because that is how a fresh clone has one that only holds data. */
+export async function checkDirectoryUnedited({ source, volume }: Directory, scope: Scope): Promise<void> {
+  const { local, model, notes, obstacles } = scope;
   const { at, path } = source;
-  if (local.inspect(path).kind === "missing") return;
+  const { kind, real } = local.inspect(path);
+  if (kind === "missing") return;
   const scanned = await local.peek(source).catch((error: unknown) => {
     if (!isSwarmError(error, "InvalidArgument", "NotFound")) throw error;
     return undefined;
   });
   if (scanned?.content === volume.content) return;
-  // An empty directory counts too: a new owner or mode is the usual fix for a container that cannot write.
-  const changes = scanned?.entries === 1 ? "the empty local directory's owner and mode" : "the local changes";
-  const state = scanned ? `lacks ${changes}` : "the local directory is too large to compare, or unreadable";
-  const command = `tsswarm up --replace ${shellWord(path)}`;
-  notes.add(
+  if (!hasFiles(real)) {
+    const text = `${path} has no local files, so volume ${volume.name} keeps its own, and its owner and mode`;
+    return notes.add(at, asWarning("data-in-volume", text));
+  }
+  const word = shellWord(path);
+  const state = scanned
+    ? "has local changes that"
+    : "is too large to compare or unreadable, so it may have changes that";
+  const inner = writtenInside(path, model);
+  const deleted = inner.length > 0 ? `including ${inner.join(", ")}` : "such as a database or uploads";
+  obstacles.add(
     at,
-    asWarning(
-      "local-edits-not-sent",
-      `the cluster's copy of ${path} is in use, and ${state}: to discard it for the local directory, run "${command}"`,
-    ),
+    `${path} ${state} volume ${volume.name} lacks: to deploy without them, add --keep ${word}, and send single files ` +
+      `with "tsswarm cp"; --replace ${word} sends them, but deletes all that the services have written there, ${deleted}`,
   );
+}
+
+/** For a directory that `--keep` names. */
+export function noteKeptDirectory({ mounts, source, volume }: Directory, { local, model, notes }: Scope): void {
+  const { at, path } = source;
+  notes.add(at, asWarning("local-edits-not-sent", `the cluster's copy of ${path} stays in use, without local changes`));
   const known = new Set(mounts.filter((each) => each.source === volume.name).map((each) => each.volumeSubpath));
   for (const mount of Object.values(model.services ?? {}).flatMap(({ volumes = [] }) => volumes)) {
     const { subpath = "" } = mount.volume ?? {};

@@ -11,9 +11,6 @@ import type { LocalEntry } from "../../../docker/compose/up/layout.ts";
 import type { ProjectPaths } from "../stack/project-paths.ts";
 import { type ScanOptions, type ScannedFiles, scanFiles } from "./scan-files.ts";
 
-/** Every `up` reads a directory again to compare it with what filled its volume. */
-const COMPARED_BYTES_MAX = 256 * 2 ** 20;
-
 export interface LocalPaths {
   /** Takes a path relative to the project. */
   readonly inspect: (path: string) => LocalEntry;
@@ -39,7 +36,7 @@ export function localPaths(projectDir: string, paths: ProjectPaths, signal: Abor
     }
   };
   const peek = (source: LocalSource): Promise<ScannedFiles> =>
-    scanAt(inspect(source.path).real, source, { projectDir, signal, bytesMax: COMPARED_BYTES_MAX });
+    scanAt(inspect(source.path).real, source, { projectDir, signal });
   return { inspect, scan, peek };
 }
 

@@ -1,27 +1,75 @@
-// `up --replace`: replaces the cluster's copy of a writable directory or file with the local one.
+// `up --replace`: replaces the cluster's copy of a writable directory or file with the local one. `--keep` is its opposite.
 
 import type { Replacement } from "./types.ts";
 import { invalid, preconditionError } from "../../../../proto/base/errors.ts";
+import { shellWord } from "../../../../proto/base/shell.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import { VolumeRestore_Phase as Phase } from "../../../../proto/gen/backups.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import type { StackScope } from "../../../docker/compose/stack/scope.ts";
+import type { Model } from "../../../docker/compose/types.ts";
 import type { BindPlan } from "../../../docker/compose/up/binds.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { followRestore } from "../volume/restore.ts";
 import type { LocalPaths } from "./local-paths.ts";
-import { fileOfVolume } from "../../../../proto/model/volume/project-volumes.ts";
+import { directoryKey, fileOfVolume } from "../../../../proto/model/volume/project-volumes.ts";
 
-/** The name of the volume that a path of `--replace` stands for. Throws InvalidArgument. */
-export function volumeToReplace(path: string, { volumes }: BindPlan, { inspect }: LocalPaths): string {
-  const { kind, real } = inspect(path);
-  const [name, found] = [...volumes].find(([, source]) => path !== "" && inspect(source.path).real === real) ?? [];
-  if (name === undefined) {
-    const choices = [...volumes.values()].map((source) => source.path).join(", ") || "none";
-    throw invalid(`cannot replace "${path}": name one of the project's writable directories or files (${choices})`);
-  }
-  if (found?.isFile && kind !== "file") throw invalid(`cannot replace ${path}: there is no such local file`);
-  if (!found?.isFile && kind !== "directory")
+export interface Choices {
+  readonly keep: readonly string[];
+  readonly replace: readonly string[];
+}
+
+/** The names of the volumes that `--keep` and `--replace` stand for. A path that stands for none is an obstacle. */
+export function chosenVolumes(
+  { keep, replace }: Choices,
+  plan: BindPlan,
+  { local, obstacles }: Pick<StackScope, "obstacles"> & { readonly local: LocalPaths },
+): Choices {
+  const isSame = (path: string) => (other: string) => local.inspect(other).real === local.inspect(path).real;
+  const roots = [...plan.volumes.values()].map(({ path }) => path).filter((path) => replace.some(isSame(path)));
+  const inner = roots.flatMap((root) => writtenInside(root, plan.model).map((path) => ({ root, path })));
+  // Whoever replaces the code in "." does not expect to lose the database in "./data/db".
+  for (const { path, root } of inner.filter((each) => !replace.some(isSame(each.path))))
+    obstacles.add(
+      undefined,
+      `replacing ${root} would also delete what the services have written to ${path}, which is in the same volume: ` +
+        `send single files with "tsswarm cp" and add --keep ${shellWord(root)} instead, or to delete it, add --replace ${shellWord(path)}`,
+    );
+  const whole = replace.filter((path) => !inner.some((each) => isSame(path)(each.path)));
+  const replaced = whole.flatMap((path) => obstacles.attempt(() => volumeToReplace(path, plan, local)) ?? []);
+  for (const path of keep.filter((each) => replace.some(isSame(each))))
+    obstacles.add(undefined, `--keep and --replace both name ${path}: choose one`);
+  const kept = keep.flatMap((path) => obstacles.attempt(() => volumeAt({ verb: "keep", path }, plan, local)) ?? []);
+  return { keep: kept, replace: replaced };
+}
+
+/** The paths of the writable binds that are parts of a directory's volume. The model has volume mounts for its binds. */
+export function writtenInside(root: string, model: Model): readonly string[] {
+  const paths = Object.values(model.services ?? {})
+    .flatMap(({ volumes = [] }) => volumes)
+    .filter((mount) => mount.source === directoryKey(root) && mount.read_only !== true)
+    .flatMap(({ volume }) => (volume?.subpath ? `${root}/${volume.subpath}` : []));
+  return [...new Set(paths)];
+}
+
+function volumeAt(
+  { path, verb }: { readonly path: string; readonly verb: keyof Choices },
+  { volumes }: BindPlan,
+  { inspect }: LocalPaths,
+): string {
+  const [name] = [...volumes].find(([, each]) => path !== "" && inspect(each.path).real === inspect(path).real) ?? [];
+  if (name !== undefined) return name;
+  const choices = [...volumes.values()].map((source) => source.path).join(", ") || "none";
+  throw invalid(`cannot ${verb} "${path}": name one of the project's writable directories or files (${choices})`);
+}
+
+function volumeToReplace(path: string, plan: BindPlan, local: LocalPaths): string {
+  const name = volumeAt({ verb: "replace", path }, plan, local);
+  const { kind } = local.inspect(path);
+  const isFile = plan.volumes.get(name)?.isFile === true;
+  if (isFile && kind !== "file") throw invalid(`cannot replace ${path}: there is no such local file`);
+  if (!isFile && kind !== "directory")
     throw invalid(`cannot replace ${path}: there is no such local directory; to empty the volume, create an empty one`);
   return name;
 }

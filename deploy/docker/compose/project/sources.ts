@@ -15,8 +15,13 @@ export interface Source {
   readonly from?: SourceLocation | undefined;
 }
 
+interface Parsed {
+  readonly text: string;
+  readonly all: readonly YamlDocument[];
+}
+
 export class Sources {
-  readonly #documents = new Map<string, readonly YamlDocument[]>();
+  readonly #documents = new Map<string, Parsed>();
   readonly #files: Files;
   readonly #cwd: string;
   #valuesLeft: number;
@@ -36,13 +41,14 @@ export class Sources {
 
   /** Returns at least one document. `docker stack` reads only the first. */
   roots(source: Source, reading: ReadContext): readonly Field[] {
-    const all = this.#parsed(source);
+    const { all, text } = this.#parsed(source);
     const [first, second] = all;
     if (first === undefined)
       throw errorAt(
         { file: this.nameOf(source.path), line: 1 },
         "top-level object must be a mapping: the file is empty",
       );
+    reading.losses.addCommented({ file: this.nameOf(source.path), text });
     const isCut = reading.dialect === "stack" && second !== undefined;
     if (isCut)
       reading.losses.add(second.at, {
@@ -52,7 +58,7 @@ export class Sources {
     return (isCut ? [first] : all).map((document) => ({ node: document.root(), path: [], reading }));
   }
 
-  #parsed({ path, from }: Source): readonly YamlDocument[] {
+  #parsed({ path, from }: Source): Parsed {
     const known = this.#documents.get(path);
     if (known !== undefined) return known;
     const read = (): string => this.#files.text(path);
@@ -64,7 +70,7 @@ export class Sources {
       if (this.#valuesLeft < 0) throw exhausted(`${file}: the files have more than ${valuesMax} values`);
     };
     const documents = documentsOf({ file, text }, { valuesMax, onValue }).filter(({ isEmpty }) => !isEmpty);
-    this.#documents.set(path, documents);
-    return documents;
+    this.#documents.set(path, { all: documents, text });
+    return { all: documents, text };
   }
 }

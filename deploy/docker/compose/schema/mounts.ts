@@ -2,7 +2,7 @@
 // made absolute here, where the file's directory is known.
 
 import { absolutePath } from "../read-context.ts";
-import { RELATIVE, type ServiceMount } from "../types.ts";
+import { RELATIVE, SHORT, type ServiceMount } from "../types.ts";
 import { type Field, fields, located, fieldError } from "./field.ts";
 import { fileMode, flag, labels, oneOf, ignoredKey, size, text, word } from "./values.ts";
 
@@ -37,7 +37,8 @@ export function mount(field: Field): ServiceMount {
   if (source === "") throw fieldError(field, 'invalid mount config for type "bind": field Source must not be empty');
   if (field.reading.files.isPasted === true && !source.startsWith("/"))
     throw fieldError(field, `a pasted file has no directory for "${source}": use an absolute path or a named volume`);
-  return { ...read, source: absolutePath(source, field.reading), [RELATIVE]: !/^[/~\\]/.test(source) };
+  const form = { [RELATIVE]: !/^[/~\\]/.test(source), [SHORT]: field.node.kind !== "mapping" };
+  return { ...read, source: absolutePath(source, field.reading), ...form };
 }
 
 function required(field: Field): Field {

@@ -31,17 +31,19 @@ export function text(field: Field): string {
 }
 
 function interpolated(field: Field, written: string): string {
-  const { dialect, hints } = field.reading;
+  const { dialect, losses } = field.reading;
   return withErrorContext(field.node.at, `error while interpolating ${pathOf(field)}`, () =>
     interpolate(written, {
       dialect,
       lookUp: (name) => variableAt(field.node.at, name, field.reading),
       missing: (name) => {
         if (mustBeGiven(field.reading, name)) throw errorAt(undefined, notGiven(name));
-        hints.add(
-          field.node.at,
-          asWarning("variable-unset", `variable ${name} is not set, defaulting to an empty string`),
-        );
+        // The lookup has already added the loss that explains why the variable is unset.
+        if (field.reading.lossOfUnset(name) !== undefined) return;
+        losses.add(field.node.at, {
+          setting: name,
+          message: `variable ${name} is not set, so it is empty: set it, or write \${${name}:-} if it is optional`,
+        });
       },
     }),
   );

@@ -16,7 +16,6 @@ import { checkReferences } from "../project/references.ts";
 import type { Service } from "../types.ts";
 import { discoveryOf } from "../up/names.ts";
 import { withClusterNetworks } from "../up/networks.ts";
-import { noteOneHost } from "../up/one-host.ts";
 import { withSingleCopies } from "../up/single-copy.ts";
 import { withBackups } from "./backups.ts";
 import { type ServiceBuild, asBuilt, buildsOf, keptImagesOf } from "./builds.ts";
@@ -77,7 +76,6 @@ export function stackOf(
     preDeploy: service["x-pre-deploy"],
   }));
   checkPullPolicies(scope, { builds: build || keptImages.length > 0 });
-  if (reading.isUp) noteOneHost(scope);
   const used = new Set(services.flatMap(({ spec }) => spec.task?.networks ?? []).map(({ target }) => target));
   const networks = networkSpecs(used, scope);
   const files = stackFiles(scope, services.length + networks.length);

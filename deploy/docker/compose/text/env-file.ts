@@ -13,7 +13,7 @@ interface EnvFile {
 }
 
 type Entries = ReadonlyMap<string, string>;
-type EnvContext = Pick<ReadContext, "env" | "hints" | "spend">;
+type EnvContext = Pick<ReadContext, "env" | "hints" | "losses" | "spend">;
 
 const NAME = /(?:export[ \t]+)?([\p{L}\p{N}_.[\]-]+)[ \t]*(?:([=:])[ \t]*|(?=\n|$))/uy;
 const VALUE = /"([^"\\]*(?:\\.[^"\\]*)*)"|'([^'\\]*(?:\\.[^'\\]*)*)'|(?!["'])([^\n]*)/sy;
@@ -65,11 +65,12 @@ export function dotEnvEntries({ file, text }: EnvFile, around: EnvContext): Entr
       interpolate(value, {
         dialect: "compose",
         lookUp: (other) => own(around.env, other) ?? entries.get(other),
+        // The variable's name may be a part of a password, so neither the message nor the flag has it.
         missing: () =>
-          around.hints.add(
-            at,
-            asWarning("variable-unset", "a $ starts a variable that is not set: use single quotes for a literal $"),
-          ),
+          around.losses.add(at, {
+            setting: "env_file",
+            message: "a $ starts a variable that is not set, so it is left out: use single quotes for a literal $",
+          }),
       });
     const value =
       sign === undefined ? own(around.env, name) : withErrorContext(at, name, () => valueOf(take(VALUE), expand));

@@ -7,7 +7,7 @@ import { directoryKey, directoryOfKey, fileKey } from "../../../../proto/model/v
 import { isVolumeName } from "../../../../proto/model/volume/volume.ts";
 import { ORIGIN, type SourceLocation, locationOf, mapNamed, own } from "../location.ts";
 import { type StackScope, fullName } from "../stack/scope.ts";
-import { INACTIVE, type Model, RELATIVE, type Service, type ServiceMount } from "../types.ts";
+import { INACTIVE, type Model, RELATIVE, SHORT, type Service, type ServiceMount } from "../types.ts";
 import { type Layout, type LayoutRequest, type VolumePath, layoutOf, pathInProject } from "./layout.ts";
 import { FILES_ENTRY } from "../../../../proto/model/image/project-files.ts";
 
@@ -188,7 +188,7 @@ function reportBind(
   { path, volume }: { readonly path: string; readonly volume: VolumePath | undefined },
   planner: Planner,
 ): void {
-  const { existing, inspect, notes, obstacles } = planner;
+  const { existing, inspect, obstacles } = planner;
   const { kind } = inspect(path);
   const at = locationOf(bind);
   if (/shared|slave/.test(bind.bind?.propagation ?? ""))
@@ -199,12 +199,9 @@ function reportBind(
   if (kind !== "missing" || existing.includes(volume?.root ?? "") || planner.volumesIn(path).length > 0) return;
   if (bind.bind?.create_host_path !== true)
     obstacles.add(at, `${path} does not exist: create it, or set bind.create_host_path`);
-  else if (volume === undefined)
-    notes.add(
-      at,
-      asWarning(
-        "bind-source-missing",
-        `${path} does not exist, so the service gets an empty directory: create it if it should have content`,
-      ),
-    );
+  else if (volume === undefined && bind[SHORT] === true)
+    planner.reading.losses.add(at, {
+      setting: "missing_binds",
+      message: `${path} does not exist, so the service would read an empty directory: correct the path, or create it`,
+    });
 }

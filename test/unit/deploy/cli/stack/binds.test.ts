@@ -1,7 +1,7 @@
 // What binds and anonymous volumes become under `up`, and what `stack deploy` says about them.
 
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, rmSync, symlinkSync, truncateSync } from "node:fs";
+import { rmSync, symlinkSync, truncateSync } from "node:fs";
 import { test } from "node:test";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { BoundProject } from "./support/bound-project.ts";
@@ -9,11 +9,12 @@ import { BoundProject } from "./support/bound-project.ts";
 test("each kind of relative bind gets its storage, and a second up changes nothing", async (t) => {
   const web = ["./conf:/conf:ro", "./acme.json:/acme.json", "./none:/none:ro", "./new.d:/new"];
   const project = new BoundProject(t, { web, db: ["./db:/db"] }, { "conf/a": "", "acme.json": "", "db/b": "" });
-  await project.up("--plan");
+  const ignore = "--ignore=missing_binds";
+  await project.up("--plan", ignore);
   assert.equal(project.uploads.size, 0);
-  const output = await project.up();
+  const output = await project.up(ignore);
   assert.match(output, /yml:2: \.\/acme.json is stored in volume shop_file.acme_x2e_json, .* add :ro/);
-  assert.match(output, /\.\/none does not exist, so the service gets an empty directory/);
+  assert.match(output, /\.\/none does not exist, so the service would read an empty directory/);
   assert.match(output, /\.\/new.d is stored in volume shop_dir.new_x2e_d, which starts empty/);
   assert.deepEqual(project.mounts("web"), [
     web[0],
@@ -24,7 +25,7 @@ test("each kind of relative bind gets its storage, and a second up changes nothi
   const kinds = project.mountsOf("web").map(({ image, volumeNoCopy }) => [image?.files?.privateCopy, volumeNoCopy]);
   assert.deepEqual(kinds.map(String), ["false,false", ",true", "false,false", ",true"]);
   assert.deepEqual([project.sent("web"), project.sent("db")], [["a"], ["b"]]);
-  const again = await project.up();
+  const again = await project.up(ignore);
   assert.match(again, /is up to date/);
   assert.doesNotMatch(again, /Sent|cluster's copy/);
 });
@@ -68,26 +69,11 @@ test("data stays in its volume after down, in another checkout, with :ro and und
   assert.deepEqual(project.mounts("db"), ["shop_dir.data.db:/db:ro"]);
   assert.deepEqual(project.mounts("all"), ["shop_dir._x2e_:/all", "shop_dir.data.db:/all/data/db"]);
   project.edit({ all: ["./logs:/logs"] });
-  assert.match(await project.up("--remove-orphans"), /volume shop_dir.data.db keeps the data of \.\/data\/db/);
+  assert.match(
+    await project.up("--remove-orphans", "--keep=."),
+    /volume shop_dir.data.db keeps the data of \.\/data\/db/,
+  );
   assert.deepEqual(project.mounts("all"), ["shop_dir._x2e_/logs:/logs"]);
-});
-
-test("a changed or huge local directory gets a note once its volume exists", async (t) => {
-  const project = new BoundProject(t, { db: ["./db:/db"] }, { "db/a": "1" });
-  await project.up();
-  project.write({ "db/a": "2" });
-  assert.match(await project.up(), /cluster's copy of \.\/db is in use.*"tsswarm up --replace \.\/db".*up to date/s);
-  truncateSync(`${project.dir}/db/a`, 2 ** 36);
-  assert.match(await project.up(), /too large to compare.*up to date/s);
-});
-
-test("an empty directory that gets another mode has a note too", async (t) => {
-  const project = new BoundProject(t, { db: ["./db:/db"] });
-  mkdirSync(`${project.dir}/db`, 0o755);
-  await project.up();
-  assert.doesNotMatch(await project.up(), /--replace/);
-  chmodSync(`${project.dir}/db`, 0o777);
-  assert.match(await project.up(), /empty local directory's owner and mode.*--replace \.\/db/);
 });
 
 test("a new bind inside a volume has a note, and a checkout without its file replaces no task", async (t) => {
@@ -96,7 +82,7 @@ test("a new bind inside a volume has a note, and a checkout without its file rep
   await project.up();
   project.write({ "db/init/b": "" });
   project.edit({ db, web: ["./db/init:/init:ro"] });
-  assert.deepEqual((await project.up()).match(/\d: \S+ comes from/g), ["3: ./db/init comes from"]);
+  assert.deepEqual((await project.up("--keep=db")).match(/\d: \S+ comes from/g), ["3: ./db/init comes from"]);
   const taskIds = (): readonly string[] => project.cluster.fake.view.tasks.all().map(({ id }) => id);
   const before = taskIds();
   rmSync(`${project.dir}/db`, { recursive: true });
@@ -214,7 +200,7 @@ test("host paths get warnings, unless they are the system's or the services are 
   assert.equal((await project.tryUp("--plan")).err, "");
   const volumes = "volumes: {v: {driver_opts: {type: none, o: bind, device: ./v}}}";
   project.edit({ a: ["~/m:/m:ro"], b: ["~/m/tv:/tv"], c: ["${PWD}/x:/x", "v:/v"] }, volumes);
-  const output = await project.up();
+  const output = await project.up("--ignore=same_node");
   assert.match(output, /shop_a: tasks that use bind mount \/home\/ann\/m can move/);
   assert.match(output, /services a, b may run on different nodes, each with its own \/home\/ann\/m\/tv:/);
   assert.match(output, /to send it with the stack, write \.\/x/);
@@ -246,7 +232,7 @@ test("stack deploy and its plan note a missing directory and a read-only relativ
     project.edit({ web: ["./settings:/settings:ro"] }, "name: app");
     assert.match(
       (await project.stackDeploy(...flags)).err,
-      /:2: \.\/settings is not sent.*empty directory.*"tsswarm up"/,
+      /:2: \.\/settings is not sent.*rejects the task.*"tsswarm up"/,
     );
   }
   assert.deepEqual(project.mounts("web"), [`${project.dir}/settings:/settings:ro`]);

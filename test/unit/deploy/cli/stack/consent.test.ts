@@ -81,7 +81,7 @@ test("stack config applies the same check, also from the environment and to a li
   assert.deepEqual(await stack("config --allow fs.read=*", file, env), { ...usual, err: "" });
   assert.equal((await stack(`config --env-file ${app}/.env`, web("user: $A"), env)).code, 1);
   assert.match((await stack(`config --env-file ${other}/vars`, web("user: $A"), env)).out, /hush/);
-  const inside = await stack("config", web("env_file: vars, user: $UNSET"), env);
+  const inside = await stack("config", web("env_file: vars, user: '${UNSET:-}'"), env);
   assert.deepEqual([inside.code, inside.err], [0, ""]);
 });
 

@@ -83,7 +83,7 @@ test("text must get every variable that was set, and may lack those that were no
   const environment = { EMPTY: "", BARE: null, UNSET: "$UNSET", PASSWORD: "${PASSWORD}" };
   const project = new BoundProject(t, { web: { image: "web:${TAG:-latest}", environment } });
   project.env = { TAG: "2", EMPTY: "filled", PASSWORD: "p" };
-  await project.stackDeploy();
+  await project.stackDeploy("--ignore=UNSET");
   assert.deepEqual(await changes(project, { variables: project.env }), []);
   for (const name of Object.keys(project.env))
     await assert.rejects(

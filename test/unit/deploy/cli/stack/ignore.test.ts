@@ -32,6 +32,34 @@ test("a variable that only an unread .env sets needs --env-file or --ignore, eve
   assert.deepEqual(env(), ["PASSWORD=strong"]);
 });
 
+test("the output of stack config deploys only with the flag that its files needed", async (t) => {
+  const web = { environment: { PASSWORD: "${PASSWORD}", TOKEN: "${TOKEN}" } };
+  const project = new BoundProject(t, { web }, { ".env": "PASSWORD=strong" });
+  const printed = await project.config();
+  assert.equal(printed.code, 0);
+  project.write({ "compose.yml": printed.out });
+  const { code, err } = await project.stackDeploy();
+  assert.match(err, /"stack config" printed this file despite .*add --env-file .*add --ignore \.env,TOKEN$/ms);
+  assert.equal(code, 1);
+  assert.equal((await project.stackDeploy("--ignore=.env,TOKEN")).code, 0);
+});
+
+for (const file of [".env", "web.env"])
+  test(`a $ that cuts a password in ${file} fails up, without showing it, and does not fail down`, async (t) => {
+    const web = { env_file: "web.env", environment: { KEY: "${KEY:-}" } };
+    const project = new BoundProject(t, { web }, { "web.env": "", [file]: "KEY=top$ecret" });
+    const { code, err } = await project.tryUp();
+    assert.match(err, /env:1: a \$ starts a variable.*add --ignore env_file$/ms);
+    assert.deepEqual([code, err.includes("ecret")], [1, false]);
+    await project.up("--ignore=env_file");
+    assert.equal((await project.down()).code, 0);
+  });
+
+test("a missing read-only bind needs no flag if the file says to create it", async (t) => {
+  const bind = { type: "bind", source: "./none", target: "/x", read_only: true, bind: { create_host_path: true } };
+  assert.equal((await new BoundProject(t, { web: [bind] }).tryUp()).code, 0);
+});
+
 test("harmless keys need no flag, and neither does pull_policy: never for an image that is built", async (t) => {
   const web = { container_name: "web", expose: [80], links: ["db"], cpu_shares: 2, pull_policy: "missing" };
   const project = new BoundProject(t, { web, db: {} }, { Dockerfile: "FROM scratch" });
@@ -62,6 +90,10 @@ const MISTAKES: readonly (readonly [name: string, command: "stackDeploy" | "tryU
   ["extra_hosts", "tryUp", { extra_hosts: ["db"] }],
   ["healthcheck", "stackDeploy", { healthcheck: { test: ["curl", "localhost"] } }],
   ["healthcheck", "tryUp", { healthcheck: { test: ["CMD"] } }],
+  ["PASSWORD", "stackDeploy", { environment: { KEY: "${PASSWORD}", OPTIONAL: "${OTHER:-}" } }],
+  ["PASSWORD", "tryUp", { environment: { KEY: "$PASSWORD" } }],
+  ["missing_binds", "tryUp", ["./stie:/site:ro"]],
+  ["same_node", "tryUp", ["/var/run/docker.sock:/var/run/docker.sock"], "  db: {image: 'db:1'}\n"],
   ["propagation", "tryUp", ["./site:/site:ro,rslave"]],
 ];
 

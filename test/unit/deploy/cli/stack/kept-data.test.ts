@@ -46,6 +46,7 @@ test("a file that changed on both sides stops the deploy until it is replaced", 
   const { code, err } = await project.tryUp();
   assert.match(err, /nothing was changed:\n.*changed both here and in volume .* up --replace \.\/app.db/);
   assert.deepEqual([code, taskIds(project), project.uploads.size], [1, before, 1]);
+  assert.match(await project.up("--keep", "./app.db"), /up to date/);
   await project.up("--replace", "./app.db", "--yes");
   assert.ok(project.mountsOf("web")[0]?.volumeSeed?.files?.replacedAtMs);
   project.control = {};

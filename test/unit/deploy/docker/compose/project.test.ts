@@ -141,8 +141,12 @@ test("names that are special in JavaScript are treated as ordinary names", () =>
 });
 
 test("warns once about a likely mistake, with all its locations", () => {
-  assert.deepEqual(projectOf(web("user: $A", "hostname: $A", "labels: {v: 1.10}")).reading.hints.lines(), [
-    "compose.yml:4: variable A is not set, defaulting to an empty string (also line 5)",
-    "compose.yml:6: 1.10 is read as 1.1: put it in quotes to keep it",
-  ]);
+  const { hints, losses } = projectOf(web("user: $A", "hostname: $A", "labels: {v: 1.10}")).reading;
+  assert.deepEqual(
+    [...losses.lines(), ...hints.lines()],
+    [
+      "compose.yml:4: variable A is not set, so it is empty: set it, or write ${A:-} if it is optional (also line 5)",
+      "compose.yml:6: 1.10 is read as 1.1: put it in quotes to keep it",
+    ],
+  );
 });

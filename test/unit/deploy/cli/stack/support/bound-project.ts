@@ -70,6 +70,10 @@ export class BoundProject {
     return this.#run(["stack", "deploy", "-c", join(this.dir, "compose.yml"), ...flags, "shop"]);
   }
 
+  config(): Promise<CommandOutcome> {
+    return this.#run(["stack", "config", "-c", join(this.dir, "compose.yml")]);
+  }
+
   deployed(...flags: readonly string[]): Promise<CommandOutcome> {
     return this.#run(["stack", "config", "--deployed", "shop", ...flags]);
   }

@@ -1,16 +1,23 @@
-// The notes about services that expect to share a host.
+// Services that expect to share a host are rejected if the cluster could place them apart.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { shop } from "../support/project.ts";
+import { Notes, Obstacles } from "../../../../../../deploy/docker/compose/notes.ts";
+import { checkOneHost, hostGroups } from "../../../../../../deploy/docker/compose/up/one-host.ts";
+import { withSidecars } from "../../../../../../deploy/docker/compose/up/sidecars.ts";
+import { StackCluster } from "../../../../../support/clusters/stack-cluster.ts";
+import { projectOf } from "../support/project.ts";
 
-const PINNED = "deploy: { placement: { constraints: [node.hostname==n1] } }";
+const PINNED = "deploy: { placement: { constraints: [node.id==n1] } }";
+const ANYWHERE = "deploy: { placement: { constraints: [node.id!=n1] } }";
+const NODES = new StackCluster().fake.view.nodes.all();
 
-function notesOf(...services: readonly string[]): string {
+function lossesOf(services: readonly string[], nodes = NODES): string {
   const text = services.map((keys, index) => `s${index}: { image: nginx, ${keys} }`).join(", ");
-  return shop(`services: { ${text} }`, { isUp: true })
-    .notes.filter((note) => note.includes("different nodes"))
-    .join("\n");
+  const project = projectOf(`services: { ${text} }`, { isUp: true });
+  const scope = { ...project, stack: "shop", notes: new Notes(), obstacles: new Obstacles(), allowed: [] };
+  for (const group of hostGroups(withSidecars(scope))) checkOneHost(group, nodes, scope);
+  return project.reading.losses.lines().join("\n");
 }
 
 for (const [first, second, problem] of [
@@ -18,14 +25,17 @@ for (const [first, second, problem] of [
   ['volumes: ["/var/run/docker.sock:/var/run/docker.sock:ro"]', "init: true", "docker.sock lists only"],
   ["network_mode: host", 'ports: ["127.0.0.1:5432:5432"]', "through 127.0.0.1"],
 ] as const)
-  test(`up notes ${first}, unless the services run together`, () => {
-    assert.match(notesOf(first, second), new RegExp(`services s0, s1 may run on different nodes, .*${problem}`));
-    assert.equal(notesOf(`${first}, ${PINNED}`, `${second}, ${PINNED}`), "");
-    assert.equal(notesOf(first, `${second}, volumes_from: [s0]`), "");
-    assert.equal(notesOf(`${first}, deploy: { mode: global }`, second), "");
+  test(`up rejects ${first}, unless the services run together`, () => {
+    const apart = new RegExp(`services s0, s1 may run on different nodes, .*${problem}`);
+    assert.match(lossesOf([first, second]), apart);
+    assert.match(lossesOf([`${first}, ${ANYWHERE}`, `${second}, ${ANYWHERE}`]), apart);
+    assert.equal(lossesOf([first, second], NODES.slice(0, 1)), "");
+    assert.equal(lossesOf([`${first}, ${PINNED}`, `${second}, ${PINNED}`]), "");
+    assert.equal(lossesOf([first, `${second}, volumes_from: [s0]`]), "");
+    assert.equal(lossesOf([`${first}, deploy: { mode: global }`, second]), "");
   });
 
-test("separate, read-only and system paths get no note", () => {
+test("separate, read-only and system paths need no common node", () => {
   const common = '"/etc/localtime:/etc/localtime", "/srv/ca:/ca:ro"';
-  assert.equal(notesOf(`volumes: ["/srv/a:/a", ${common}]`, `volumes: ["/srv/ab:/a", ${common}]`), "");
+  assert.equal(lossesOf([`volumes: ["/srv/a:/a", ${common}]`, `volumes: ["/srv/ab:/a", ${common}]`]), "");
 });
