@@ -166,6 +166,8 @@ test("stacks still share their volume, and up asks before it discards what was w
   const up = await lab.tsswarm("m1", ["up", "--resolve-image=never", "-f", composeFile(mixed, "blog")]);
   assert.notEqual(up.code, 0);
   assert.match(up.stderr, /app\.ini.*--yes/s);
+  const forced = await lab.tsswarm("m1", ["service", "update", "-q", "--force", "blog_app"]);
+  assert.match(forced.stderr, /app\.ini is lost with its task.*"tsswarm up"/);
   assert.equal(await mixed.current("m1", "exec", "blog_app.1", "cat", "/app.ini"), "color=red\n");
   assert.deepEqual(await running(), first.running);
 });
@@ -177,7 +179,8 @@ test(
     const update = async (name: string, count: number): Promise<void> => {
       const before = await lab.untilRunning(name, count);
       const anywhere = name === "pair" ? [] : ["--constraint-rm", ON_ONE_NODE];
-      await mixed.current("m1", "service", "update", "-q", "--force", ...anywhere, name);
+      const withoutFile = name === "blog_app" ? ["--mount-rm", "/app.ini"] : [];
+      await mixed.current("m1", "service", "update", "-q", "--force", ...anywhere, ...withoutFile, name);
       for (const { id, nodeId, slot } of await lab.untilRunning(name, count)) {
         const old = before.find((task) => task.slot === slot);
         assert.ok(old !== undefined && old.id !== id, "the task was replaced");

@@ -34,6 +34,7 @@ import { mixedVersionWarnings } from "./mixed-versions.ts";
 import { type PathHealth, pathHealth } from "./path-health.ts";
 import { strandedWarnings } from "./stranded.ts";
 import { portConflicts } from "../services/port-conflicts.ts";
+import { checkDrainKeepsCopies } from "../services/private-copies.ts";
 import { resolve } from "../resolve.ts";
 import { restoreWarnings } from "../restore.ts";
 import { compareText } from "../text.ts";
@@ -137,11 +138,14 @@ export async function updateNode(
     // Docker's clients omit `relay`.
     const relay = (spec.relay ?? node.spec.relay) === true ? true : undefined;
     const next = { ...node, spec: { ...withDrainSetting(spec, node.spec), relay } };
+    checkDrainKeepsCopies(tx, { before: node, after: next });
     tx.nodes.update(next);
     for (const other of others.map((ref) => findNode(tx, ref)).filter((each) => each.id !== id)) {
       const { availability, drainForce } = spec;
       const drained = { ...other.spec, availability, drainForce, drainMovesVolumes: spec.drainMovesVolumes };
-      tx.nodes.update({ ...other, spec: withDrainSetting(drained, other.spec) });
+      const after = { ...other, spec: withDrainSetting(drained, other.spec) };
+      checkDrainKeepsCopies(tx, { before: other, after });
+      tx.nodes.update(after);
     }
     if (spec.drainMovesVolumes === true && drainMovesVolumes(next))
       for (const ref of [id, ...others]) restartDrainMoves(tx, findNode(tx, ref), () => newId(deps.random));

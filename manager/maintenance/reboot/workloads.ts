@@ -9,6 +9,7 @@ import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { type NodeQueryDeps, queryNode } from "../../control/nodes/query-nodes.ts";
+import { lossText, privateCopiesOf } from "../../control/services/private-copies.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
 const QUERY_MS = 10_000;
@@ -43,6 +44,8 @@ export function workloadEffects(
     const text = `service ${spec.name}: the data in ${listed(volumes.map(({ target }) => target))} is lost, because no named volume is mounted there`;
     return { nodeId, text, downtimeKey: `anonymous-volume/${id}` };
   });
+  for (const copy of privateCopiesOf(tx, tx.tasks.byNode(nodeId)))
+    losses.push({ nodeId, text: lossText(copy), downtimeKey: `bound-file/${copy.task.serviceId}` });
   if (containers.length === 0) return losses;
   const text = `standalone containers stop: ${listed(containers)}`;
   return [...losses, { nodeId, text, downtimeKey: `containers/${nodeId}` }];

@@ -3,6 +3,8 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
+import { workloadEffects } from "../../../../../manager/maintenance/reboot/workloads.ts";
+import { whyImmovable } from "../../../../../manager/rebalance/plan.ts";
 import { withMounts } from "../../../../../proto/model/image/mounted-images.ts";
 import { Mount, Mount_Type } from "../../../../../proto/gen/specs.ts";
 import { reportAnonymousVolumes } from "../../../../support/clusters/anonymous-volumes.ts";
@@ -65,7 +67,8 @@ test("a written file stays in its volume without the local one and with :ro, and
   assert.deepEqual(project.mounts("web"), [`${MOUNT[0]}:ro`]);
 });
 
-test("up asks before it replaces a task that has the private copy of 0.4.0", async (t) => {
+/** A service as `up` of 0.4.0 deployed it. */
+async function withPrivateCopy(t: TestContext): Promise<BoundProject> {
   const project = new BoundProject(t, { web: [`${BIND[0]}:ro`] }, { "app.db": "schema" });
   await project.up();
   const { fake } = project.cluster;
@@ -76,6 +79,44 @@ test("up asks before it replaces a task that has the private copy of 0.4.0", asy
   );
   fake.settle();
   project.edit({ web: BIND });
+  return project;
+}
+
+test("until that up, no update, scaling, drain or reboot drops the private copy of 0.4.0 unasked", async (t) => {
+  const project = await withPrivateCopy(t);
+  const { fake } = project.cluster;
+  const before = taskIds(project);
+  const { nodeId } = fake.running(project.cluster.service("shop_web").id)[0] ?? assert.fail();
+  const other = fake.view.nodes.all().find(({ id }) => id !== nodeId)?.id ?? assert.fail();
+  for (const command of [
+    "service update -d --force shop_web",
+    `service update -d --constraint-add node.id!=${nodeId} shop_web`,
+    "service scale -d shop_web=0",
+    `node drain ${nodeId}`,
+    `node drain ${other} ${nodeId}`,
+    `node update --availability drain ${nodeId}`,
+  ]) {
+    const { code, err } = await project.run(command.split(" "));
+    assert.match(err, /written to \/app.db is lost with its task: .*"tsswarm up"/, command);
+    assert.equal(code, 1);
+  }
+  const effects = workloadEffects(fake.view, nodeId, { anonymousVolumes: [], containers: [] });
+  assert.match(effects.find(({ downtimeKey }) => downtimeKey !== "")?.text ?? "", /app.db is lost/);
+  assert.match(whyImmovable(project.cluster.service("shop_web"), []) ?? "", /"tsswarm up"/);
+  const succeeds = async (command: string): Promise<void> => {
+    const { code, err } = await project.run(command.split(" "));
+    assert.equal(code, 0, err);
+    fake.settle();
+  };
+  await succeeds("service update -d --label-add a=b shop_web");
+  await succeeds(`node drain ${other}`);
+  assert.deepEqual(taskIds(project), before);
+  await succeeds(`node drain --force ${nodeId}`);
+  await succeeds("service update -d --mount-rm /app.db shop_web");
+});
+
+test("up asks before it replaces a task that has the private copy of 0.4.0", async (t) => {
+  const project = await withPrivateCopy(t);
   const { code, err, out } = await project.tryUp();
   assert.match(`${code} ${out}${err}`, /^1 .*\/app.db moves to a volume/s);
   await project.up("--yes");

@@ -53,7 +53,7 @@ export class BoundProject {
   }
 
   tryUp(...flags: readonly string[]): Promise<CommandOutcome> {
-    return this.#run(["up", "-f", join(this.dir, "compose.yml"), "-p", "shop", ...flags]);
+    return this.run(["up", "-f", join(this.dir, "compose.yml"), "-p", "shop", ...flags]);
   }
 
   async up(...flags: readonly string[]): Promise<string> {
@@ -63,19 +63,19 @@ export class BoundProject {
   }
 
   down(...flags: readonly string[]): Promise<CommandOutcome> {
-    return this.#run(["down", "-f", join(this.dir, "compose.yml"), "-p", "shop", ...flags]);
+    return this.run(["down", "-f", join(this.dir, "compose.yml"), "-p", "shop", ...flags]);
   }
 
   stackDeploy(...flags: readonly string[]): Promise<CommandOutcome> {
-    return this.#run(["stack", "deploy", "-c", join(this.dir, "compose.yml"), ...flags, "shop"]);
+    return this.run(["stack", "deploy", "-c", join(this.dir, "compose.yml"), ...flags, "shop"]);
   }
 
   config(): Promise<CommandOutcome> {
-    return this.#run(["stack", "config", "-c", join(this.dir, "compose.yml")]);
+    return this.run(["stack", "config", "-c", join(this.dir, "compose.yml")]);
   }
 
   deployed(...flags: readonly string[]): Promise<CommandOutcome> {
-    return this.#run(["stack", "config", "--deployed", "shop", ...flags]);
+    return this.run(["stack", "config", "--deployed", "shop", ...flags]);
   }
 
   /** Describes each mount as "SOURCE[/SUBPATH]:TARGET[:ro]". */
@@ -95,7 +95,7 @@ export class BoundProject {
     return this.uploads.get((mount?.image ?? mount?.volumeSeed)?.digest ?? "");
   }
 
-  #run(words: readonly string[]): Promise<CommandOutcome> {
+  run(words: readonly string[]): Promise<CommandOutcome> {
     const { cluster, imageVolumes: volumes, uploads } = this;
     return runCommand(words, {
       env: { DOCKER_CONFIG: "/nonexistent", HOME: "/home/ann", PWD: this.dir, ...this.env },
