@@ -1,4 +1,5 @@
-// Rejects a change from a copy on each node to one copy, if it would leave data behind that nobody chose to give up.
+// Rejects a change that would drop a copy of data that nobody chose to give up, such as one from a copy on each node to
+// a single copy.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { shellWord } from "../../../proto/base/shell.ts";
@@ -18,9 +19,11 @@ import { copiesWithData } from "../../volumes/per-node.ts";
 import { prefersWaiting, storedHomeOf } from "../../volumes/requirements.ts";
 import { spreadsOf } from "../../volumes/spread.ts";
 import { hasStarted, homedMounts, nextTaskOf } from "../../volumes/uses.ts";
+import { checkUpdateKeepsCopies } from "./private-copies.ts";
 
 /** Throws FailedPrecondition. */
 export function checkNoCopyDropped(view: ReadTx, before: NormalizedService, spec: NormalizedServiceSpec): void {
+  checkUpdateKeepsCopies(view, before, spec);
   const { mounts } = spec.task.container;
   for (const earlier of before.spec.task.container.mounts) {
     const mount = mounts.find(({ source }) => source === earlier.source);

@@ -6,7 +6,12 @@ import { NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { isPrivateCopy } from "../../../proto/model/image/project-files.ts";
 import { isMigrated } from "../../../proto/model/migrated.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
-import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
+import type {
+  NormalizedNode,
+  NormalizedService,
+  NormalizedServiceSpec,
+  NormalizedTask,
+} from "../../../proto/model/objects.ts";
 import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
@@ -16,7 +21,7 @@ import type { ReadTx } from "../../store/tx.ts";
 
 /** Below this level, `up` cannot move the file yet, so a rejection would leave no way forward. */
 const FILE_VOLUME_LEVEL = 5;
-const FIX = 'copy it to the project with "tsswarm cp", and run "tsswarm up", which keeps it from then on';
+const FIX = 'copy it to the project with "tsswarm cp", and run "tsswarm up", which keeps it since 0.5.0';
 
 export interface PrivateCopy {
   readonly task: NormalizedTask;
@@ -38,17 +43,15 @@ export function lossText({ target, task }: PrivateCopy): string {
 }
 
 /** Throws FailedPrecondition. An update that removes the mount gives the file up. */
-export function checkUpdateKeepsCopies(
-  view: ReadTx,
-  { after, before }: Readonly<Record<"after" | "before", NormalizedService>>,
-): void {
-  const targets = after.spec.task.container.mounts.filter(isPrivateCopy).map(({ target }) => target);
+export function checkUpdateKeepsCopies(view: ReadTx, before: NormalizedService, spec: NormalizedServiceSpec): void {
+  const targets = spec.task.container.mounts.filter(isPrivateCopy).map(({ target }) => target);
   if (targets.length === 0 || !isMigrated(view, FILE_VOLUME_LEVEL)) return;
+  const after = { ...before, spec, specVersion: before.specVersion + 1 };
   const stays = (task: NormalizedTask, service: NormalizedService): boolean => {
     const node = view.nodes.get(task.nodeId);
     return node !== undefined && isCurrentVersion(task, service) && meetsPlacement(node, service.spec.task.placement);
   };
-  const shrinks = (replicasOf(after.spec) ?? 0) < (replicasOf(before.spec) ?? 0);
+  const shrinks = (replicasOf(spec) ?? 0) < (replicasOf(before.spec) ?? 0);
   const lost = privateCopiesOf(view, view.tasks.byService(before.id)).find(
     ({ target, task }) => targets.includes(target) && (shrinks || (stays(task, before) && !stays(task, after))),
   );

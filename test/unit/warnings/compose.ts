@@ -17,10 +17,13 @@ export const COMPOSE: WarningTable = {
   limit: {
     "loopback-port": "A loopback address exists only on its own host.",
     "health-check-own-name": "The task never becomes healthy, so the deploy fails.",
+    "relative-bind":
+      "A node cannot see the client's files, and rejects the task if it lacks a path that should have any.",
     "migrate-ports": "Forwarding ports between two orchestrators can fail, and the services run either way.",
   },
   requested: {
     "setting-dropped": "The deploy is rejected unless `--ignore` names the setting.",
+    "local-edits-not-sent": "`up` is rejected unless `--keep` names the directory.",
     "read-as-written": "The value is used exactly as the file's format defines it.",
     "path-on-node": "An absolute path means the node's own directory.",
     "bridge-network": "The file asks for a bridge, which is local to a node.",
@@ -31,13 +34,5 @@ export const COMPOSE: WarningTable = {
     "strict-check-off": "The user turned off the check that rejects a file's access to this host.",
     "port-address-ignored": "The address is not applied, so a deploy rejects it unless it means all addresses.",
     "migrate-firewall": "A firewall rule for Docker's chains may not protect the moved ports.",
-  },
-  unsafe: {
-    "variable-unset": "A password or a path becomes empty: require `--ignore`, or a default in the file.",
-    "relative-bind": "A node without the path may mount an empty directory: reject it in a cluster of several nodes.",
-    "bind-source-missing":
-      "A misspelled path gives the service an empty directory: reject it if the mount is read-only.",
-    "assumes-one-host": "Services that need one host can be placed apart: place them together.",
-    "local-edits-not-sent": "`up` succeeds while the service runs with older files: fail, or send the edits.",
   },
 };
