@@ -37,7 +37,8 @@ export async function checkDirectoryUnedited({ source, volume }: Directory, scop
   if (scanned?.content === volume.content) return;
   if (!hasFiles(real)) {
     const text = `${path} has no local files, so volume ${volume.name} keeps its own, and its owner and mode`;
-    return notes.add(at, asWarning("data-in-volume", text));
+    notes.add(at, asWarning("data-in-volume", text));
+    return;
   }
   const word = shellWord(path);
   const state = scanned
