@@ -302,7 +302,7 @@ export class LayerLease implements AsyncDisposable {
   ): Promise<ListedImage> {
     const { config, documents } = image.chosen;
     const isNew = !this.#storage.images.has(config.digest);
-    const arrival = { ...image, repositories: [], feed: new ProgressFeed(), lacksBase: true, isRepeatable: true };
+    const arrival = { ...image, repositories: [], feed: new ProgressFeed(), lacksBase: true, isBuilt: true };
     if (image.isDryRun !== true) await this.#store.intake.arrive({ ...arrival, from: "here" }, signal);
     return { id: config.digest, digest: defined(documents[0], "a manifest").descriptor.digest, isNew };
   }

@@ -173,6 +173,16 @@ export class ContentStore {
     if (digests.length > 0) await syncDirectory(join(this.#dir, "sha256"));
   }
 
+  /** Makes those of these pinned blobs that are stored survive a power failure, without a sync of the file system. */
+  async sync(digests: Iterable<string>): Promise<void> {
+    const unsynced = [...new Set(digests)].filter((digest) => this.#unsynced.has(digest));
+    const syncFile = async (digest: string): Promise<void> => {
+      await using file = await this.#open(digest);
+      await file.sync();
+    };
+    if (unsynced.length > 0) await Promise.all([...unsynced.map(syncFile), syncDirectory(join(this.#dir, "incoming"))]);
+  }
+
   /** The blobs that still need settle(). */
   get unsynced(): readonly string[] {
     return [...this.#unsynced.keys()];

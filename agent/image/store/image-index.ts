@@ -54,8 +54,8 @@ export class ImageIndex {
     return this.#images;
   }
 
-  /** Reads the index. Logs and skips images whose layers or config are missing. */
-  async open(hasLayer: (chainId: string) => boolean): Promise<void> {
+  /** Reads the index. Logs and skips images whose config is missing, or for which `ensureLayers` rejects. */
+  async open(ensureLayers: (image: StoredImage) => Promise<void>): Promise<void> {
     await mkdir(this.#blobs, { recursive: true, mode: 0o700 });
     await mkdir(join(this.#dir, "content"), { recursive: true, mode: 0o700 });
     for (const path of [this.#metadata.path, this.#file]) await finishSwap(path);
@@ -66,7 +66,7 @@ export class ImageIndex {
       try {
         const image = storedImage(await readFile(this.#blob(id)), tags, metadata.get(id));
         if (image.id !== id) throw new SwarmError("Internal", "its config does not match its ID");
-        if (!image.layers.every(hasLayer)) throw new SwarmError("Internal", "one of its layers is missing");
+        await ensureLayers(image);
         images.set(id, image);
       } catch (error) {
         this.#logger.error("image is unusable and must be loaded again", { image: id, error: errorText(error) });

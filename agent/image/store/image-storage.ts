@@ -17,6 +17,7 @@ import type { Descriptor } from "../content.ts";
 import { contentOf } from "./image-metadata.ts";
 import { ImageIndex, type Images, type StoredImage } from "./image-index.ts";
 import { LayerStore } from "./layer-store.ts";
+import { unpackLostLayers } from "./lost-layers.ts";
 import { TagClock } from "./tag-clock.ts";
 
 /** How long an idle worker thread is retained. */
@@ -103,7 +104,7 @@ export class ImageStorage {
     await mkdir(this.dir, { recursive: true, mode: 0o700 });
     await this.layers.open();
     await this.content.open();
-    await this.#index.open((chainId) => this.layers.has(chainId));
+    await this.#index.open((image) => unpackLostLayers(this, image, this.#ending.signal));
     await this.sweep();
     await this.collect();
     this.#recoverSoon();

@@ -15,7 +15,7 @@ import type { ChosenImage } from "../choose-image.ts";
 import type { Descriptor, Origin } from "../content.ts";
 import type { ImageStorage } from "./image-storage.ts";
 import type { ImageRoot, TagStacks } from "./image-metadata.ts";
-import { type ImageRunConfig, sha256 } from "../image-config.ts";
+import { type ImageRunConfig, chainIds, sha256 } from "../image-config.ts";
 import { storedImage } from "./image-index.ts";
 import { localOrigin, withUseTracking } from "../transfer/local-origin.ts";
 import { parseNewTag, withTags } from "./naming.ts";
@@ -53,8 +53,8 @@ export interface IngestRequest {
   readonly feed: ProgressFeed;
   /** The origins may lack the layers that are already unpacked here. */
   readonly lacksBase?: boolean;
-  /** The image can be recreated, so like a pull it does not wait for a disk sync. */
-  readonly isRepeatable?: boolean;
+  /** Syncs only its blobs, because a sync of the file system would make every build wait for others' writes. */
+  readonly isBuilt?: boolean;
 }
 
 export interface IngestResult {
@@ -119,11 +119,15 @@ export class ImageIngester {
           feed: arrival.feed,
           makeRoom: this.#makeRoom,
         };
-        const { configBytes } = await fetchImage(storage, taking, pins.layers, signal);
+        const { configBytes, document } = await fetchImage(storage, taking, pins.layers, signal);
         await fetchRelated(storage, { blobs: arrival.beside, origins }, signal);
         // The user may not have another copy, so it must survive a power failure. A registry's image can be pulled
         // again.
-        if ((isLocal && arrival.isRepeatable !== true) || arrival.isReplica === true) await storage.settle(signal);
+        if (isLocal || arrival.isReplica === true) {
+          if (arrival.isBuilt !== true || !canUnpackAgain(storage, chosen, chainIds(document.diffIds)))
+            await storage.settle(signal);
+          await storage.content.sync(all);
+        }
         signal.throwIfAborted();
         const now = storage.clock.now();
         const isInRegistry = [...used].some(({ repository }) => repository !== undefined);
@@ -246,4 +250,10 @@ function sharedWithAll(tags: readonly string[]): TagStacks {
 
 function line(status: string, imageId: string): ImageProgress {
   return ImageProgress.create({ status, imageId });
+}
+
+/** Whether each layer that a power failure would lose has its blob, from which the next start unpacks it. */
+function canUnpackAgain({ content, layers }: ImageStorage, chosen: ChosenImage, chain: readonly string[]): boolean {
+  const { unsynced } = layers;
+  return chosen.layers.every(({ digest }, index) => content.has(digest) || !unsynced.includes(chain[index] ?? ""));
 }

@@ -23,7 +23,7 @@ test("a journal and image store of a later version are neither read nor removed"
   const index = `{"version":2,"images":{}}`;
   await writeFile(join(images, "index.json"), index);
   await assert.rejects(
-    new ImageIndex({ dir: images, logger }).open(() => true),
+    new ImageIndex({ dir: images, logger }).open(() => Promise.resolve()),
     refused,
   );
   assert.equal(await readFile(join(images, "index.json"), "utf8"), index);
