@@ -87,6 +87,8 @@ async function convert({ clock, volumes }: ConvertDeps, run: JobRun, work: Conve
     await fill(() => finalPass(copy, changed, signal));
     await copy.mirror.close();
     await staging.complete(work.stagedId);
+    // The update may have failed while this node was cut off, and must then have no later effect.
+    await run.confirm();
   };
   const retryIf = (error: unknown): boolean => hasReason(error, "volume-in-use");
   await retry({ clock, signal, delay: IDLE_CHECK_MS, retryIf }, async () => {

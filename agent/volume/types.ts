@@ -22,6 +22,11 @@ export interface JobRun extends VolumeJobAssignment {
   /** Cheap to call: the leader gets the latest value about once a second. */
   readonly progress: (progress: JobProgress) => void;
   /**
+   * Resolves if the leader still has the job, and rejects if it does not or cannot be reached. A node that is cut off
+   * misses a job's removal, so call this right before a step that cannot be undone.
+   */
+  readonly confirm: () => Promise<void>;
+  /**
    * Opens a byte stream to the peer's `serve`, which replaces any earlier one. It fails with the peer's error, and ends
    * only once `serve` has succeeded.
    */

@@ -155,7 +155,8 @@ export class Dispatcher {
         store.update((tx) => disarmLease(tx, this.#sessions.current(caller, request.sessionId).nodeId, request)),
       reportVolumeJobs: async ({ reports, sessionId }, { caller }) => {
         await this.#writer.write(jobReports(this.#sessions.current(caller, sessionId).nodeId, reports));
-        return {};
+        const { volumeJobs } = store.view();
+        return reports.some(({ jobId }) => volumeJobs.get(jobId) === undefined) ? { hasRemovedJob: true } : {};
       },
       reportHost: async ({ report, sessionId }, { caller }) => {
         const { nodeId } = this.#sessions.current(caller, sessionId);

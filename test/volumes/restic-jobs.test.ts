@@ -50,7 +50,14 @@ async function open(t: TestContext, disk?: string): Promise<Rig> {
     });
     const peer = { peerAddr: "", peerName: "", connect: () => assert.fail("there is no peer") };
     const handler = job.work?.$case === "backup" ? jobs.backup : jobs.restore;
-    return handler.run({ ...peer, job: VolumeJob.create(job), repository, progress, signal });
+    return handler.run({
+      ...peer,
+      job: VolumeJob.create(job),
+      repository,
+      progress,
+      signal,
+      confirm: () => Promise.resolve(),
+    });
   };
   return {
     ...base,

@@ -123,7 +123,8 @@ export class VolumeJobs {
       signal.throwIfAborted();
       update({});
       const connect: JobRun["connect"] = () => this.#connect(assigned, member, signal);
-      return handler.run({ ...assigned.latest, job, signal, progress: update, connect });
+      const confirm: JobRun["confirm"] = () => this.#reports.confirm({ jobId: job.id, status }, signal);
+      return handler.run({ ...assigned.latest, job, signal, progress: update, connect, confirm });
     };
     try {
       const result = await this.#activities.run(job, () => this.#activities.inTurn(job, start, signal), signal);

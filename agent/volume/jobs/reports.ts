@@ -1,7 +1,8 @@
 // Sends the statuses of this node's volume jobs to the leader: outcomes at once, and progress at intervals.
 
+import { withDeadline } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
-import { errorText } from "../../../proto/base/errors.ts";
+import { errorText, preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import { retry } from "../../../proto/base/retry.ts";
@@ -14,6 +15,8 @@ import type { Client } from "../../../proto/rpc/methods.ts";
 const INTERVAL_MS = { min: 1_000, max: 10_000, perRunMs: 1 / 60 } as const;
 const REPLY_MS_MAX = 10_000;
 const RETRY_MS = 1_000;
+/** Enough for an election and a new session. */
+const CONFIRM_MS_MAX = 60_000;
 
 export type JobLeader = Pick<Client<typeof DispatcherService>, "reportVolumeJobs">;
 
@@ -30,6 +33,8 @@ export class JobReports {
   /** By job ID. */
   readonly #entries = new Map<string, Entry>();
   readonly #changed = new Notifier();
+  /** The latest session, which may have ended. */
+  #session: { readonly leader: JobLeader; readonly sessionId: string } | undefined;
 
   constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
     this.#options = options;
@@ -48,9 +53,28 @@ export class JobReports {
     this.#entries.delete(jobId);
   }
 
+  /** See `JobRun.confirm`. */
+  async confirm(
+    { jobId, status }: { readonly jobId: string; readonly status: VolumeJobStatus },
+    parent: AbortSignal,
+  ): Promise<void> {
+    const { clock } = this.#options;
+    const reports = [{ jobId, status: limitedStatus(status) }];
+    const deadline = { clock, ms: CONFIRM_MS_MAX, what: "confirming the job with the leader", parent };
+    const { hasRemovedJob } = await withDeadline(deadline, (signal) =>
+      retry({ clock, signal, delay: RETRY_MS }, async () => {
+        if (this.#session === undefined) throw unavailable("the node has no session");
+        const { leader, sessionId } = this.#session;
+        return leader.reportVolumeJobs({ sessionId, reports }, { signal, timeoutMs: REPLY_MS_MAX });
+      }),
+    );
+    if (hasRemovedJob === true) throw preconditionError("the leader has removed the job");
+  }
+
   /** Reports for one session, until the signal aborts. */
   async run(leader: JobLeader, sessionId: string, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
+    this.#session = { leader, sessionId };
     // This leader may have been restored from a backup.
     for (const entry of this.#entries.values()) entry.stored = undefined;
     const onRetry = (error: unknown): void =>

@@ -46,9 +46,9 @@ export function afterFailedGrowth(
     const error = conversionErrorOf(tx, use, facts.now);
     if (error === undefined) continue;
     const volume = `volume ${use.copy.name} on ${hostOf(tx, use.copy)}`;
-    // Only a job that has failed is known not to swap. A node that is cut off does not hear of the abort.
+    // The node confirms its job before it swaps, but it may have done both and not yet reported that.
     const reason = isSwapping(tx, use.copy)
-      ? `because the conversion of ${volume} was aborted during its final copy, which the node may still finish without losing data: ${error}`
+      ? `because the conversion of ${volume} was aborted during its final copy, which the node may have just finished without losing data: ${error}`
       : `because ${volume} could not be converted: ${error}`;
     return undone(tx, service, { reason, mount: use.mount, change: { volumeStaysPlain: true } }, facts);
   }

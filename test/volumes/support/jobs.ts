@@ -64,6 +64,7 @@ export function testJobRun(
     reported,
     progress: (progress) => void reported.push(progress),
     connect: () => openPipe({ link, jobId: job.id, peerName: "source", clock }, signal),
+    confirm: () => Promise.resolve(),
     receivedBytes: () => receivedBytes,
     peerEnded: () => Promise.allSettled(served),
   };

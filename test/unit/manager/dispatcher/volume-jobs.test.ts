@@ -44,7 +44,7 @@ interface Agent {
   readonly changes: AssignmentChange[];
   readonly job: (id: string) => VolumeJobAssignment | undefined;
   readonly stagedIds: () => readonly string[];
-  readonly report: (status: Partial<VolumeJobStatus>) => Promise<void>;
+  readonly report: (status: Partial<VolumeJobStatus>) => Promise<object>;
   readonly listen: (endpoint: Partial<TellImagesRequest>) => Promise<void>;
 }
 
@@ -96,7 +96,11 @@ async function world(t: TestContext): Promise<World> {
         changes.flatMap(({ item }) => (item?.$case === "stagedIds" ? [item.value.ids] : [])).at(-1) ?? [],
       report: async (status) => {
         const reports = [{ jobId: "copy", status: VolumeJobStatus.create(status) }];
-        await Promise.all([dispatcher.handlers.reportVolumeJobs({ sessionId, reports }, context), turn()]);
+        const [response] = await Promise.all([
+          dispatcher.handlers.reportVolumeJobs({ sessionId, reports }, context),
+          turn(),
+        ]);
+        return response;
       },
       listen: (endpoint) => peers.handlers.tell(TellImagesRequest.create(endpoint), context).then(turn),
     };
@@ -109,6 +113,15 @@ async function world(t: TestContext): Promise<World> {
     status: () => defined(store.view().volumeJobs.get("copy"), "the job").status,
   };
 }
+
+test("a node that reports a removed job is told so", async (t) => {
+  const w = await world(t);
+  const target = await w.connect("n1");
+  await w.update((tx) => createJob(tx, COPY));
+  assert.deepEqual(await target.report({ state: RUNNING }), {});
+  await w.update((tx) => removeJobsOf(tx, "move"));
+  assert.deepEqual(await target.report({ state: RUNNING }), { hasRemovedJob: true });
+});
 
 test("a job goes to its two nodes, with the peer's address once that is known, until it is removed", async (t) => {
   const w = await world(t);

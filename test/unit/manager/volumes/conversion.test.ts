@@ -98,7 +98,10 @@ for (const fate of ["disk error", "hang"])
     cluster.settle();
     assert.deepEqual([stateOf(cluster), sizeOf(cluster), jobsOf(cluster)], [ROLLBACK_COMPLETED, 0, 0]);
     assert.deepEqual(cluster.first("db").spec.container.mounts, [local("data")]);
-    assert.equal(/the node may still finish/.test(cluster.service("db").updateStatus?.reason ?? ""), fate === "hang");
+    assert.equal(
+      /the node may have just finished/.test(cluster.service("db").updateStatus?.reason ?? ""),
+      fate === "hang",
+    );
   });
 
 test("a plan plays the conversion through", () => {

@@ -113,6 +113,22 @@ test("a job runs once without a session, and its outcome is reported until a lea
   assert.equal(w.started.length, 2);
 });
 
+test("a job is confirmed only by a leader that still has it", async (t) => {
+  const w = world(t);
+  w.assign([job("a", BACKUP)]);
+  await settled();
+  const cutOff = assert.rejects(w.run("a").confirm(), { code: "DeadlineExceeded" });
+  await w.clock.advance(60_000);
+  await cutOff;
+  const waiting = w.run("a").confirm();
+  w.session(1);
+  await w.clock.advance(3_000);
+  await waiting;
+  const reportVolumeJobs = (): Promise<object> => Promise.resolve({ hasRemovedJob: true });
+  w.jobs.report({ reportVolumeJobs }, "next", AbortSignal.abort()).catch(() => undefined);
+  await assert.rejects(w.run("a").confirm(), /the leader has removed the job/);
+});
+
 test("a failed job always has a reason, so that the leader does not go by words in its error", async (t) => {
   const w = world(t);
   w.assign([job("a", BACKUP), job("b", ACTIVATE)]);
