@@ -30,6 +30,7 @@ import type { Store } from "../store/store.ts";
 import { suspendRestoredUsers } from "../users/recovery.ts";
 import { beginRecovery, haltRecovery } from "./recovery/begin.ts";
 import { dropRestoredMaintenance } from "../maintenance/abandon.ts";
+import { awaitPerNodeCopies } from "./lost-copies.ts";
 import { pauseExpiries } from "./pause-expiries.ts";
 import { migrateState } from "../migrations/run.ts";
 
@@ -91,6 +92,7 @@ export async function restoreGroup(
   if (request.recovery === undefined) await haltRecovery(draft);
   else await beginRecovery(draft, request.recovery, { nodeId: request.nodeId, random });
   await inheritHomes(draft, { nodeId: request.nodeId, advertiseAddr, hostname: request.hostname ?? "" });
+  if (request.recovery === undefined) await awaitPerNodeCopies(draft);
   if (request.apply !== true) await beginHold(draft, { nodeId: request.nodeId, advertiseAddr, random });
   return {
     draft,

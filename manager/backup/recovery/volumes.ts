@@ -5,6 +5,7 @@ import { shortList } from "../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { ListedBackup } from "../../../proto/gen/backup-control.ts";
 import { RecoveredVolume, RecoveredVolume_State as State, RecoveryBackup } from "../../../proto/gen/recovery.ts";
+import type { Mount } from "../../../proto/gen/specs.ts";
 import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { isAwaited, recoveryOf } from "../../../proto/model/recovery.ts";
 import { shortBackupId } from "../../../proto/model/volume/backup-health.ts";
@@ -21,7 +22,7 @@ import { affectsPlacement, nextTaskOf } from "../../volumes/uses.ts";
 import type { FetchedState } from "../from-repository.ts";
 
 /** They are all stored in one object. */
-const VOLUMES_MAX = 1_000;
+export const VOLUMES_MAX = 1_000;
 const NAMES_MAX = 10;
 
 interface Found {
@@ -86,7 +87,7 @@ export function volumesToRecover(
 function lostVolumesOf(view: ReadTx, name: string, backups: readonly ListedBackup[]): readonly LostVolume[] {
   const copies = currentCopies(view, name);
   if (copies.some((copy) => copy.shared || isOnHost(copy))) return [];
-  if (copies.length <= 1 && (copies.some(isHome) || !isMountedPerNode(view, name)))
+  if (copies.length <= 1 && (copies.some(isHome) || perNodeMountsOf(view, name).length === 0))
     return [{ hostname: "", copy: copies[0], backups }];
   const hosts = new Set([...copies.map((copy) => hostOf(view, copy)), ...backups.map(({ node }) => node)]);
   return [...hosts].sort().map((hostname) => ({
@@ -96,11 +97,11 @@ function lostVolumesOf(view: ReadTx, name: string, backups: readonly ListedBacku
   }));
 }
 
-function isMountedPerNode(view: ReadTx, name: string): boolean {
+export function perNodeMountsOf(view: ReadTx, name: string): readonly Mount[] {
   return view.services
     .all()
-    .some((service) =>
-      service.spec.task.container.mounts.some(
+    .flatMap((service) =>
+      service.spec.task.container.mounts.filter(
         (mount) => !affectsPlacement(service.spec, mount) && mayMount(nextTaskOf(service, 1), mount, name),
       ),
     );

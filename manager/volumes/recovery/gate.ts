@@ -9,6 +9,7 @@ import { dataMountsOf, mountSourceForSlot, storageKindOf } from "../../../proto/
 import type { Obstacle } from "../../../proto/model/volume/wait.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { VolumeTask } from "../uses.ts";
+import { isPresent, isUnplanned } from "./step.ts";
 
 export interface RecoveryWait extends Obstacle {
   readonly needsOperator: boolean;
@@ -41,12 +42,16 @@ export function mayMount(task: VolumeTask, mount: Mount, name: string): boolean 
   return name.startsWith(source.split("{{")[0] ?? "") && name.endsWith(source.split("}}").at(-1) ?? "");
 }
 
-function needs(tx: ReadTx, task: NormalizedTask, { hostname, name, services }: RecoveredVolume): boolean {
+function needs(tx: ReadTx, task: NormalizedTask, volume: RecoveredVolume): boolean {
+  const { hostname, name, services } = volume;
   if (!task.spec.container.mounts.some((mount) => mayMount(task, mount, name))) return false;
   if (hostname === "") return true;
   // Only the task of a global service has its node already.
   const node = tx.nodes.get(task.nodeId);
-  if (node !== undefined) return node.description.hostname === hostname;
+  if (node !== undefined) {
+    const isThere = tx.volumes.byName(name).some((copy) => copy.nodeId === node.id && isPresent(tx, copy));
+    return node.description.hostname === hostname || (isUnplanned(volume) && !isThere);
+  }
   const hasOwnCopy = tx.volumes.byName(name).some(({ homeOf }) => homeOf.includes(task.serviceName));
   return !hasOwnCopy || services.includes(task.serviceName);
 }

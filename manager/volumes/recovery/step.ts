@@ -40,12 +40,25 @@ export function advanceVolume(step: Step, volume: RecoveredVolume): RecoveredVol
     const outcome = home === undefined ? "its home was forgotten" : `it uses the copy on ${hostOf(tx, home)}`;
     return becomes(volume, State.SKIPPED, outcome);
   }
+  const isBack = (copy: NormalizedVolumeCopy): boolean => isFor(tx, volume, copy.nodeId) && isPresent(tx, copy);
+  if (isUnplanned(volume) && tx.volumes.byName(name).some((copy) => copy.hasData && isBack(copy)))
+    return becomes(volume, State.SKIPPED, `it uses the copy on ${volume.hostname}`);
   const failed = tx.volumeRestores.get(restoreId);
   if (failed !== undefined && (!isLost(tx, failed.nodeId) || failed.snapshotId !== volume.backup?.id)) {
     const what = `backup ${shortBackupId(failed.snapshotId)} could not be restored`;
     return becomes(volume, State.FAILED, `${what}: ${failed.error}`);
   }
   return volume.state === State.FAILED ? volume : start(step, volume);
+}
+
+/** Whether it is one node's copy for which no backup is chosen. The operator may then restore it on any node. */
+export function isUnplanned({ backup, hostname, services }: RecoveredVolume): boolean {
+  return backup === undefined && hostname !== "" && services.length === 0;
+}
+
+/** Whether its node has reported it since the state was restored. */
+export function isPresent(tx: ReadTx, { missing, nodeId, reported }: NormalizedVolumeCopy): boolean {
+  return reported && !missing && tx.nodes.get(nodeId)?.volumesUnreported === false;
 }
 
 /** The homes that the restored volume would replace. */

@@ -5,8 +5,10 @@ import { Readable } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { volumeConflict } from "../../../../manager/alerts/detect.ts";
+import { awaitPerNodeCopies } from "../../../../manager/backup/lost-copies.ts";
 import { beginRecovery, haltRecovery } from "../../../../manager/backup/recovery/begin.ts";
 import { type PlannedRecovery, planRecovery } from "../../../../manager/backup/recovery/plan.ts";
+import { dropVolumeWork } from "../../../../manager/backup/restore-volumes.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import { draftStore } from "../../../../manager/membership/initial-state.ts";
 import { originOf } from "../../../../manager/volumes/origin.ts";
@@ -291,6 +293,52 @@ test("a state restore halts the recovery that its backup contains", async (t) =>
   await join(cluster, "x");
   await exits(1, recover(cluster, ""), /restored during its recovery/);
   assert.deepEqual(restores(cluster), []);
+});
+
+/** Restores a state in which the service logs has a copy on each node. The nodes in `lost` are then removed. */
+async function restoredWithCopies(t: TestContext, mode: object, lost: readonly string[]): Promise<BackupCluster> {
+  const cluster = await BackupCluster.open(t);
+  setCaDigest(cluster);
+  cluster.exempt.add("logs");
+  cluster.start("logs", [local("own")], mode);
+  await cluster.ok("backup own --node host-a");
+  await dropVolumeWork(cluster.store);
+  await awaitPerNodeCopies(cluster.store);
+  cluster.commit((tx) => {
+    for (const id of lost) tx.nodes.remove(id);
+    for (const { id, nodeId } of tx.tasks.all()) if (lost.includes(nodeId)) tx.tasks.remove(id);
+    for (const node of tx.nodes.all()) tx.nodes.update({ ...node, volumesUnreported: false });
+  });
+  await cluster.pass();
+  return cluster;
+}
+
+const GLOBAL = { mode: { $case: "global", value: {} } };
+
+test("after a state restore, per-node volumes with a backup wait until they are restored or given up", async (t) => {
+  for (const mode of [GLOBAL, { replicas: 3 }]) {
+    const cluster = await restoredWithCopies(t, mode, ["a", "b", "c"]);
+    const nodes = (): readonly string[] =>
+      cluster
+        .running("logs")
+        .map(({ nodeId }) => nodeId)
+        .sort();
+    await join(cluster, "m", "new");
+    await join(cluster, "x", "host-a");
+    assert.deepEqual(nodes(), []);
+    await cluster.ok("restore own --node host-a");
+    assert.deepEqual(nodes(), mode === GLOBAL ? ["x"] : []);
+    await exits(1, recover(cluster, ""), /own \(host-b\): .*"tsswarm volume restore own --node NODE"/);
+    await exits(0, recover(cluster, "--skip own"));
+    await cluster.pass();
+    assert.deepEqual([...new Set(nodes())], ["m", "x"]);
+  }
+});
+
+test("after a state restore, nothing waits for the per-node volumes of nodes that have survived", async (t) => {
+  const cluster = await restoredWithCopies(t, GLOBAL, []);
+  await join(cluster, "m", "new");
+  assert.equal(cluster.running("logs").length, 4);
 });
 
 test("the destination follows the given location, and other destinations are read if they can be", async (t) => {
