@@ -6,8 +6,9 @@ import { isAwaited, recoveryOf } from "../../proto/model/recovery.ts";
 import { isOnHost } from "../../proto/model/volume/host-path.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { currentCopies } from "../volumes/backups/source.ts";
+import { ownersOf } from "../volumes/backups/users.ts";
 import { hostOf, isHome } from "../volumes/copies.ts";
+import { whyBlocked } from "../volumes/epochs/blocked.ts";
 import { setRecovery } from "../volumes/recovery/pass.ts";
 import { becomes } from "../volumes/recovery/step.ts";
 import { VOLUMES_MAX, perNodeMountsOf } from "./recovery/volumes.ts";
@@ -32,8 +33,11 @@ function copiesWithBackups(view: ReadTx): readonly RecoveredVolume[] {
   const states = view.backupStates.all().filter(({ dueAtMs, succeededAtMs }) => succeededAtMs > 0 || dueAtMs > 0);
   return [...new Set(states.map(({ volume }) => volume))]
     .filter((name) => perNodeMountsOf(view, name).some(({ readOnly }) => !readOnly))
-    .flatMap((name) => currentCopies(view, name))
-    .filter((copy) => copy.hasData && !copy.shared && !isHome(copy) && !isOnHost(copy))
+    .flatMap((name) => view.volumes.byName(name))
+    .filter(
+      (copy) => copy.hasData && !copy.stale && !copy.shared && !isOnHost(copy) && whyBlocked(view, copy) === undefined,
+    )
+    .filter((copy) => !isHome(copy) || ownersOf(view, copy.name).length === 0)
     .map((copy) => {
       const [name, hostname] = [copy.name, hostOf(view, copy)];
       const advice = `its node has not reported it: if it is lost, run "tsswarm volume restore ${name} --node NODE", or give up the remaining copies with "tsswarm system recover --skip ${name}"`;

@@ -8,7 +8,7 @@ import { isTemplate } from "../../../proto/model/task/template.ts";
 import { dataMountsOf, mountSourceForSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import type { Obstacle } from "../../../proto/model/volume/wait.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import type { VolumeTask } from "../uses.ts";
+import { type VolumeTask, affectsPlacement } from "../uses.ts";
 import { isPresent, isUnplanned } from "./step.ts";
 
 export interface RecoveryWait extends Obstacle {
@@ -44,7 +44,8 @@ export function mayMount(task: VolumeTask, mount: Mount, name: string): boolean 
 
 function needs(tx: ReadTx, task: NormalizedTask, volume: RecoveredVolume): boolean {
   const { hostname, name, services } = volume;
-  if (!task.spec.container.mounts.some((mount) => mayMount(task, mount, name))) return false;
+  const mounts = task.spec.container.mounts.filter((mount) => mayMount(task, mount, name));
+  if (mounts.length === 0) return false;
   if (hostname === "") return true;
   // Only the task of a global service has its node already.
   const node = tx.nodes.get(task.nodeId);
@@ -52,6 +53,9 @@ function needs(tx: ReadTx, task: NormalizedTask, volume: RecoveredVolume): boole
     const isThere = tx.volumes.byName(name).some((copy) => copy.nodeId === node.id && isPresent(tx, copy));
     return node.description.hostname === hostname || (isUnplanned(volume) && !isThere);
   }
+  // Replicas that have a copy on each node may still have the home from when they were one.
+  const spec = tx.services.get(task.serviceId)?.spec;
+  if (isUnplanned(volume) && spec !== undefined && !mounts.some((mount) => affectsPlacement(spec, mount))) return true;
   const hasOwnCopy = tx.volumes.byName(name).some(({ homeOf }) => homeOf.includes(task.serviceName));
   return !hasOwnCopy || services.includes(task.serviceName);
 }

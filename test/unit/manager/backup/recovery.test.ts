@@ -296,11 +296,20 @@ test("a state restore halts the recovery that its backup contains", async (t) =>
 });
 
 /** Restores a state in which the service logs has a copy on each node. The nodes in `lost` are then removed. */
-async function restoredWithCopies(t: TestContext, mode: object, lost: readonly string[]): Promise<BackupCluster> {
+async function restoredWithCopies(
+  t: TestContext,
+  mode: object,
+  lost: readonly string[],
+  scale?: number,
+): Promise<BackupCluster> {
   const cluster = await BackupCluster.open(t);
   setCaDigest(cluster);
   cluster.exempt.add("logs");
   cluster.start("logs", [local("own")], mode);
+  if (scale !== undefined)
+    cluster.updateService("logs", () => specOf("logs", [local("own", { volumePerNode: true })], { replicas: scale }));
+  await cluster.pass(10_000);
+  cluster.settle();
   await cluster.ok("backup own --node host-a");
   await dropVolumeWork(cluster.store);
   await awaitPerNodeCopies(cluster.store);
@@ -333,6 +342,13 @@ test("after a state restore, per-node volumes with a backup wait until they are 
     await cluster.pass();
     assert.deepEqual([...new Set(nodes())], ["m", "x"]);
   }
+});
+
+test("after a state restore, replicas that have spread from a home with a backup wait too", async (t) => {
+  const cluster = await restoredWithCopies(t, { replicas: 1 }, ["a", "b", "c"], 3);
+  await join(cluster, "x", "host-a");
+  assert.deepEqual(cluster.running("logs"), []);
+  assert.equal(recoveryOf(cluster.view)?.volumes.length, 3);
 });
 
 test("after a state restore, nothing waits for the per-node volumes of nodes that have survived", async (t) => {
