@@ -14,6 +14,7 @@ import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { dataMountsOf } from "../../../proto/model/volume/storage.ts";
 import { deployedServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { removedSpecs } from "./data-changes.ts";
 
 type Spec = NormalizedServiceSpec;
 type Change = Readonly<Record<"before" | "spec", Spec>>;
@@ -53,7 +54,10 @@ export function endedProtection(
   stack: string,
 ): readonly string[] {
   const isOurs = ({ labels }: Spec): boolean => labels[STACK_LABEL] === stack;
-  return lossesOf(view, isOurs, { before: specsIn(view), after: specsIn(planned) });
+  const [before, after] = [specsIn(view), specsIn(planned)];
+  // A service that returns after the stack's removal continues its schedules.
+  const removed = removedSpecs(view, stack).filter((old) => !before.some(({ name }) => name === old.name));
+  return [...lossesOf(view, isOurs, { before, after }), ...new Set(loweredIn({ before: removed, after }))];
 }
 
 /** The same for an update or rollback of one service. */
@@ -88,12 +92,15 @@ function lossesOf(
       }),
     ),
   );
-  // A schedule counts only the backups that it has made under the same service's name.
-  const lowered = before.filter(isOurs).flatMap((old) => {
+  return [...new Set([...lines, ...loweredIn({ before: before.filter(isOurs), after })])];
+}
+
+/** A schedule counts only the backups that it has made under the same service's name. */
+function loweredIn({ after, before }: Readonly<Record<"after" | "before", readonly Spec[]>>): readonly string[] {
+  return before.flatMap((old) => {
     const spec = after.find(({ name }) => name === old.name);
     return loweredRetention({ before: backupSchedulesOf(old), after: backupSchedulesOf(spec ?? {}) });
   });
-  return [...new Set([...lines, ...lowered])];
 }
 
 function writersOf(specs: readonly Spec[], volume: string): readonly Spec[] {

@@ -165,3 +165,10 @@ test("a deploy and a rollback ask before a schedule keeps fewer backups", async 
   await project.up();
   await assertCommandAsks(project, "service rollback -d shop_db", /would keep last 3 instead of last 5/);
 });
+
+test("a stack that was removed asks before it returns with a schedule that keeps fewer backups", async (t) => {
+  const project = await deployed(t, "db:/db", keeping(9));
+  assert.equal((await project.down()).code, 0);
+  project.edit({ db: ["db:/db"] }, `volumes: {${keeping(3)}}`);
+  await assertAsks(project, /would keep last 3 instead of last 9/);
+});
