@@ -44,6 +44,12 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     find: "prefersWaiting(tx, service) || followsMove(tx, service)",
     replace: "followsMove(tx, service)",
   }),
+  mutant("gives a host path no home", {
+    seed: 7,
+    file: "../proto/model/volume/storage.ts",
+    find: 'isPerTask(source) ? "none" : unlessDeclared("host")',
+    replace: 'isPerTask(source) ? "none" : "none"',
+  }),
   mutant("installs a restore before the volume's task has stopped", {
     seed: 7,
     file: "volumes/backups/restore-download.ts",
