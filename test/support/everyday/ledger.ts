@@ -49,8 +49,8 @@ export class Ledger {
     const hasHome = hasCommon && !this.#homeless.has(name);
     if (!hasHome && (!situation.isAlone || this.hasSeveralCopies())) this.#spread.add(name);
     if (situation.isAlone) this.#homeless.delete(name);
-    // A one-off command runs on any of several copies, and does not choose one for the service.
-    const isAlone = situation.isAlone && !(phase === "run" && !hasCommon && this.hasSeveralCopies());
+    // A one-off command that only reads runs on any of several copies, and does not choose one for the service.
+    const isAlone = situation.isAlone && !(wrote === undefined && !hasCommon && this.hasSeveralCopies());
     const isCommon = isAlone || !this.#hasSeparateCopies(name, situation);
     const keepsSlots =
       mount.scope === "slot" || (mount.scope === "anonymous" && (situation.isDeclared || situation.isAlone));

@@ -37,9 +37,6 @@ class Player {
   readonly #ledger: Ledger;
   /** The start of each task that has not stopped. */
   readonly #running = new Map<string, Access>();
-  /** The tasks that started as one of several replicas, and those of them that have met a drain. */
-  readonly #ofSeveral = new Set<string>();
-  readonly #stranded = new Set<string>();
   readonly #drained = new Set<string>();
   /** Services that are tied to a node, and would keep a drain from finishing. */
   readonly #crowds: string[] = [];
@@ -71,7 +68,6 @@ class Player {
     this.#spec = await this.#bed.specOf(this.#commands.service);
     const isChanged = !isDeepStrictEqual(before, this.#spec);
     if (code === 0 || isChanged) this.#settings = action.settings ?? this.#settings;
-    if (this.#drained.size > 0) for (const id of this.#ofSeveral) this.#stranded.add(id);
     if (action.node !== undefined) {
       const inspected = await this.#bed.tsswarm(["node", "inspect", "--format={{.Spec.Availability}}", action.node]);
       const isDrained = code === 0 || this.#drained.has(action.node);
@@ -179,10 +175,8 @@ class Player {
       `  ${phase} of ${taskId} (slot ${slot}, ${node}): ${file} has ${found.length} rows, + ${wrote}`,
     );
     const { isDeclared } = this.#settings;
-    // While the home is drained, the last of several replicas stays on its own copy.
-    const isAlone = replicas <= 1 && !(phase === "stop" && this.#stranded.has(taskId));
+    const isAlone = replicas <= 1;
     const situation = { isAlone, isDeclared };
-    if (phase === "start" && !isAlone) this.#ofSeveral.add(taskId);
     const inherited = this.#ledger.check(access, situation);
     if (inherited !== undefined) this.occurred.push(`${inherited} inherited`);
     assert.ok(wrote !== undefined || phase === "run", `task ${taskId} cannot write to ${file}`);
