@@ -46,6 +46,8 @@ export interface Types {
     readonly lookups: {
       /** The key "unreported" finds the nodes with `volumesUnreported`. */
       readonly byVolumeState: string;
+      /** The key "down" finds the nodes that are down. */
+      readonly byState: string;
     };
   };
   readonly joinToken: { readonly object: NormalizedJoinToken; readonly lookups: { readonly byHash: string } };

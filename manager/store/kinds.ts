@@ -50,6 +50,7 @@ import { type KindDescriptor, type KindName, by, byEach } from "./kind.ts";
 import { isSameSlot, slotKey } from "./slot-name.ts";
 import { Mount_Type } from "../../proto/gen/specs.ts";
 import { isTemplate } from "../../proto/model/task/template.ts";
+import { isDown } from "../../proto/model/node.ts";
 import { isOneOff } from "../../proto/model/service/one-off.ts";
 import { dataSourceOf, storageKindOf } from "../../proto/model/volume/storage.ts";
 import type { Types } from "./kind-types.ts";
@@ -89,7 +90,10 @@ export const KINDS: { readonly [K in Kind]: KindDescriptor<K, Objects[K], Lookup
   node: {
     message: Node,
     normalize: normalizeNode,
-    lookups: { byVolumeState: by(({ volumesUnreported }) => (volumesUnreported ? "unreported" : "")) },
+    lookups: {
+      byVolumeState: by(({ volumesUnreported }) => (volumesUnreported ? "unreported" : "")),
+      byState: by((node) => (isDown(node) ? "down" : "")),
+    },
     secrets: {},
   },
   network: {

@@ -155,8 +155,8 @@ function candidatesOf(
     .byState("removing")
     .flatMap(({ id }) => (id === service.id ? [] : tx.tasks.byService(id)));
   const lost = tx.nodes
-    .all()
-    .flatMap((node) => (isDown(node) ? tx.tasks.byNode(node.id) : []))
+    .byState("down")
+    .flatMap(({ id }) => tx.tasks.byNode(id))
     .filter(({ serviceId }) => serviceId !== service.id);
   if (removed.length + lost.length === 0) return own;
   const keys = mounts.flatMap((mount) => keysOf(mount, task));

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { earlierWriters } from "../../../../manager/volumes/writers.ts";
 import {
   Mount,
   Mount_Type,
@@ -221,4 +222,11 @@ test("a task on shared storage is kept when its daemon returns", () => {
     cluster.wanted("db").map(({ id }) => id),
     [task.id],
   );
+});
+
+test("looking for earlier writers does not list all nodes", (t) => {
+  const cluster = new VolumeCluster();
+  const task = cluster.start("db", [NFS]);
+  const all = t.mock.method(cluster.view.nodes, "all");
+  assert.deepEqual([earlierWriters(cluster.view, cluster.service("db"), task), all.mock.callCount()], [[], 0]);
 });
