@@ -1,4 +1,4 @@
-// Tells the leader what this node has at the host paths that services write to. Each response names the paths for the
+// Tells the leader what this node has at the host paths that services use. Each response names the paths for the
 // next report, so the node also examines those of tasks that it has never run.
 
 import { AssertionError } from "../../proto/base/assert.ts";
@@ -10,7 +10,7 @@ import type { HostPathReport } from "../../proto/gen/volumes.ts";
 import { HOST_PATHS_MAX } from "../../proto/model/volume/host-path.ts";
 import type { Client } from "../../proto/rpc/methods.ts";
 import { readHostMounts } from "./host-mounts.ts";
-import { examineHostPath } from "./host-storage.ts";
+import { examineHostPath, isEmptyDirectory } from "./host-storage.ts";
 
 const REPORT_EVERY_MS = 5_000;
 const REPORT_MS_MAX = 10_000;
@@ -56,7 +56,8 @@ async function examine(paths: readonly string[]): Promise<readonly HostPathRepor
   const reports: HostPathReport[] = [];
   for (const path of paths) {
     const found = await examineHostPath(path, mounts);
-    if (found !== undefined) reports.push({ path, ...found });
+    if (found !== undefined)
+      reports.push({ path, ...found, empty: (await isEmptyDirectory(path, mounts)) || undefined });
   }
   return reports;
 }

@@ -1,7 +1,7 @@
 // Finds out what this node has at a host path. It never accesses a file server, because a call to one that hangs cannot
 // be cancelled, and would hold a thread that all file operations share. The table of mounts says where those begin.
 
-import { lstat, readlink } from "node:fs/promises";
+import { lstat, opendir, readlink } from "node:fs/promises";
 import { posix } from "node:path";
 import { hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { shellWord } from "../../proto/base/shell.ts";
@@ -33,6 +33,21 @@ export async function examineHostPath(path: string, mounts: HostMounts): Promise
   }
 }
 
+/** False if that is unknown, as on a file system that may hang. */
+export async function isEmptyDirectory(path: string, mounts: HostMounts): Promise<boolean> {
+  try {
+    const found = await resolveHostPath(path, mounts);
+    const parts = found?.path.split("/") ?? [];
+    if (found === undefined || parts.some((_, at) => mayHang(parts.slice(0, at + 1).join("/") || "/", mounts)))
+      return false;
+    const dir = await opendir(found.path, { bufferSize: 1 });
+    return (await dir.read().finally(() => dir.close())) === null;
+  } catch {
+    // It is a file, or cannot be read, so it may have what a task needs.
+    return false;
+  }
+}
+
 export async function hostStorageOf(path: string, mounts: HostMounts): Promise<HostStorage | undefined> {
   return (await examineHostPath(path, mounts))?.storage;
 }
@@ -46,8 +61,7 @@ export async function resolveHostPath(
   let [dir, links] = ["/", 0];
   for (let name = rest.shift(); name !== undefined; name = rest.shift()) {
     const next = posix.join(dir, name);
-    const type = mountBelowRoot(next, mounts)?.type ?? "";
-    if (isFileServerType(type) || MAY_HANG.test(type)) return { path: posix.join(next, ...rest), isSocket: false };
+    if (mayHang(next, mounts)) return { path: posix.join(next, ...rest), isSocket: false };
     const found = await lstat(next);
     if (found.isSocket()) return { path: next, isSocket: true };
     if (!found.isSymbolicLink()) dir = next;
@@ -59,6 +73,11 @@ export async function resolveHostPath(
     }
   }
   return { path: dir, isSocket: false };
+}
+
+function mayHang(path: string, mounts: HostMounts): boolean {
+  const type = mountBelowRoot(path, mounts)?.type ?? "";
+  return isFileServerType(type) || MAY_HANG.test(type);
 }
 
 /** Even a node that boots from a file server has its own root file system. */

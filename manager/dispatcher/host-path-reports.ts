@@ -6,6 +6,7 @@ import { HOST_PATH_HOMES } from "../../proto/model/features.ts";
 import { HOST_PATHS_MAX, checkedHostPath } from "../../proto/model/volume/host-path.ts";
 import type { Store } from "../store/store.ts";
 import { limitedExport } from "../volumes/host-paths/exports.ts";
+import { allReadPaths, withReadPaths } from "../volumes/host-paths/read-paths.ts";
 import { pathChanges, pathsToExamine, storePathChanges } from "../volumes/host-paths/reports.ts";
 
 /** `sessionNode` throws once the session has ended, so an old report never overwrites a newer one. */
@@ -21,5 +22,11 @@ export async function reportHostPaths(
   if (!store.supports(HOST_PATH_HOMES)) return { paths: [] };
   if (pathChanges(store.view(), nodeId, found, exports).length > 0)
     await store.update((tx) => storePathChanges(tx, pathChanges(tx, sessionNode(), found, exports)));
-  return { paths: pathsToExamine(store.view(), nodeId) };
+  if (withReadPaths(store.view(), nodeId, paths) !== undefined)
+    await store.update((tx) => {
+      const node = withReadPaths(tx, sessionNode(), paths);
+      if (node !== undefined && tx.allows(HOST_PATH_HOMES)) tx.nodes.update(node);
+    });
+  const requested = new Set([...pathsToExamine(store.view(), nodeId), ...allReadPaths(store.view())]);
+  return { paths: [...requested].slice(0, HOST_PATHS_MAX) };
 }

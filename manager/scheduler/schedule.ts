@@ -18,6 +18,7 @@ import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { assignVolumes } from "../volumes/assignment.ts";
 import { putCopies } from "../volumes/copies.ts";
+import { pathReportsDueAt } from "../volumes/host-paths/read-paths.ts";
 import { taskFilters } from "../volumes/task-filters.ts";
 import { type Group, Groups } from "./groups.ts";
 
@@ -58,12 +59,21 @@ interface NodeSource {
   readonly isPartial: () => boolean;
 }
 
+const AWAITING_REPORTS: NodeSource = {
+  next: () => undefined,
+  taken: () => undefined,
+  nothing: () => ({ error: "it is waiting for the nodes to report their host paths", why: because("other") }),
+  isPartial: () => false,
+};
+
 export class SchedulePass implements Pass {
   readonly name = "schedule";
   readonly carriesOn = true;
   readonly seesKeptTasks = true;
   readonly #groups = new Groups();
   readonly #book = new LoadBook();
+  /** When a parked task stops waiting for reports. */
+  #retryAtMs: UnixMs | null = null;
 
   observe(event: StoreEvent): void {
     this.#book.observe(event);
@@ -72,7 +82,11 @@ export class SchedulePass implements Pass {
   }
 
   run(tx: WriteTx, now: UnixMs, limit: number): UnixMs | null {
-    if (!this.#groups.hasDirty()) return null;
+    if (this.#retryAtMs !== null && this.#retryAtMs <= now) {
+      this.#retryAtMs = null;
+      this.#groups.retry("all");
+    }
+    if (!this.#groups.hasDirty()) return this.#retryAtMs;
     if (!this.#book.sync(tx)) return now;
     const run: Run = { now, limit, tasks: 0, looks: 0 };
     for (const group of this.#groups.dirty()) {
@@ -86,7 +100,7 @@ export class SchedulePass implements Pass {
       run.looks += this.#book.nodesSorted - sortedBefore;
       if (run.tasks >= TASKS_MAX || run.looks >= NODE_CHECKS_MAX) break;
     }
-    return this.#groups.hasDirty() ? now : null;
+    return this.#groups.hasDirty() ? now : this.#retryAtMs;
   }
 
   #task(task: NormalizedTask, before: NormalizedTask | "removed" | undefined): void {
@@ -143,6 +157,11 @@ export class SchedulePass implements Pass {
   }
 
   #findNodes(tx: ReadTx, task: NormalizedTask, run: Run): NodeSource {
+    const dueAtMs = pathReportsDueAt(tx, task);
+    if (dueAtMs > run.now) {
+      this.#retryAtMs = Math.min(this.#retryAtMs ?? Infinity, dueAtMs);
+      return AWAITING_REPORTS;
+    }
     const book = this.#book;
     const request = placementRequestOf(tx, task);
     const { filters, general, obstacle: findObstacle, ofVolumes } = taskFilters(tx, book, request);

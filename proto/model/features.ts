@@ -17,7 +17,13 @@ const SHARED_STORAGE: Feature = {
 export const HOST_PATH_HOMES: Feature = {
   level: 5,
   what: "the home of a host path",
-  fields: ["Volume.hostStorage?", "Volume.fileExport?", "Task.volumes.requiredPaths", "Task.volumes.servedPaths"],
+  fields: [
+    "Volume.hostStorage?",
+    "Volume.fileExport?",
+    "Task.volumes.requiredPaths",
+    "Task.volumes.servedPaths",
+    "Node.readPaths?",
+  ],
   otherwise: "leave out at first",
 };
 

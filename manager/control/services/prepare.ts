@@ -98,7 +98,7 @@ export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolum
     ...routeWarnings(view, spec),
     ...allowListWarnings(view, spec),
     ...logWarnings(view, spec),
-    ...storageWarnings(view, withoutKeptVolumes(spec)),
+    ...storageWarnings(withoutKeptVolumes(spec)),
     ...anonymousVolumeWarnings(spec, imageVolumes),
     ...homeWarnings(view, spec),
     ...dockerPathWarnings(spec.task.container),

@@ -106,6 +106,7 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
     imageTags: () => [],
     hostOrder: () => undefined,
     host: () => undefined,
+    readPaths: () => undefined,
     description: nodeDescription,
     certificate: maskOf<NodeCertificate>()(["keyHashes", "issuerDigest", "rootDigests"], {}),
     status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers", "locked"], {

@@ -6,6 +6,7 @@ import { acceptsAll, capabilityFilters } from "../../placement/filters.ts";
 import { isDesired } from "../../placement/followers.ts";
 import { NodeLoad } from "../../placement/node-load.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { readPathFilters } from "../host-paths/read-paths.ts";
 import { needsOf } from "../placement/rule.ts";
 import { type ServiceSlot, plannedTask, tasksOfSlot } from "../placement/slots.ts";
 import { requirementsOf, satisfies } from "../requirements.ts";
@@ -28,7 +29,10 @@ export function towards(tx: ReadTx, others: readonly ServiceSlot[]): readonly Pr
     return ({ node }) => satisfies(requirements, node.id);
   });
   const abilities = others.map((other): Preference => {
-    const filters = capabilityFilters(plannedTask(other, ""), needsOf(tx, other.service));
+    const filters = [
+      ...capabilityFilters(plannedTask(other, ""), needsOf(tx, other.service)),
+      ...readPathFilters(tx, other.service.spec),
+    ];
     return ({ node }) => acceptsAll(filters, new NodeLoad(node, []));
   });
   return [...data, ...abilities, ...others.map((other) => onOneOf(nodeIdsOf(tx, other)))];

@@ -13,6 +13,7 @@ import { NodeLoad } from "../../placement/node-load.ts";
 import { type Rejection, rejectedByState } from "../../placement/rejections.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { ownersOf, slotOfVolume } from "../backups/users.ts";
+import { readPathFilters } from "../host-paths/read-paths.ts";
 import { servicesOn } from "../replicas/desired.ts";
 import { storedHomeOf } from "../requirements.ts";
 import { homedMounts } from "../uses.ts";
@@ -105,7 +106,20 @@ export function whyUnfitNow(tx: ReadTx, rule: DataRule, load: NodeLoad): string 
   const { node } = load;
   const planned = rule.users.filter((user) => needsTask(tx, user)).map((user) => plannedTask(user, node.id));
   const tasks = [...new Map(planned.map((task) => [task.id, task])).values()];
-  return whyExcluded(tx, rule, node) ?? whyUnavailable(node) ?? whyNoRoom(tx, load, tasks);
+  return (
+    whyExcluded(tx, rule, node) ?? whyUnavailable(node) ?? whyNoRoom(tx, load, tasks) ?? whyNoFiles(tx, rule, load)
+  );
+}
+
+/** The files can still be copied after a failure, so this does not keep a replica off the node. */
+function whyNoFiles(tx: ReadTx, { users }: DataRule, load: NodeLoad): string | undefined {
+  return users.flatMap(({ service: { spec } }) =>
+    readPathFilters(tx, spec)
+      .flatMap((filter) => filter.refusals(load))
+      .map(
+        ({ message, remedy }) => `node ${nodeName(load.node)} cannot run service ${spec.name} (${message}): ${remedy}`,
+      ),
+  )[0];
 }
 
 /** Like `whyUnfitNow`, for copies that go to the node together. */

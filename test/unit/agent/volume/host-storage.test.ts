@@ -8,7 +8,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parseHostMounts } from "../../../../agent/volume/host-mounts.ts";
-import { checkHostPaths, examineHostPath, hostStorageOf } from "../../../../agent/volume/host-storage.ts";
+import {
+  checkHostPaths,
+  examineHostPath,
+  hostStorageOf,
+  isEmptyDirectory,
+} from "../../../../agent/volume/host-storage.ts";
 import { isHiddenFromHost } from "../../../../agent/volume/plugins/propagation.ts";
 import { isSameExport } from "../../../../manager/volumes/host-paths/exports.ts";
 import { type FileExport, HostStorage } from "../../../../proto/gen/volumes.ts";
@@ -155,4 +160,16 @@ test("a plugin's mount must reach the host under the same path, but a plain dire
   assert.equal(await isHidden("/mnt/v", [bind("/mnt"), fuse(51, "/mnt")], [fuse(1, base)]), true);
   assert.equal(await isHidden(`${base}/v`, [bind(base)]), false);
   assert.equal(await isHidden(`${base}/v`, []), false);
+});
+
+test("only a local directory without entries counts as empty", async (t) => {
+  const dir = await directory(t);
+  for (const name of ["empty", "full/inner", "nfs/disk"]) await mkdir(join(dir, name), { recursive: true });
+  await symlink("empty", join(dir, "link"));
+  const mounts = parseHostMounts(
+    `30 1 0:9 / ${dir}/nfs rw - nfs4 server:/export rw\n31 30 8:1 / ${dir}/nfs/disk rw - ext4 /dev/sdb rw`,
+  );
+  const expected = { empty: true, link: true, full: false, none: false, "nfs/disk": false };
+  for (const [name, isEmpty] of Object.entries(expected))
+    assert.equal(await isEmptyDirectory(join(dir, name), mounts), isEmpty, name);
 });

@@ -64,7 +64,7 @@ test("start-first with exclusive data warns at create, plan, update, rollback an
 test("start-first warns only of data that has one writer", async () => {
   assert.match(
     await created("--rollback-order start-first --mode global --mount type=bind,src=/srv,dst=/data web"),
-    /^rollback order start-first would let two tasks write to bind mount \/srv, .* multi-writer/,
+    /^rollback order start-first would let two tasks write to host path \/srv, .* multi-writer/,
   );
   const first = "--update-order start-first";
   assert.match(await created(`${first} --replicas 3 --mount src=d{{.Task.Slot}},dst=/data web`), /volume d\{\{/);

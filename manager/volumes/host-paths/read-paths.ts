@@ -1,0 +1,124 @@
+// Keeps a task that only reads a host path on the nodes that have files there. Any other node would create an empty
+// directory, as Compose asks it to. If no node has files, the task may run anywhere.
+
+import { cached } from "../../../proto/base/cached.ts";
+import type { UnixMs } from "../../../proto/base/clock.ts";
+import { equalValues } from "../../../proto/base/equal.ts";
+import { plural, shortList } from "../../../proto/base/text.ts";
+import type { ReadPaths } from "../../../proto/gen/objects.ts";
+import { type Mount, Mount_Type, type ServiceSpec } from "../../../proto/gen/specs.ts";
+import { type HostPathReport, HostStorage } from "../../../proto/gen/volumes.ts";
+import { levelOfVersion } from "../../../proto/model/levels.ts";
+import { isMigrated } from "../../../proto/model/migrated.ts";
+import { nodeName } from "../../../proto/model/node.ts";
+import {
+  type NormalizedNode,
+  type NormalizedServiceSpec,
+  type NormalizedTask,
+  normalizeServiceSpec,
+} from "../../../proto/model/objects.ts";
+import { isGlobal } from "../../../proto/model/service/mode.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
+import { isTemplate } from "../../../proto/model/task/template.ts";
+import { dataSourceOf, declaredMount, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { type Filter, isAvailable } from "../../placement/filters.ts";
+import { activeDeploymentSteps, liveServices } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { isHome } from "../copies.ts";
+import { upcomingServices } from "../links/group.ts";
+
+const LEVEL = 5;
+/** Two rounds of reports. A node that has not reported by then cannot examine the path, and is not excluded. */
+const REPORT_MS = 10_000;
+const NODES_NAMED_MAX = 3;
+
+const pathsOfSpecs = new WeakMap<ServiceSpec, readonly string[]>();
+
+/** `mounts` may be a task's, which can be older than the service's. */
+function readPathsOf(
+  spec: NormalizedServiceSpec,
+  mounts: readonly Mount[] = spec.task.container.mounts,
+): readonly string[] {
+  return mounts
+    .filter(({ bindCreateSrc, readOnly, type }) => readOnly && bindCreateSrc && type === Mount_Type.BIND)
+    .map((mount) => declaredMount(spec, mount))
+    .filter((mount) => storageKindOf(mount) === "host" && mount.volumePerNode !== true && !isTemplate(mount.source))
+    .flatMap((mount) => (isGlobal(spec) ? [] : dataSourceOf(mount)));
+}
+
+/** Includes those of deploys in progress, because an earlier service may choose the node for a later one. */
+export function allReadPaths(view: ReadTx): readonly string[] {
+  const specs = [
+    ...liveServices(view).map(({ spec }) => spec),
+    ...activeDeploymentSteps(view).flatMap(({ service }) => service ?? []),
+  ];
+  return specs.flatMap((spec) => cached(pathsOfSpecs, spec, () => readPathsOf(normalizeServiceSpec(spec))));
+}
+
+/** Returns undefined if the report changes nothing. What it leaves out stays as it was. */
+export function withReadPaths(
+  view: ReadTx,
+  nodeId: string,
+  reports: readonly HostPathReport[],
+): NormalizedNode | undefined {
+  const node = view.nodes.get(nodeId);
+  if (node === undefined || reports.length === 0) return undefined;
+  const reported = new Map(
+    reports.map((each) => [each.path, each.storage !== HostStorage.ABSENT && each.empty !== true]),
+  );
+  const paths = [...new Set(allReadPaths(view))].sort();
+  const having = (has: boolean): readonly string[] =>
+    paths.filter((path) => (reported.get(path) ?? hasFiles(node, path)) === has);
+  const found: ReadPaths = { withFiles: having(true), withoutFiles: having(false) };
+  const readPaths = found.withFiles.length + found.withoutFiles.length === 0 ? undefined : found;
+  return equalValues(readPaths, node.readPaths) ? undefined : { ...node, readPaths };
+}
+
+export function readPathFilters(
+  tx: ReadTx,
+  spec: NormalizedServiceSpec | undefined,
+  mounts?: readonly Mount[],
+): readonly Filter[] {
+  if (spec === undefined) return [];
+  return readPathsOf(spec, mounts).flatMap((path) => {
+    const holders = allowedNodes(tx, spec).filter((node) => hasFiles(node, path) === true);
+    // A reader follows the home of a path that a service writes to, even while that is empty.
+    if (holders.length === 0 || tx.volumes.byName(path).some(isHome)) return [];
+    const rejection = {
+      message: `host path ${path} has files only on ${shortList(holders.map(nodeName).sort(), NODES_NAMED_MAX)}`,
+      remedy: "copy them to this node, or add the mount option per-node to start without them",
+    };
+    return {
+      accepts: ({ node }) => hasFiles(node, path) !== false,
+      reason: (count) => `host path ${path} missing or empty on ${count} ${plural(count, "node")}`,
+      refusals: ({ node }) => (hasFiles(node, path) === false ? [rejection] : []),
+    };
+  });
+}
+
+/** Until when the task waits for nodes to report the paths that it, or a service deployed with it, reads. */
+export function pathReportsDueAt(tx: ReadTx, task: NormalizedTask): UnixMs {
+  const service = task.spec.container.mounts.length === 0 ? undefined : tx.services.get(task.serviceId);
+  if (service === undefined || isGlobal(service.spec) || !isMigrated(tx, LEVEL)) return 0;
+  const silent = [service, ...upcomingServices(tx, service)].flatMap(({ spec }) => {
+    const paths = readPathsOf(spec);
+    const nodes = paths.length === 0 ? [] : allowedNodes(tx, spec);
+    return (nodes.length > 1 ? nodes : [])
+      .filter((node) => isAvailable(node) && levelOfVersion(node.description.engineVersion) >= LEVEL)
+      .filter((node) => paths.some((path) => hasFiles(node, path) === undefined));
+  });
+  return silent.reduce(
+    (at, { meta }) => Math.max(at, meta.createdAtMs + REPORT_MS, task.meta.createdAtMs + REPORT_MS),
+    0,
+  );
+}
+
+/** Undefined if the node has not reported the path. */
+function hasFiles({ readPaths }: NormalizedNode, path: string): boolean | undefined {
+  if (readPaths?.withFiles.includes(path) === true) return true;
+  return readPaths?.withoutFiles.includes(path) === true ? false : undefined;
+}
+
+function allowedNodes(tx: ReadTx, { task }: NormalizedServiceSpec): readonly NormalizedNode[] {
+  return tx.nodes.all().filter((node) => meetsPlacement(node, task.placement));
+}
