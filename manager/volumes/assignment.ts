@@ -97,7 +97,7 @@ function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner 
 function replicaWarning(tx: ReadTx, { service, task, node }: Placed): WarningText | "" {
   const left = unusedData(tx, service, task);
   if (left[0] === undefined || left.some(({ nodeId }) => nodeId === node.id)) return "";
-  return asWarning("replica-leaves-copy", leftBehind(tx, copyOn(tx, node, left[0].name), left));
+  return asWarning("replicas-apart", leftBehind(tx, copyOn(tx, node, left[0].name), left));
 }
 
 function leftBehind(tx: ReadTx, here: NormalizedVolumeCopy, left: readonly NormalizedVolumeCopy[]): string {

@@ -15,7 +15,7 @@ import { copyId, isHome } from "./copies.ts";
 import { whyBlocked } from "./epochs/blocked.ts";
 import { rejoinedCopyOf } from "./rejoined.ts";
 import { type Requirement, prefersWaiting, requirementsOf } from "./requirements.ts";
-import { type VolumeTask, hasStarted, nextTaskOf, usesOf, writablePathsOf } from "./uses.ts";
+import { type VolumeTask, hasStarted, mountsNamed, nextTaskOf, usesOf, writablePathsOf } from "./uses.ts";
 import { servedCopiesFor } from "./host-paths/requirements.ts";
 
 type Copies = readonly NormalizedVolumeCopy[];
@@ -58,9 +58,14 @@ export function awaitedData(tx: ReadTx, service: NormalizedService, task: Volume
     const copy = tx.volumes.get(copyId({ name, nodeId }));
     return copy !== undefined && (copy.stale ? hadSeveral : !isDesignated(copy));
   });
-  // Any other copy may be a cache, so the cluster's policy alone does not make a service wait for it.
-  if (hasSpread || !isDesignated(first))
-    return service.spec.onVolumeUnavailable === VolumePolicy.WAIT ? [{ name, copies: filled, isAmbiguous: false }] : [];
+  if (hasSpread || !isDesignated(first)) {
+    // One of several copies may be a cache. But if all tasks ran on one node, that has everything the service wrote.
+    const hasEverything = filled.some((copy) => started.every(({ nodeId }) => nodeId === copy.nodeId));
+    const isPerNode = mountsNamed(service, task, name).some(({ volumePerNode }) => volumePerNode === true);
+    const waits =
+      service.spec.onVolumeUnavailable === VolumePolicy.WAIT || (started.length > 0 && hasEverything && !isPerNode);
+    return waits ? [{ name, copies: filled, isAmbiguous: false }] : [];
+  }
   // Scaling down and redeploying remove the tasks that would show which copies the replicas made.
   const sinceMs = first.homeOf.includes(service.spec.name) ? first.meta.createdAtMs : -Infinity;
   const copies = filled.filter((copy) => isDesignated(copy) || (isHome(first) && copy.meta.createdAtMs > sinceMs));

@@ -42,6 +42,11 @@ export function usesOf({ spec }: NormalizedService, task: VolumeTask): readonly 
   return [...owners].map(([name, isOwner]) => ({ name, isOwner }));
 }
 
+/** The service's mounts that give the task this volume or host path. */
+export function mountsNamed({ spec }: NormalizedService, task: VolumeTask, name: string): readonly Mount[] {
+  return spec.task.container.mounts.filter((mount) => dataNameOf(mount, task) === name);
+}
+
 /** Returns the mounts of the service's current spec that give their volume a home. */
 export function homedMounts({ spec }: NormalizedService): readonly Mount[] {
   return spec.task.container.mounts.filter((mount) => givesHome(spec, mount));

@@ -126,6 +126,25 @@ test("only a service that sets the policy itself waits for a plain copy", () => 
   }
 });
 
+test("replicas that have only run on one node wait for its data, unless the mount is per-node", () => {
+  for (const options of [{ autoscale }, { replicas: 2 }])
+    for (const volumePerNode of [undefined, true]) {
+      const cluster = withData("");
+      for (const id of "ab") cluster.lose(id);
+      cluster.exempt.add("web");
+      cluster.start("web", [{ ...DATA, volumePerNode }], options);
+      cluster.addCopy("data", "c");
+      const before = nodesOf(cluster);
+      cluster.bringBack("a");
+      cluster.lose("c");
+      assert.equal(nodesOf(cluster), volumePerNode ? before.replaceAll("c", "a") : "");
+      if (volumePerNode) continue;
+      assert.match(cluster.reasonOf("web"), /^volume data is on host-c, which is down.*on-volume-unavailable empty/);
+      cluster.bringBack("c");
+      assert.match(nodesOf(cluster), /c/);
+    }
+});
+
 test("the last replica keeps running if its successor would wait", () => {
   const cluster = web({ autoscale, onVolumeUnavailable: VolumePolicy.WAIT });
   assert.equal(nodesOf(cluster), "c");
