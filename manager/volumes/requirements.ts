@@ -74,7 +74,7 @@ function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: Vol
   const nested = isPath && use.isOwner ? nestedHomeOf(tx, service, use.name) : undefined;
   if (nested !== undefined) return [{ name: nested.name, copies: [nested], isAmbiguous: false }];
   const known = isPath ? localCopiesFor(tx, service, use.name) : tx.volumes.byName(use.name);
-  const all = known.toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  const all = known.filter((copy) => !isKeptApart(tx, service, copy)).sort((a, b) => (a.id < b.id ? -1 : 1));
   const allowed = all.filter(({ nodeId }) => mayRunOn(tx, service, nodeId));
   if (allowed.some(isHome)) return [amongHomes(tx, use, allowed.filter(isHome))];
   // Constraints may keep services apart, each on its own copy. Data left by a removed service belongs to this one.
@@ -101,6 +101,15 @@ function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: Vol
   // Any other node would create a plain volume of that name instead.
   const devices = use.isOwner && !isPath ? allowed.filter((copy) => isOnHost(copy) && !copy.stale) : [];
   return devices.length === 0 ? [] : [anyOf(use, devices)];
+}
+
+/** Whether the copy is the home of other services on a node that this one may not use, and a mount is per-node. */
+function isKeptApart(tx: ReadTx, service: NormalizedService, copy: NormalizedVolumeCopy): boolean {
+  if (copy.homeOf.includes(service.spec.name) || !isHomeInUse(tx, copy) || mayRunOn(tx, service, copy.nodeId))
+    return false;
+  return [service, ...copy.homeOf.flatMap((name) => liveServiceNamed(tx, name) ?? [])].some(({ spec }) =>
+    spec.task.container.mounts.some(({ source, volumePerNode }) => source === copy.name && volumePerNode === true),
+  );
 }
 
 /** The service's own policy, unless its data's node reboots. A move can also make it wait for a while. */

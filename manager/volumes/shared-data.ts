@@ -1,6 +1,6 @@
 // Finds data that two services would both write to, although one of them expects to be its only writer.
 
-import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import type { Mount } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { peakReplicas } from "../../proto/model/service/autoscale.ts";
 import { isJob } from "../../proto/model/service/mode.ts";
@@ -60,10 +60,6 @@ export function overlapsOf(tx: ReadTx, writes: Readonly<Record<keyof Overlap, re
       .filter((theirs) => ours.key === theirs.key && collide(tx, [ours, theirs]))
       .map((theirs) => ({ ours, theirs })),
   );
-}
-
-export function dataTitle({ key, mount }: Write): string {
-  return `${mount.type === Mount_Type.BIND ? "bind mount" : "volume"} ${isPerSlot(mount) ? key : mount.source}`;
 }
 
 function idOf({ key, mount }: Write): string {

@@ -16,10 +16,10 @@ import { taskName } from "../../proto/model/task/name.ts";
 import { isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isForceDrained } from "../placement/filters.ts";
 import { partnersOf } from "../placement/followers.ts";
-import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { dataTitle, isHostPath } from "../../proto/model/volume/host-path.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { separationsOf } from "./apart.ts";
 import { copyOn, hostOf, isHome } from "./copies.ts";
 import { nodesOf, obstacleOf, waitsForVolumes } from "./obstacle.ts";
 import { awaitedData } from "./per-node.ts";
@@ -27,7 +27,7 @@ import { choices, nodeArgument } from "./remedies/options.ts";
 import { adviceFor, adviceText } from "./remedies/remedies.ts";
 import { sizedWarnings } from "./replicas/warnings.ts";
 import { type Requirement, requirementsOf } from "./requirements.ts";
-import { type VolumeTask, nextTaskOf, sharersOf, usesOf } from "./uses.ts";
+import { type VolumeTask, nextTaskOf } from "./uses.ts";
 
 /** Maximum slots checked per service. */
 const SLOTS_MAX = 20;
@@ -39,8 +39,9 @@ export function homeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonl
   const service = { ...(stored ?? normalizeService(Service.create())), spec };
   const count = Math.min(SLOTS_MAX, replicasOf(service.spec) ?? 1);
   const tasks = Array.from({ length: count }, (_, index) => nextTaskOf(service, index + 1));
-  const checks = [unavailableWarnings, apart, sizedWarnings];
-  return [...new Set(tasks.flatMap((task) => checks.flatMap((check) => check(view, service, task))))];
+  const ofTasks = (check: typeof sizedWarnings): readonly WarningText[] =>
+    tasks.flatMap((task) => check(view, service, task));
+  return [...new Set([...ofTasks(unavailableWarnings), ...apartWarnings(view, service), ...ofTasks(sizedWarnings)])];
 }
 
 export function unavailableWarnings(
@@ -61,39 +62,16 @@ export function unavailableWarnings(
   );
 }
 
-/** Warns about services that mount the same volume name but get different copies. */
-function apart(view: ReadTx, service: NormalizedService, task: VolumeTask): readonly WarningText[] {
-  // Services that are pinned to different nodes mean to have their own directory at a host path.
-  return usesOf(service, task).flatMap((use) => {
-    if (isHostPath(use.name)) return [];
-    const own = nodesFor(view, { service, task }, use.name);
-    const others = sharersOf(view, task, [use]).filter((other) => {
-      const theirs = nodesFor(view, { service: other, task: nextTaskOf(other, task.slot) }, use.name);
-      return own.size > 0 && theirs.size > 0 && ![...own].some((id) => theirs.has(id));
-    });
-    if (others.length === 0) return [];
-    const names = [service, ...others].map(({ spec }) => spec.name).sort();
-    const homes = view.volumes.byName(use.name).filter(isHome);
+function apartWarnings(view: ReadTx, service: NormalizedService): readonly WarningText[] {
+  return [...Map.groupBy(separationsOf(view, service), ({ name }) => name)].map(([name, found]) => {
+    const names = [...new Set([service, ...found.map(({ other }) => other)].map(({ spec }) => spec.name))].sort();
+    const homes = view.volumes.byName(name).filter(isHome);
     const where = homes.map((copy) => `${copy.homeOf.join(", ")} on ${hostOf(view, copy)}`).sort();
-    return [
-      asWarning(
-        "services-apart",
-        `services ${names.join(" and ")} mount ${dataTitle(use.name)} on different nodes, so each has its own copy${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints${homes.length > 1 ? ` and ${adviceText(choices(view, homes))}` : ""}`,
-      ),
-    ];
+    return asWarning(
+      "services-apart",
+      `services ${names.join(" and ")} mount ${dataTitle(name)} on different nodes, so each has its own copy${where.length === 0 ? "" : ` (${where.join("; ")})`}: to share one, give them compatible constraints${homes.length > 1 ? ` and ${adviceText(choices(view, homes))}` : ""}`,
+    );
   });
-}
-
-/** Returns the IDs of the nodes on which the task could use the volume. */
-function nodesFor(
-  view: ReadTx,
-  { service, task }: { readonly service: NormalizedService; readonly task: VolumeTask },
-  name: string,
-): ReadonlySet<string> {
-  const copies = requirementsOf(view, service, task).find((each) => each.name === name)?.copies;
-  const allowed = view.nodes.all().filter((node) => meetsPlacement(node, service.spec.task.placement));
-  const isShared = view.volumes.byName(name).some(({ shared }) => shared);
-  return new Set(isShared ? [] : (copies?.map(({ nodeId }) => nodeId) ?? allowed.map(({ id }) => id)));
 }
 
 /** Describes the effect of a drain on the tasks whose data is on the node, whether or not it is already drained. */

@@ -11,11 +11,12 @@ const DEMO = "tsswarm/demo:1";
 
 test("both nodes reboot, and the manager hands over its tasks and its volume", async (t) => {
   const mount = "--mount=source=data,target=/data,volume-opt=size=256m,volume-opt=replicas=2";
-  await lab.run("node", "update", "--label-add=db=yes", "w1");
-  await lab.create("db", "--constraint=node.labels.db==yes", mount, DEMO);
+  await lab.run("node", "update", "--availability=pause", "m1");
+  await lab.create("db", mount, DEMO);
+  await lab.untilRunning("db", 1);
+  await lab.run("node", "update", "--availability=active", "m1");
   await lab.create("web", "--replicas=2", "--publish=8080:80", ...SERVER);
-  await Promise.all([lab.untilRunning("db", 1), lab.untilRunning("web", 2)]);
-  await lab.run("node", "update", "--label-add=db=yes", "m1");
+  await lab.untilRunning("web", 2);
   await lab.run("exec", "db.1", "sh", "-c", "echo kept > /data/row");
   const reboot = (...flags: readonly string[]) => lab.run("node", "reboot", "--all", "--force", ...flags);
   await untilPasses(async () => assert.match(await reboot("--plan"), /^w1 +no +short pause of db.*^m1 +yes +quorum/ms));

@@ -41,12 +41,13 @@ function untilCopy(accepts: (copy: VolumeCopy) => boolean): Promise<VolumeCopy> 
 async function deploy(): Promise<void> {
   await joinLab({ lab, machine, net });
   await lab.run("node", "update", "--label-add=db=yes", machine.name);
+  await lab.run("node", "update", "--label-add=db=yes", "--availability=pause", standby.name);
   const mount = `--mount=source=data,target=${DATA_DIR},${OPTIONS.map((each) => `volume-opt=${each}`).join()}`;
   // In host mode, a node's address reaches only that node's copy.
   const port = "--publish=published=5432,target=5432,mode=host";
   await lab.create("db", "--constraint=node.labels.db==yes", mount, port, POSTGRES);
   await oldRows.stored(machine);
-  await lab.run("node", "update", "--label-add=db=yes", standby.name);
+  await lab.run("node", "update", "--availability=active", standby.name);
   console.log("the database runs on the VM");
 }
 

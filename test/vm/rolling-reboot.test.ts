@@ -10,7 +10,6 @@ const DROP_INS = "/etc/systemd/system/tsswarmd.service.d";
 const volumeOptions = ",volume-opt=size=400M,volume-opt=replicas=2";
 const cluster = await bootCluster({ system: "debian-13", formats: ["deb", "deb"], volumeOptions });
 const { manager, last: worker, rows } = cluster;
-await manager.tsswarm("node", "update", "--label-add", "db=yes", manager.name);
 
 async function untilPlan(nodes: readonly string[], wanted: RegExp): Promise<void> {
   let plan = "";

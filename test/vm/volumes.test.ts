@@ -16,11 +16,12 @@ const { first, second, both } = pair;
 const sumOf = (machine: Machine, volume: string) => machine.must(`sha256sum < ${VOLUMES}/${volume}/_data/file`);
 
 async function create(machine: Machine, volume: string, options = "") {
-  const node = `node.hostname==${machine.name}`;
+  const other = machine === first ? second : first;
   const script = "[ -e /data/file ] || head -c 2000000 /dev/urandom > /data/file; trap exit TERM; sleep 9999 & wait";
-  const flags = ["--name", volume, "--constraint", node, "--mount", `source=${volume},target=/data${options}`];
+  const flags = ["--name", volume, "--mount", `source=${volume},target=/data${options}`];
+  await first.tsswarm("node", "update", "--availability=pause", other.name);
   await first.tsswarm("service", "create", ...flags, DEMO, "sh", "-c", script);
-  await first.tsswarm("service", "update", "--constraint-rm", node, volume);
+  await first.tsswarm("node", "update", "--availability=active", other.name);
   await machine.until(`stat -c %s ${VOLUMES}/${volume}/_data/file`, (size) => size === "2000000\n");
   return sumOf(machine, volume);
 }

@@ -15,13 +15,16 @@ const fileOf = ({ status }: NormalizedTask): string => `/proc/${status.container
 
 test("tasks return to their data on a node that joins again, although its old entry remains", async () => {
   const tasks = new Map<string, NormalizedTask>();
+  await lab.run("node", "update", "--availability=pause", "m1");
   for (const [name, options] of Object.entries(OPTIONS)) {
-    const flags = ["--constraint=node.role==worker", `--mount=src=${name},dst=/data${options}`];
+    const flags = ["--constraint=node.labels.fit!=no", `--mount=src=${name},dst=/data${options}`];
     await lab.run("service", "create", "-d", "--name", name, "--stop-grace-period=1s", ...flags, "tsswarm/demo:1");
     const task = await running(lab, name);
     writeFileSync(fileOf(task), name);
     tasks.set(name, task);
   }
+  // The manager gets neither a task nor a replica.
+  await lab.run("node", "update", "--label-add=fit=no", "--availability=active", "m1");
   const list = ["volume", "ls", "--cluster", "--format", "{{.Status}}"];
   await eventually(async () => (await lab.run(...list)).trim() === "home\nhome" || undefined);
   const token = (await lab.run("swarm", "join-token", "-q", "worker")).trim();

@@ -9,9 +9,12 @@ import { repositoryOfImage } from "../../../proto/model/image/reference.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { templateFieldsOf } from "../../../proto/model/task/template.ts";
+import { dataTitle } from "../../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { type Overlap, type Write, dataTitle, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
+import { type Overlap, type Write, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
 import { deployedServices } from "../../store/lookups.ts";
+import { storedHomeOf } from "../../volumes/requirements.ts";
+import type { ServiceStates } from "./service-states.ts";
 
 interface Change {
   readonly before?: NormalizedServiceSpec;
@@ -47,7 +50,7 @@ function repositoryOf({ spec }: Write): string | undefined {
 }
 
 export function secondWriterText({ ours, theirs }: Overlap): string {
-  return `service ${theirs.spec.name} also writes to ${dataTitle(ours)}, and two writers can corrupt the data`;
+  return `service ${theirs.spec.name} also writes to ${dataTitle(ours.key)}, and two writers can corrupt the data`;
 }
 
 /**
@@ -60,6 +63,26 @@ export function checkNotRenamed(view: ReadTx, spec: NormalizedServiceSpec): void
     throw preconditionError(
       `${secondWriterText(twin)}: if ${spec.name} replaces it, deploy with --prune or remove it first; to run both, deploy them together with "tsswarm stack deploy"`,
     );
+}
+
+/**
+ * No declaration of sharing but multi-writer lets a second database server onto a data directory, whoever runs the
+ * first. `listed` are the services of the same file. Throws FailedPrecondition.
+ */
+export function checkOnlyServer({ after: { service, view }, before }: ServiceStates, listed: readonly string[]): void {
+  const added = without(writesOf(service.spec), writesOf(before.service?.spec));
+  for (const write of added.filter((each) => databaseDirectoryOf(each) !== undefined)) {
+    const home = storedHomeOf(view, service, write.key);
+    const theirs = deployedServices(view)
+      .filter(({ spec }) => spec.name !== service.spec.name && !listed.includes(spec.name))
+      .filter((other) => home === undefined || (storedHomeOf(view, other, write.key) ?? home) === home)
+      .flatMap(({ spec }) => writesOf(spec));
+    const found = overlapsOf(view, { ours: [write], theirs }).find(isSameDatabase);
+    if (found !== undefined)
+      throw preconditionError(
+        `${secondWriterText(found)}: both are database servers, so remove ${found.theirs.spec.name} or scale it to 0 first, or mount other data; if this is safe, add the mount option multi-writer (in a stack file, x-tsswarm.shared_volumes)`,
+      );
+  }
 }
 
 function settingsOf(write: Write): unknown {

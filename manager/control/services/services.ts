@@ -36,6 +36,7 @@ import type { RollbackDeps } from "./image.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { aliasWarnings } from "./alias-warnings.ts";
 import { checkNotRenamed, renameWarnings } from "./second-writer.ts";
+import { checkServiceData } from "./check-data.ts";
 import { serviceWithCounts } from "./counts.ts";
 import { checkedScaling } from "./autoscale.ts";
 import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
@@ -98,6 +99,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
       checkServiceOwnership(tx, spec);
     }
     checkNotRenamed(tx, spec);
+    if (request.halted !== true) checkServiceData(tx, { id, spec });
     checkUnlistedSidecars(tx, { spec });
     checkNotSwitched(tx, { spec });
     renewForService(tx, spec);

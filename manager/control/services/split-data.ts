@@ -4,7 +4,7 @@
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { Service } from "../../../proto/gen/objects.ts";
-import { type Mount, Mount_Type, VolumePolicy } from "../../../proto/gen/specs.ts";
+import { type Mount, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import {
   type NormalizedService,
@@ -16,6 +16,7 @@ import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { specsOf } from "../../../proto/model/service/working-spec.ts";
+import { dataTitle } from "../../../proto/model/volume/host-path.ts";
 import { isShareable, withSharingOf } from "../../../proto/model/volume/sharing.ts";
 import { isSingleReplica, rejectsMount, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import { revisionsOf } from "../../store/revisions.ts";
@@ -58,18 +59,18 @@ export function checkNotSplit(
     );
     if (before === undefined && mount.volumeSingleCopy === true && !allowsSingleCopy(spec))
       throw preconditionError(
-        `${titleOf(spread)} cannot have a single copy in a global service or with --on-volume-unavailable empty`,
+        `${dataTitle(spread.name)} cannot have a single copy in a global service or with --on-volume-unavailable empty`,
       );
     if (homes.length === 0) continue;
     if (staysOn(view, spec, homes)) {
       if (!addsWriters(view, change, mount)) continue;
       throw preconditionError(
-        `replicas of service ${spec.name} would all write to ${titleOf(spread)} on ${nodesOf(view, homes)}, which can corrupt the data: if the application supports that, ${howToDeclare(change, mount)("multi-writer", "shared_volumes")}; ${PER_SLOT}`,
+        `replicas of service ${spec.name} would all write to ${dataTitle(spread.name)} on ${nodesOf(view, homes)}, which can corrupt the data: if the application supports that, ${howToDeclare(change, mount)("multi-writer", "shared_volumes")}; ${PER_SLOT}`,
       );
     }
     if (before !== undefined && hasSpread(before, mount) && !staysOn(view, before.spec, homes)) continue;
     throw preconditionError(
-      `${titleOf(spread)} has its data on ${nodesOf(view, homes)}, and tasks of service ${spec.name} on other nodes would start without it: ${choicesFor(change, mount)}`,
+      `${dataTitle(spread.name)} has its data on ${nodesOf(view, homes)}, and tasks of service ${spec.name} on other nodes would start without it: ${choicesFor(change, mount)}`,
     );
   }
 }
@@ -83,7 +84,7 @@ export function spreadWarnings(change: SpecChange): readonly WarningText[] {
     .map((spread) =>
       asWarning(
         "replicas-apart",
-        `replicas on different nodes get separate copies of ${titleOf(spread)}, as in Docker: for one copy, use a file server or the mount option single-copy (in a stack file, x-tsswarm.single_copy_volumes)`,
+        `replicas on different nodes get separate copies of ${dataTitle(spread.name)}, as in Docker: for one copy, use a file server or the mount option single-copy (in a stack file, x-tsswarm.single_copy_volumes)`,
       ),
     );
 }
@@ -129,10 +130,6 @@ function addsWriters(view: ReadTx, { before, spec }: SpecChange, mount: Mount): 
 
 function allowsSingleCopy(spec: NormalizedServiceSpec): boolean {
   return !isGlobal(spec) && spec.onVolumeUnavailable !== VolumePolicy.EMPTY;
-}
-
-function titleOf({ mount, name }: Spread): string {
-  return `${mount.type === Mount_Type.BIND ? "host path" : "volume"} ${name}`;
 }
 
 function howToDeclare(

@@ -39,6 +39,7 @@ import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, type ServiceWrite, commitService, findService } from "./services.ts";
 import { aliasWarnings } from "./alias-warnings.ts";
+import { checkServiceData } from "./check-data.ts";
 import { resolveReferences } from "./references.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { renameWarnings } from "./second-writer.ts";
@@ -105,6 +106,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
       checkLogDriver({ before: logConfigOf(before.spec.task.container), after: logConfigOf(spec.task.container) });
     // The stack may have left a volume that another has taken since, so this includes rollbacks.
     checkServiceOwnership(tx, spec);
+    if (!change.isRollback) checkServiceData(tx, { id: before.id, spec }, before);
     if (!change.isRollback) checkNotSwitched(tx, { before: before.spec, spec });
     const splitsTraffic = request.trafficCanary !== undefined;
     const after = changedService(tx, before, { ...change, spec, canary, splitsTraffic });

@@ -4,8 +4,9 @@
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
-import { UP_LABEL } from "../../../proto/model/service/stack.ts";
-import { type Write, currentWrites, dataTitle, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
+import { STACK_LABEL, UP_LABEL } from "../../../proto/model/service/stack.ts";
+import { dataTitle } from "../../../proto/model/volume/host-path.ts";
+import { type Write, currentWrites, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
 import { looksRenamed, secondWriterText } from "../services/second-writer.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
@@ -16,18 +17,24 @@ export function addedWrites({ before, spec }: ServiceChange): readonly Write[] {
 }
 
 /**
- * `theirs` are the writes of the services outside the file that stay. Throws FailedPrecondition for a rename. Anything
- * else gets a warning, because stacks share volumes, and a stack may be deployed from several files in turn.
+ * `theirs` are the writes of the services outside the file that stay. Throws FailedPrecondition if the file does not
+ * show that it joins one. It does with an external volume, and ownership/volumes.ts has the rules for other stacks.
  */
 export function checkOtherWriters(draft: Draft, change: ServiceChange, theirs: readonly Write[]): void {
-  const renamed = overlapsOf(draft.real, { ours: addedWrites(change), theirs }).find(
-    (overlap) => belongsTo(overlap.theirs.spec, draft.stack) && looksRenamed(overlap),
-  );
-  const declare = "list the volume under x-tsswarm.shared_volumes";
+  const added = overlapsOf(draft.real, { ours: addedWrites(change), theirs });
+  const declare = "list the mount under x-tsswarm.shared_volumes";
   const prune = UP_LABEL in change.spec.labels ? "--remove-orphans" : "--prune";
-  if (renamed !== undefined)
+  const left = added.find((overlap) => belongsTo(overlap.theirs.spec, draft.stack));
+  if (left !== undefined)
     throw preconditionError(
-      `${secondWriterText(renamed)}: it is not in the file, so deploy with ${prune} or run "tsswarm service rm ${renamed.theirs.spec.name}" first; to run both, deploy them together${isVolume(renamed.ours) ? ` or ${declare}` : ""}`,
+      `${secondWriterText(left)}: it is not in the file, so deploy with ${prune} or run "tsswarm service rm ${left.theirs.spec.name}" first; to run both, deploy them together or ${declare}`,
+    );
+  const replaced = added.find(
+    (overlap) => !(STACK_LABEL in overlap.theirs.spec.labels) && !isVolume(overlap.ours) && looksRenamed(overlap),
+  );
+  if (replaced !== undefined)
+    throw preconditionError(
+      `${secondWriterText(replaced)}: run "tsswarm service rm ${replaced.theirs.spec.name}" first, or to run both, ${declare}`,
     );
   const other = overlapsOf(draft.real, { ours: writesOf(change.spec), theirs }).find(
     (overlap) => isVolume(overlap.ours) || belongsTo(overlap.theirs.spec, draft.stack) || looksRenamed(overlap),
@@ -36,7 +43,7 @@ export function checkOtherWriters(draft: Draft, change: ServiceChange, theirs: r
     draft.warnings.push(
       asWarning(
         "second-writer",
-        `service ${change.spec.name}: ${secondWriterText(other)}: remove one of them or make its mount read-only${isVolume(other.ours) ? `; if this is safe, ${declare}` : ""}`,
+        `service ${change.spec.name}: ${secondWriterText(other)}: remove one of them or make its mount read-only; if this is safe, ${declare}`,
       ),
     );
 }
@@ -65,7 +72,7 @@ export function withHandovers({ real }: Draft, changes: readonly ServiceChange[]
     for (const overlap of overlapsOf(real, { ours: addedWrites(change), theirs })) {
       const giver = overlap.theirs.spec.name;
       if (giver === name) continue;
-      place(giver, `service ${name} takes over ${dataTitle(overlap.ours)} from service ${giver}`);
+      place(giver, `service ${name} takes over ${dataTitle(overlap.ours.key)} from service ${giver}`);
       after.add(giver);
     }
     placed.set(name, { ...change, after: [...after] });

@@ -28,6 +28,7 @@ import { without, writesOf } from "../../volumes/shared-data.ts";
 import { authorOf } from "../author.ts";
 import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
 import { checkDeployOwnership } from "../ownership/check.ts";
+import { checkPlannedData } from "./plan-data.ts";
 import { withPreviewNames } from "../ownership/preview-names.ts";
 import { checkedCredentials } from "../services/credentials.ts";
 import { checkConfirmed, dataChanges, dataRecordOf, summaryOf } from "../services/data-changes.ts";
@@ -91,6 +92,12 @@ export async function* deployStack(
   const checkOthers = (view: ReadTx): void => {
     if (options.isTakeover !== true || expiry !== undefined)
       checkDeployOwnership(view, draft, { isPreview: expiry !== undefined });
+    if (options.isTakeover !== true)
+      checkPlannedData(
+        view,
+        draft,
+        specs.map(({ name }) => name),
+      );
   };
   const changesIn = (view: ReadTx): readonly string[] => [
     ...dataChanges(view, stack.name, specs),

@@ -23,8 +23,9 @@ import { isPlain } from "../../volumes/conversion/jobs.ts";
 import { convertibleUsesOf, whyNotConvertible } from "../../volumes/conversion/requests.ts";
 import { isHome } from "../../volumes/copies.ts";
 import { VolumeNames } from "../../volumes/names.ts";
-import { affectsPlacement } from "../../volumes/uses.ts";
+import { affectsPlacement, homedMounts } from "../../volumes/uses.ts";
 import { earlierVolumeMounts } from "../services/mounts.ts";
+import type { ServiceStates } from "../services/service-states.ts";
 
 const ANOTHER = "mount a volume with another name and copy the data";
 
@@ -44,6 +45,22 @@ export function checkVolumeOptions(view: ReadTx, spec: NormalizedServiceSpec, be
       const why = whyIgnored(copy, { spec, mount, isChanged: earlier.some(hasLocalOptions) });
       if (why !== undefined) throw preconditionError(`${where(copy)} ${why}`);
     }
+  }
+}
+
+/** A reader, or a guest on another service's home, gets a size only if a service converts the volume. */
+export function checkSomeoneConverts({ after: { service, view }, before, isComplete }: ServiceStates): void {
+  const isSized = (mount: Mount): boolean => sizedOptionsOf(mount) !== undefined;
+  for (const mount of isComplete ? service.spec.task.container.mounts.filter(isSized) : []) {
+    if (earlierVolumeMounts(mount, before.service?.spec).some(isSized) || homedMounts(service).includes(mount))
+      continue;
+    const users = [service, ...view.services.byVolume(mount.source).filter(({ id }) => id !== service.id)];
+    const converted = users.flatMap((each) => convertibleUsesOf(view, each)).map(({ copy }) => copy.name);
+    const copy = copiesFor(view, service, mount).find((each) => isPlain(each) && !converted.includes(each.name));
+    if (copy !== undefined)
+      throw preconditionError(
+        `${where(copy)} cannot get a size from service ${service.spec.name}: add the options to the single replica that writes to it, or ${ANOTHER}`,
+      );
   }
 }
 

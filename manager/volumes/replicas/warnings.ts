@@ -1,14 +1,16 @@
 // Warns about a size or replicas that a service requests and will not get, and about the pause of a conversion.
-// Such a request is rejected when it is new (control/validate/volume-options.ts).
+// Such a request is rejected when it is new (control/validate/volume-options.ts and volume-replicas.ts).
 
 import { printBytes } from "../../../proto/base/units.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
 import { awaitsActivation } from "../../../proto/model/volume/epoch.ts";
 import { plainVolumeWarning } from "../../../proto/model/volume/replica-health.ts";
 import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { ownersOf } from "../backups/users.ts";
 import { conversionsOf } from "../conversion/requests.ts";
 import { isHome } from "../copies.ts";
 import { whyExcluded } from "../placement/rule.ts";
@@ -49,7 +51,8 @@ export function sizedWarnings(view: ReadTx, service: NormalizedService, task: Vo
         ),
       ];
     });
-    if (options.replicas === 1 || (mount.readOnly && !homedMounts(service).includes(mount))) return ofCopies;
+    const isGuest = (mount.readOnly || isJob(service.spec)) && !homedMounts(service).includes(mount);
+    if (options.replicas === 1 || (isGuest && (mount.readOnly || ownersOf(view, name).length > 0))) return ofCopies;
     if (!homedMounts(service).includes(mount))
       return [
         ...ofCopies,

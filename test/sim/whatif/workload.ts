@@ -1,5 +1,6 @@
 // The `--whatif` workload: asks the leader what a failure would do, causes it, and requires the same findings.
 
+import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";
 import { DESTINATION, createDestination } from "../backups/initial-state.ts";
@@ -69,7 +70,16 @@ export function whatIfWorkload(deps: WorkloadDeps): Workload {
 
 async function deploy(experiment: Experiment, random: Random): Promise<void> {
   await experiment.settle();
-  for (const spec of drawServices(random)) await experiment.call((control) => control.createService({ spec }, LOCAL));
+  for (const spec of drawServices(random)) {
+    const create = (constraints: readonly string[]): Promise<unknown> => {
+      const task = { ...spec.task, placement: { ...spec.task.placement, constraints } };
+      return experiment.call((control) => control.createService({ spec: { ...spec, task } }, LOCAL));
+    };
+    // The constraints may leave too few nodes for a volume's replicas.
+    await create(spec.task.placement.constraints).catch((error: unknown) =>
+      isSwarmError(error, "FailedPrecondition") ? create([]) : Promise.reject(error),
+    );
+  }
   await experiment.settle();
   for (const { isShared, name: volume } of experiment.running().flatMap(dataOf))
     if (!isShared && random.float() < 0.6)

@@ -19,13 +19,20 @@ export const VOLUMES: WarningTable = {
     "copies-diverged": "Both copies are kept, because only the user can merge them.",
     "failover-lost-writes":
       "Writes that never left a lost node cannot be on its replica, and the node keeps them in a snapshot.",
-    "too-few-replicas": "A replica needs a suitable node, and is made as soon as there is one.",
+    "too-few-replicas":
+      "A request with too few nodes is rejected, but nodes can go later, and a replica is made as soon as there is one.",
+    "volume-options-not-applied":
+      "New options that a volume would not get are rejected, and a service that has them already must keep running.",
     "node-not-listed": "A node that does not respond cannot list its volumes.",
   },
   requested: {
     "starts-without-data": "Only the policy `empty`, or forgetting the home, lets a task start without its data.",
     "replicas-apart":
       "A service that is created with several replicas keeps Docker's meaning, in which each node has a copy.",
+    "services-apart":
+      "Constraints or `volume use` gave the services their own copies, which is rejected for new ones that run different programs.",
+    "second-writer":
+      "Both services name the data, as an app and its cron job do. A second database server, or a writer that has left the file, is rejected.",
     "anonymous-volume-per-task":
       "A service that is created with several replicas keeps Docker's meaning, in which each task has a new volume.",
     "mount-changes": "The update names another mount for the path, and the earlier volume is kept.",
@@ -34,15 +41,5 @@ export const VOLUMES: WarningTable = {
     "failover-risk":
       "The user asked for the failover, the old copy is kept, and one that is known to be unsafe needs `--force`.",
     "drain-forced": "`--force` stops tasks that cannot move, and their data stays.",
-  },
-  unsafe: {
-    "replica-leaves-copy":
-      "Under default settings, replicas can all start away from the copies with data: make one wait, unless the mount is `per-node`.",
-    "services-apart":
-      "Services that mount one name see different data: reject a new mount or constraint that separates them, unless it is `per-node`.",
-    "second-writer": "Two services can corrupt one volume: reject a new writer unless the mounts are `multi-writer`.",
-    "volume-options-not-applied":
-      "Data that seems to have replicas has none: reject new options that this mount cannot get.",
-    "read-only-host-path": "A moved task can read another or an empty directory: keep it on nodes that have the path.",
   },
 };

@@ -73,14 +73,19 @@ export async function bootCluster({ system = "debian-12", formats, volumeOptions
   if (last !== manager) await synchronizeClocks({ first: manager, second: last });
   await Promise.all(machines.map((machine) => machine.must("systemctl start tsswarmd")));
   await (last === manager ? initCluster(manager) : formCluster({ first: manager, second: last }));
+  // A replica needs a second node that could run the database.
+  const isReplicated = volumeOptions.includes("replicas");
   await manager.tsswarmScript(`set -e
     tsswarm service create -d --name web --replicas 2 -p 8080:80 --route web.test:80 \\
-      --health-cmd 'wget -qO- http://127.0.0.1/health' --health-interval 15s ${DEMO}
+      --health-cmd 'wget -qO- http://127.0.0.1/health' --health-interval 15s ${DEMO}`);
+  await untilTasks(manager, "web", (tasks) => tasks.filter(isRunning).length === 2);
+  if (isReplicated) await manager.tsswarm("node", "update", "--label-add=db=yes", "--availability=pause", manager.name);
+  await manager.tsswarmScript(`set -e
     tsswarm node update --label-add db=yes ${last.name}
     tsswarm service create -d --name db -p 5432:5432 --constraint node.labels.db==yes --stop-grace-period 2m \\
       --mount src=data,dst=${DATA_DIR}${volumeOptions} tsswarm/postgres:1`);
-  await untilTasks(manager, "web", (tasks) => tasks.filter(isRunning).length === 2);
   await rows.stored(manager);
+  if (isReplicated) await manager.tsswarm("node", "update", "--availability=active", manager.name);
   // A new database is not synced.
   await last.must("sync");
 

@@ -27,7 +27,7 @@ export function withSingleCopies(
   const note = ({ source }: Mount, advice: string): void =>
     scope.notes.add(
       locationOf(service, "volumes"),
-      asWarning("services-apart", `each node has its own copy of volume ${source}, ${advice}`),
+      asWarning("replicas-apart", `each node has its own copy of volume ${source}, ${advice}`),
     );
   if (!scope.reading.isUp) {
     if (spreads === undefined && (peakReplicas(spec) ?? 1) > 1)

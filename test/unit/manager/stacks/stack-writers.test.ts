@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ContainerSpec, Mount, Mount_Type, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
-import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { secondWriter } from "../../../sim/updates/writer-checks.ts";
@@ -83,7 +83,7 @@ test("deliberate sharing and separate data are accepted, with a warning if the f
     [[service("db", DATA, { replicas: 0 })], [service("b", DATA)], false],
     [[service("db", DATA, { replicas: 2 })], [service("b", DATA, { replicas: 2 })], false],
     [[service("db", { ...DATA, volumeSubpath: "a" })], [service("b", { ...DATA, volumeSubpath: "ab" })], false],
-    [[db], [service("b", { ...DATA, target: "/source" }, { image: "backup:1" })], true],
+    [[db], [db, service("b", { ...DATA, target: "/source" }, { image: "backup:1" })], false],
     [[db, service("b", DATA)], [service("b", DATA, { image: "good:2" })], true],
   ] as const) {
     const { warnings } = await (await deployed(...before)).send(stack(...after));
@@ -150,11 +150,43 @@ test("a stack's service that is created again under another name is rejected unt
   await cluster.control.createService({ spec: { ...spec, task } }, LOCAL);
 });
 
-test("a service that has left the file and writes to a bind mount gets a warning, whatever its image", async () => {
+test("a new writer beside a service that has left the file is rejected, whatever its image and path", async () => {
+  for (const mount of [DATA, { ...DATA, type: Mount_Type.BIND, source: "/srv" }]) {
+    const cluster = await deployed(service("db", mount));
+    const fork = (more: Partial<Mount>): StackSpec =>
+      stack(service("database", { ...mount, target: "/other", ...more }, { image: "fork:1" }));
+    await assert.rejects(cluster.send(fork({})), /db also writes to (volume data|host path \/srv),.* --prune/);
+    await cluster.send(fork({ volumeShared: true }), { dryRun: true });
+  }
+});
+
+/** The same service outside any stack. */
+function alone({ spec }: StackService): { readonly spec: NormalizedServiceSpec } {
+  return { spec: { ...normalizeServiceSpec(spec), labels: {} } };
+}
+
+test("a stack that repeats a service outside any stack on a host path is rejected", async () => {
   const bind = { ...DATA, type: Mount_Type.BIND, source: "/srv" };
-  const cluster = await deployed(service("db", bind));
-  const { warnings } = await cluster.send(stack(service("database", bind, { image: "fork:1" })));
-  assert.match(warnings.join(), /service db also writes to bind mount \/srv/);
+  const cluster = await deployed(service("web"));
+  await cluster.control.createService(alone(service("db", bind)), LOCAL);
+  await assert.rejects(cluster.send(stack(service("database", bind))), /db also writes .*"tsswarm service rm db"/);
+  await cluster.send(stack(service("files", bind, { image: "browser:1" })));
+});
+
+test("a second database server is rejected outside stacks, on an external volume, and in an update", async () => {
+  const [mount, image] = [{ ...DATA, target: "/var/lib/mysql" }, "mysql:8"];
+  const cluster = await deployed(service("web"));
+  const { control } = cluster;
+  const rejected = refusal("FailedPrecondition", /service db also writes to volume data.* both are database servers/);
+  await control.createService(alone(service("db", mount, { image })), LOCAL);
+  const second = service("second", mount, { image });
+  await assert.rejects(control.createService(alone(second), LOCAL), rejected);
+  await assert.rejects(cluster.send(stack(second)), rejected);
+  await control.createService(alone(service("second", mount, { image, replicas: 0 })), LOCAL);
+  const { id, meta } = cluster.service("second");
+  await assert.rejects(control.updateService({ id, version: meta.version, ...alone(second) }, LOCAL), rejected);
+  await control.createService(alone(service("dump", mount, { image: "backup:1" })), LOCAL);
+  await control.createService(alone(service("third", { ...mount, volumeShared: true }, { image })), LOCAL);
 });
 
 function configured(name: string, mount: Partial<Mount>, settings: Partial<ContainerSpec>): StackService {
@@ -220,11 +252,11 @@ test("a renamed service is recognized despite a volume of its own elsewhere, or 
 test("with a bind mount and another image, only a database counts as renamed", async () => {
   const bind = { type: Mount_Type.BIND, source: "/srv", target: "/var/lib/mysql" };
   const inUtc = (name: string, image: string): StackService => configured(name, bind, { image, env: ["TZ=UTC"] });
-  const cluster = await deployed(inUtc("db", "mysql:8"));
+  const { control } = await deployed(inUtc("db", "mysql:8"));
   const renamed = configured("database", bind, { image: "mariadb:11" });
-  await assert.rejects(cluster.send(stack(renamed)), /bind mount \/srv.* --prune/);
-  const { warnings } = await cluster.send(stack(inUtc("backup", "backup:1")));
-  assert.match(warnings.join(), /service db also writes to bind mount \/srv/);
+  await assert.rejects(control.createService(renamed, LOCAL), /host path \/srv.* --prune/);
+  const { warnings } = await control.createService(inUtc("backup", "backup:1"), LOCAL);
+  assert.doesNotMatch(warnings.join(), /also writes/);
 });
 
 test("deploying a release whose update has paused after a crash leaves the spared task running", async () => {

@@ -223,13 +223,13 @@ test("a volume that an admin mounted needs a grant, unless it was declared as a 
 
 test("a deployer may give a size and replicas to the stack's own volumes only", async () => {
   const bench = await Bench.open();
-  const sized = (source: string, size: string): ReturnType<typeof service> =>
-    service({ mounts: [{ type: Mount_Type.VOLUME, source, target: "/data", volumeOptions: { size, replicas: "2" } }] });
+  const sized = (source: string, size: string, replicas = "2"): ReturnType<typeof service> =>
+    service({ mounts: [{ type: Mount_Type.VOLUME, source, target: "/data", volumeOptions: { size, replicas } }] });
   await bench.create(sized("shop_data", "1G"));
   await bench.update(sized("shop_data", "2G"));
   await bench.update(sized("shop_data", "3G"), {}, bench.control);
   assert.equal(bench.service("shop_web").spec.task.container.mounts[0]?.volumeStack, "shop");
   bench.allow("volume=bank_data");
   for (const source of ["bank_data", ""])
-    await assertDenied(bench.update(sized(source, "1G")), /requires the admin role/);
+    await assertDenied(bench.update(sized(source, "1G", source === "" ? "1" : "2")), /requires the admin role/);
 });

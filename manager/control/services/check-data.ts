@@ -1,0 +1,31 @@
+// Checks a change against the other services that mount the same data. A deploy calls this once all its steps are
+// simulated, because its services change together.
+
+import { Service } from "../../../proto/gen/objects.ts";
+import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
+import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import type { ReadTx } from "../../store/tx.ts";
+import { checkSomeoneConverts } from "../validate/volume-options.ts";
+import { checkVolumeReplicas } from "../validate/volume-replicas.ts";
+import { checkOnlyServer } from "./second-writer.ts";
+import type { ServiceStates } from "./service-states.ts";
+import { checkNotApart } from "./services-apart.ts";
+
+/** `listed` are the services of the same file. Throws FailedPrecondition. */
+export function checkData(states: ServiceStates, listed: readonly string[] = []): void {
+  if (states.after.service.spec.task.container.mounts.length === 0) return;
+  checkOnlyServer(states, listed);
+  checkNotApart(states);
+  checkVolumeReplicas(states);
+  checkSomeoneConverts(states);
+}
+
+/** The same for a service that is written on its own. */
+export function checkServiceData(
+  view: ReadTx,
+  { id, spec }: Pick<NormalizedService, "id" | "spec">,
+  before?: NormalizedService,
+): void {
+  const service = { ...(before ?? normalizeService(Service.create({ id }))), spec };
+  checkData({ before: { view, service: before }, after: { view, service }, isComplete: !(STACK_LABEL in spec.labels) });
+}
