@@ -41,7 +41,11 @@ export async function isEmptyDirectory(path: string, mounts: HostMounts): Promis
     if (found === undefined || parts.some((_, at) => mayHang(parts.slice(0, at + 1).join("/") || "/", mounts)))
       return false;
     const dir = await opendir(found.path, { bufferSize: 1 });
-    return (await dir.read().finally(() => dir.close())) === null;
+    try {
+      return (await dir.read()) === null;
+    } finally {
+      await dir.close();
+    }
   } catch {
     // It is a file, or cannot be read, so it may have what a task needs.
     return false;

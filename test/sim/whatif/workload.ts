@@ -76,9 +76,10 @@ async function deploy(experiment: Experiment, random: Random): Promise<void> {
       return experiment.call((control) => control.createService({ spec: { ...spec, task } }, LOCAL));
     };
     // The constraints may leave too few nodes for a volume's replicas.
-    await create(spec.task.placement.constraints).catch((error: unknown) =>
-      isSwarmError(error, "FailedPrecondition") ? create([]) : Promise.reject(error),
-    );
+    await create(spec.task.placement.constraints).catch((error: unknown) => {
+      if (!isSwarmError(error, "FailedPrecondition")) throw error;
+      return create([]);
+    });
   }
   await experiment.settle();
   for (const { isShared, name: volume } of experiment.running().flatMap(dataOf))
