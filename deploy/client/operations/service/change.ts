@@ -4,6 +4,7 @@ import type { WarningText } from "../../../../proto/base/warning.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
 import { type NormalizedService, normalizeService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { effectivePorts, printPort } from "../../../../proto/model/network/port.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { checkRoom, surplusOf, surplusWarning } from "../../../../proto/model/service/surplus.ts";
 import { type OnProgress, type OperationClient, reportLabeled, reportWarnings } from "../../operation.ts";
@@ -89,7 +90,9 @@ export async function convergeChange(
   const surplus = surplusOf(await nodesToCount(client, service.spec), service.spec);
   // An update that started before the change is not attributed to it.
   const updateBeforeMs = service.updateStatus?.startedAtMs ?? 0;
-  const request = { serviceId: service.id, updateBeforeMs, ignoresPause, isRollback, surplus };
+  const had = change.before === undefined ? [] : effectivePorts(change.before).map(printPort);
+  const addsPort = !isRollback && effectivePorts(service).some((port) => !had.includes(printPort(port)));
+  const request = { serviceId: service.id, updateBeforeMs, ignoresPause, isRollback, surplus, addsPort };
   const setback = await tryToConverge(client, request, onProgress);
   if (setback !== undefined) throw await giveUp(client, { change, setback }, onProgress);
   const message = surplusWarning(surplus);

@@ -8,7 +8,7 @@ import { currentPlan, isPaused, skippedSlots } from "../../../../proto/model/ser
 import { volumeErrorOf, volumeWarningOf } from "../../../../proto/model/volume/wait.ts";
 import { type WatchUpdate, watch } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
-import { portConflictWarnings } from "./port-conflicts.ts";
+import { portConflictWarnings, untilPublished } from "./port-conflicts.ts";
 import { serviceProgress } from "./progress/convergence.ts";
 import { besidePausedUpdate } from "./progress/paused.ts";
 import { PortWait } from "./progress/port-wait.ts";
@@ -112,8 +112,16 @@ export async function tryToConverge(
   } finally {
     for (const note of volumeNotes(state.tasks, volumeWarningOf)) reportWarnings(onProgress, [labeled(note)]);
   }
-  reportWarnings(onProgress, await portConflictWarnings(client, new Set([serviceId])));
-  return undefined;
+  const ids = new Set([serviceId]);
+  const { failure, warnings } =
+    request.addsPort === true
+      ? await untilPublished(client, ids)
+      : { failure: undefined, warnings: await portConflictWarnings(client, ids) };
+  reportWarnings(onProgress, warnings);
+  const { service, tasks } = state;
+  return failure === undefined || service === undefined
+    ? undefined
+    : { kind: "blocked", reason: failure, service, tasks };
 }
 
 function blockedReason(obstacles: readonly string[]): string {

@@ -1,6 +1,6 @@
 // Reports when a service's port is not published on a node because a host process already listens on it.
 
-import { isSwarmError, preconditionError } from "../../../../proto/base/errors.ts";
+import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
 import type { ProgramPort } from "../../../../proto/gen/control.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
@@ -26,24 +26,20 @@ export async function portConflictWarnings(
   return (await conflictsOf(client, serviceIds)).conflicts.map(portConflictWarning);
 }
 
-/** Throws FailedPrecondition if a port stays in use on every node, so that no client can reach its service. */
+/** `failure` is set if a port stays in use on every node, so that no client can reach its service. */
 export async function untilPublished(
   client: OperationClient,
   serviceIds: ReadonlySet<string>,
-): Promise<readonly WarningText[]> {
+): Promise<{ readonly failure?: string; readonly warnings: readonly WarningText[] }> {
+  if (serviceIds.size === 0) return { warnings: [] };
   const read = (): ReturnType<typeof conflictsOf> => conflictsOf(client, serviceIds);
-  const first = await read();
   // A program that was just stopped is still reported until the nodes try again.
-  const { conflicts } =
-    first.closed.length === 0
-      ? first
-      : await poll(client, { read, everyMs: POLL_MS }, (found, elapsedMs) => {
-          if (found.closed.length === 0) return found;
-          if (elapsedMs < RELEASE_MS_MAX) return undefined;
-          const fix = "the change is saved: stop the program that has the port, or publish another one";
-          throw preconditionError([...found.closed.map(portConflictText), fix].join("; "));
-        });
-  return conflicts.map(portConflictWarning);
+  return poll(client, { read, everyMs: POLL_MS }, ({ closed, conflicts }, elapsedMs) => {
+    if (closed.length === 0) return { warnings: conflicts.map(portConflictWarning) };
+    const fix = "stop the program that has the port, or publish another one";
+    const failure = `${closed.map(portConflictText).join("; ")}: ${fix}`;
+    return elapsedMs < RELEASE_MS_MAX ? undefined : { failure, warnings: [] };
+  });
 }
 
 /** The tasks already run, so a failed query counts as no conflict. */

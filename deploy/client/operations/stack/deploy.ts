@@ -97,7 +97,8 @@ export async function deployStack(
   for (const warning of new Set(scheduleWarnings({ before, after })))
     onProgress({ kind: "warning", message: reworded(warning, (text) => `if this deploy is rolled back, ${text}`) });
   const routed = specs.filter((each) => routesOf(each).length > 0).map((each) => each.name);
-  return followDeployment(client, { name, requestId, detach, routed, unchecked }, onProgress);
+  const published = specs.filter((each) => each.endpoint.ports.length > 0).map((each) => each.name);
+  return followDeployment(client, { name, requestId, detach, published, routed, unchecked }, onProgress);
 }
 
 async function prepare(

@@ -1,8 +1,8 @@
 // Follows a deployment across leader changes. It only watches: interrupting it does not affect the deployment.
 
-import { SwarmError } from "../../../../proto/base/errors.ts";
+import { SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { shortList } from "../../../../proto/base/text.ts";
-import type { OnProgress, OperationClient } from "../../operation.ts";
+import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { deployedServices } from "./deployed.ts";
 import { follow } from "../../follow.ts";
 import { because } from "../../../../proto/base/reason.ts";
@@ -11,6 +11,7 @@ import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../..
 import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
+import { untilPublished } from "../service/port-conflicts.ts";
 import { reportOutput } from "../task/last-output.ts";
 import type { FilesStored } from "../up/types.ts";
 import type { ExpiryEvent } from "./expiry.ts";
@@ -47,6 +48,8 @@ interface Followed extends StackTarget {
   readonly unchecked?: readonly string[];
   /** The names of the services whose routes must be served. By default, they are looked up. */
   readonly routed?: readonly string[];
+  /** The names of the services whose ports some node must publish. */
+  readonly published?: readonly string[];
 }
 
 /** Waits for the latest deploy or removal. Throws with the reason "deployment-failed". */
@@ -63,7 +66,7 @@ export async function followDeployment(
   request: Followed,
   onProgress: OnProgress<StackEvent>,
 ): Promise<StackResult> {
-  const { name, detach = false, unchecked = [] } = request;
+  const { name, detach = false, published = [], unchecked = [] } = request;
   const result = await watchSteps(client, request, onProgress);
   if (detach) return result;
   const { changed, deployment, steps, warnings } = result;
@@ -74,6 +77,10 @@ export async function followDeployment(
   if (deployment.isRemoval && deployment.reason !== "")
     onProgress({ kind: "warning", message: asWarning("removal-leftovers", deployment.reason) });
   if (deployment.isRemoval) return result;
+  const withPorts = steps.filter((step) => step.kind === StepKind.SERVICE && published.includes(step.name));
+  const ports = await untilPublished(client, new Set(withPorts.map(({ objectId }) => objectId)));
+  reportWarnings(onProgress, ports.warnings);
+  if (ports.failure !== undefined) throw preconditionError(`stack ${name} is deployed, but ${ports.failure}`);
   const routed =
     request.routed ?? (await deployedServices(client, name)).flatMap(({ spec }) => (spec.routes ? spec.name : []));
   const services = steps.filter((step) => step.kind === StepKind.SERVICE && routed.includes(step.name));

@@ -22,6 +22,8 @@ export interface ConvergeRequest {
   readonly ignoresPause?: boolean;
   /** Replicas that the limit per node had no room for before the change either. */
   readonly surplus?: number;
+  /** The change publishes a new port, so it fails if no node can. */
+  readonly addsPort?: boolean;
 }
 
 export class ServiceTracker {

@@ -38,7 +38,7 @@ test("a running service is not a failure if the leader is lost before its ports 
 });
 
 test("a port that stays in use on every node is a failure", async () => {
-  const published = (nodesAt: (nowMs: number) => readonly string[]): Promise<readonly string[]> => {
+  const published = (nodesAt: (nowMs: number) => readonly string[]): ReturnType<typeof untilPublished> => {
     let nowMs = 0;
     const clock = { monotonicMs: () => nowMs, sleep: (ms: number) => Promise.resolve(void (nowMs += ms)) };
     const nodes = [NodeStatus_State.READY, NodeStatus_State.READY, NodeStatus_State.DOWN].map((state) => ({
@@ -51,10 +51,8 @@ test("a port that stays in use on every node is a failure", async () => {
     const context = { clock, control: () => Promise.resolve({ listNodes }), signal: new AbortController().signal };
     return untilPublished(context as unknown as Context, new Set(["s1"]));
   };
-  await assert.rejects(
-    published(() => ["m1", "w1"]),
-    /port 80\/tcp is already in use on m1, w1.*stop the program/,
-  );
-  const [warning] = await published((nowMs) => (nowMs < 5_000 ? ["m1", "w1"] : ["w1"]));
+  const { failure = "" } = await published(() => ["m1", "w1"]);
+  assert.match(failure, /port 80\/tcp is already in use on m1, w1.*stop the program/);
+  const [warning] = (await published((nowMs) => (nowMs < 5_000 ? ["m1", "w1"] : ["w1"]))).warnings;
   assert.match(warning ?? "", /already in use on w1,/);
 });
