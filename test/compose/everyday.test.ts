@@ -22,3 +22,30 @@ for (const [title, sequence] of Object.entries(EXAMPLES))
     t.diagnostic(occurred.filter((what) => !what.endsWith("inherited")).join(", "));
     for (const mount of sequence.mounts) assert.ok(occurred.includes(`${mount} inherited`), mount);
   });
+
+test("a VOLUME with the image's code follows updates and rollbacks, and returns with its service", async () => {
+  for (const version of ["1", "2"]) {
+    const name = `site${version}`;
+    const fill = `mkdir /site; echo -n ${version} >/site/code`;
+    await lab.run("run", "--name", name, "--network=none", "tsswarm/demo:1", "sh", "-c", fill);
+    await lab.run("commit", "--change", "VOLUME /site", name, `site:${version}`);
+  }
+  const flags = ["--stop-grace-period=0s", "--update-monitor=1s", "--rollback-monitor=1s"];
+  const create = (): Promise<string> => lab.run("service", "create", "--name=site", ...flags, "site:1", "sleep", "600");
+  const exec = (script: string): Promise<string> => lab.run("exec", "site.1", "sh", "-c", script);
+  const files = async (): Promise<string> => (await exec("cat /site/code /site/cache")).trim();
+  await create();
+  await exec("echo -n c >/site/cache");
+  await lab.run("service", "update", "--image=site:2", "site");
+  assert.equal(await files(), "2c");
+  await lab.run("service", "rollback", "site");
+  assert.equal(await files(), "1c");
+  await lab.run("service", "rm", "site");
+  await create();
+  await exec("echo -n e >/site/code");
+  const { code, stderr, stdout } = await lab.tsswarm("m1", ["service", "update", "--image=site:2", "site"]);
+  assert.match(`${code} ${stdout}${stderr}`, /^1 .*both a task and the image have changed \/site\/code/s);
+  assert.equal(await files(), "ec");
+  await lab.run("service", "update", "--image=site:2", "--mount-add=dst=/site,volume-nocopy", "site");
+  assert.equal(await files(), "ec");
+});
