@@ -5,23 +5,37 @@ import { shortList } from "../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 import { anonymousPaths } from "../../../proto/model/image/volumes.ts";
+import { isMigrated } from "../../../proto/model/migrated.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { isGlobal, isJob } from "../../../proto/model/service/mode.ts";
-import { isKeptVolume } from "../../../proto/model/volume/anonymous.ts";
+import { isGlobal, isJob, replicasOf } from "../../../proto/model/service/mode.ts";
+import { isKeepable, isSlotsOwnVolume } from "../../../proto/model/volume/anonymous.ts";
 import { isSingleReplica } from "../../../proto/model/volume/storage.ts";
+import type { ReadTx } from "../../store/tx.ts";
 import { keepsAnonymousVolumes } from "../../volumes/anonymous.ts";
 import { fieldError } from "../validate/fields.ts";
 
 const PATHS_SHOWN_MAX = 3;
 
 /** Throws InvalidArgument for an unknown setting, and FailedPrecondition if scaling would split the data. */
-export function checkAnonymousVolumes(spec: NormalizedServiceSpec, before: NormalizedServiceSpec | undefined): void {
+export function checkAnonymousVolumes(
+  view: ReadTx,
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): void {
   const { anonymousVolumes: setting, name } = spec;
   if (setting !== undefined && setting !== "keep" && setting !== "discard")
     throw fieldError("anonymous_volumes", `it must be "keep" or "discard", not ${JSON.stringify(setting)}`);
   if (setting !== undefined || before === undefined || !isSingleReplica(before) || isSingleReplica(spec)) return;
-  const paths = spec.task.container.mounts.filter(isKeptVolume).map(({ target }) => target);
-  if (paths.length === 0 || isGlobal(spec)) return;
+  // A mount without a source gets its name once the task has started, which may be happening now.
+  const pathsOf = ({ task }: NormalizedServiceSpec): readonly string[] =>
+    task.container.mounts
+      .filter(
+        (mount) => !mount.readOnly && (isSlotsOwnVolume(mount) || (isKeepable(mount) && replicasOf(before) !== 0)),
+      )
+      .map(({ target }) => target);
+  const paths = pathsOf(spec).filter((path) => pathsOf(before).includes(path));
+  // Until the upgrade is finished, the setting that this asks for cannot be stored.
+  if (paths.length === 0 || isGlobal(spec) || !isMigrated(view, 5)) return;
   throw preconditionError(
     `service ${name} keeps data in ${shortList(paths, PATHS_SHOWN_MAX)}, which added replicas would start without: ` +
       `run "tsswarm service update --anonymous-volumes keep ${name}" to give each replica its own, or use "discard" ` +

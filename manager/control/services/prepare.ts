@@ -76,7 +76,7 @@ export function checkAgainstCluster(
 ): void {
   checkInertSettings(view, spec, before?.spec);
   checkConflicts(view, id, spec);
-  checkAnonymousVolumes(spec, before?.spec);
+  checkAnonymousVolumes(view, spec, before?.spec);
   checkSidecars(view, spec, before?.spec);
   checkHostSysctls(view, spec, before?.spec);
   checkVolumeSizes(view, spec, before);

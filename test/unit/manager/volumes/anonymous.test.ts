@@ -110,6 +110,13 @@ test("it is not created again in a way that would leave the data behind, unless 
   assert.notEqual(places()[0]?.[1], first[0]?.[1]);
 });
 
+test("scaling needs a choice before the first task has reported a mount without a source", async () => {
+  const { client: control } = new StackCluster();
+  const run = (line: string) => runCommand(line.split(" "), { control, env: { DOCKER_CONFIG: "/nowhere" } });
+  await run("service create -d --no-resolve-image --name db --mount dst=/data db:1");
+  assert.match((await run("service scale -d db=3")).err, /keeps data in \/data/);
+});
+
 test("the mount that stops a volume from following its image keeps the volume", async () => {
   const { ok, places, tasks } = await created();
   const first = places();

@@ -216,7 +216,7 @@ test("a single replica keeps its anonymous volumes, also after a failed lookup a
   assert.deepEqual([project.mounts("db"), project.mounts("web")], [kept, []]);
   project.imageVolumes = undefined;
   assert.match(await project.up(), /up to date/);
-  project.edit({ db: { scale: 2, volumes: ["/own"] }, added: [] });
+  project.edit({ db: { scale: 2, volumes: ["/own"], "x-tsswarm": { anonymous_volumes: "keep" } }, added: [] });
   await project.up();
   assert.deepEqual(project.mounts("db"), kept);
 });

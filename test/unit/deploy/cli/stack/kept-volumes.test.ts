@@ -71,7 +71,7 @@ test("Docker's API can add a second service of the same image, but not rename on
   await assert.rejects(createAsDocker("shop_sql"), /without the data of service shop_db.*"tsswarm stack deploy"/);
 });
 
-for (const command of ["stackDeploy"] as const)
+for (const command of ["tryUp", "stackDeploy"] as const)
   test(`scaling needs a choice, even before a task has reported its volume: ${command}`, async (t) => {
     const project = new BoundProject(t, { db: {} });
     project.imageVolumes = { paths: ["/data"] };
