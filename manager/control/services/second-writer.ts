@@ -10,6 +10,7 @@ import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { templateFieldsOf } from "../../../proto/model/task/template.ts";
 import { dataTitle } from "../../../proto/model/volume/host-path.ts";
+import { declaredMounts } from "../../../proto/model/volume/anonymous.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type Overlap, type Write, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
 import { deployedServices } from "../../store/lookups.ts";
@@ -88,7 +89,9 @@ export function checkOnlyServer({ after: { service, view }, before }: ServiceSta
 function settingsOf(write: Write): unknown {
   const { endpoint, task } = write.spec;
   const { args, command, configs, env, hostname, mounts, secrets } = task.container;
-  const lists = [configs, env, mounts, secrets].map((list) => list.map((each) => JSON.stringify(each)).sort());
+  const lists = [configs, env, declaredMounts(mounts), secrets].map((list) =>
+    list.map((each) => JSON.stringify(each)).sort(),
+  );
   return [command, args, hostname, lists, endpoint.ports, task.placement.constraints];
 }
 

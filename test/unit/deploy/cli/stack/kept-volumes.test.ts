@@ -71,6 +71,16 @@ test("Docker's API can add a second service of the same image, but not rename on
   await assert.rejects(createAsDocker("shop_sql"), /without the data of service shop_db.*"tsswarm stack deploy"/);
 });
 
+test("a kept volume does not hide from Docker's API that a writer was renamed", async (t) => {
+  const project = new BoundProject(t, {});
+  const imageVolumes = { paths: ["/cache"] };
+  project.imageVolumes = imageVolumes;
+  project.edit({ db: ["data:/data"] }, "volumes: { data: {} }");
+  await project.stackDeploy();
+  const spec = { ...project.cluster.service("shop_db").spec, name: "shop_sql" };
+  await assert.rejects(project.cluster.control.createService({ spec, imageVolumes }, LOCAL), /deploy with --prune/);
+});
+
 for (const command of ["tryUp", "stackDeploy"] as const)
   test(`scaling needs a choice, even before a task has reported its volume: ${command}`, async (t) => {
     const project = new BoundProject(t, { db: {} });
