@@ -11,6 +11,7 @@ import { hostDnsServers } from "../../agent/container/host-files.ts";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { NetworkContainers } from "./support/network-containers.ts";
 import { DEMO } from "./support/network-probes.ts";
+import { dnsStandIns } from "./support/processes.ts";
 import { openTestLab } from "./support/test-lab.ts";
 import { eventually } from "./support/timeouts.ts";
 import { UPSTREAM_ANSWER, startUpstreamDns } from "./support/upstream-dns.ts";
@@ -68,21 +69,8 @@ async function assertResolving(): Promise<void> {
     assert.ok(line.endsWith(UPSTREAM_ANSWER), line);
 }
 
-/** The node's stand-ins ("node"), or the shells that wait to become one ("sh"). */
 function helpers(node: string, program: "node" | "sh"): readonly number[] {
-  const { runDir } = labNodePaths(lab.lab.name, node);
-  const isHelper = (pid: string): boolean => {
-    try {
-      const words = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");
-      return (
-        words[0].endsWith(program) && words.includes(runDir) && words.some((each) => each.includes("dns-stand-in"))
-      );
-    } catch {
-      // It is not a process, or it has exited.
-      return false;
-    }
-  };
-  return readdirSync("/proc").filter(isHelper).map(Number);
+  return dnsStandIns(labNodePaths(lab.lab.name, node).runDir, program);
 }
 
 /** Kills the only such process and waits for its successor. */

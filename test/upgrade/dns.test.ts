@@ -4,8 +4,9 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
-import { processesNaming } from "../cluster/support/processes.ts";
+import { dnsStandIns } from "../cluster/support/processes.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { MixedLab } from "./support/mixed-lab.ts";
 
@@ -65,6 +66,8 @@ test("a downgrade and another upgrade fail no lookup, and the stand-in yields to
   await assertResolving();
   await upgrade();
   await mixed.replace("m1", "earlier");
-  await eventually(() => processesNaming("dns-stand-in", lab.lab.name).length === 0 || undefined);
+  const count = (program: "node" | "sh") => dnsStandIns(labNodePaths(lab.lab.name, "m1").runDir, program).length;
+  // The running daemon keeps one shell waiting, for its own exit.
+  await eventually(() => (count("node") === 0 && count("sh") === 1) || undefined);
   await assertResolving();
 });

@@ -37,5 +37,5 @@ test("an older worker keeps its post-backup tasks after a restore, also when the
 
 test("applying the backup stops them before their replacements start", async () => {
   await assertApplies(lab, scene);
-  await running(lab, "again", scene.again);
+  assert.equal((await running(lab, "again")).id, scene.again.id, "a task that was only restarted is adopted");
 });

@@ -16,6 +16,15 @@ export function processesNaming(...texts: readonly string[]): readonly string[] 
     .map(({ pid, text }) => `process ${pid} ${text.replaceAll("\0", " ")}`);
 }
 
+/** A daemon's DNS stand-ins ("node"), or the shells that wait to become one ("sh"). */
+export function dnsStandIns(runDir: string, program: "node" | "sh"): readonly number[] {
+  const matches = (words: readonly string[]): boolean =>
+    words[0].endsWith(program) && words.includes(runDir) && words.some((each) => each.includes("dns-stand-in"));
+  return readdirSync("/proc")
+    .filter((pid) => /^\d+$/.test(pid) && matches(readIfThere(`/proc/${pid}/cmdline`).split("\0")))
+    .map(Number);
+}
+
 /** Returns an empty string if the process has exited. */
 export function readIfThere(path: string): string {
   try {
