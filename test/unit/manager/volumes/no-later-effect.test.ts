@@ -185,12 +185,12 @@ for (const [what, options] of Object.entries({ global: GLOBAL, "multi-replica": 
   test(`a larger size for a ${what} service is rejected, unless the service already has it`, async (t) => {
     const cluster = await BackupCluster.open(t);
     const deploy = (size: string, labels = {}): Promise<Deployment> =>
-      deployShop(cluster, specOf("shop_db", [replicated("data", { size })], { ...options, labels }));
+      deployShop(cluster, specOf("shop_db", [replicated("data", { size, replicas: "1" })], { ...options, labels }));
     cluster.exempt.add("shop_db");
     await deploy("1G");
     const { version } = cluster.view;
     await assert.rejects(deploy("2G"), /volume data on host-a cannot grow from 1GiB to 2GiB/);
-    const { code, err } = await runLine(cluster, GROW.replace(/db$/, "shop_db"));
+    const { code, err } = await runLine(cluster, GROW.replace(",volume-opt=replicas=2 db", " shop_db"));
     assert.match(err, /cannot grow from 1GiB to 2GiB/);
     assert.deepEqual([code, cluster.view.version], [1, version]);
     cluster.setDisk("a.data", { capacityBytes: GIB / 2 });
@@ -202,7 +202,7 @@ for (const [what, options] of Object.entries({ global: GLOBAL, "multi-replica": 
 test("a global service can return to its previous size, although a node's volume is smaller", async (t) => {
   const cluster = await BackupCluster.open(t);
   const deploy = (size: string): Promise<Deployment> =>
-    deployShop(cluster, specOf("shop_db", [replicated("data", { size })], GLOBAL));
+    deployShop(cluster, specOf("shop_db", [replicated("data", { size, replicas: "1" })], GLOBAL));
   cluster.exempt.add("shop_db");
   await deploy("2G");
   await assert.rejects(deploy("1G"), /cannot shrink/);
