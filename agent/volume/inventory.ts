@@ -65,6 +65,7 @@ export class VolumeInventory {
         ...(record === undefined || isExternal(record) ? {} : { stack: record.labels[STACK_LABEL] ?? "" }),
         ...(disk === undefined ? {} : { disk }),
         ...devices.get(name),
+        ...(record?.driver === undefined ? {} : { driver: record.driver }),
         ...(path === undefined ? {} : { directory: { path, content } }),
       };
     });

@@ -152,7 +152,8 @@ export class VolumeReporter {
   }
 }
 
-/** Devices are reported each time, because the leader cannot store where they are until an upgrade has finished. */
+/** Devices, file servers and plugins are reported each time, because the leader cannot store where they are until an upgrade has finished. */
 function differs(report: VolumeReport, stored: VolumeReport | undefined): boolean {
-  return report.removed || report.hostStorage !== undefined || !isDeepStrictEqual(report, stored);
+  const isExternal = (report.hostStorage ?? report.fileExport ?? report.driver) !== undefined;
+  return report.removed || isExternal || !isDeepStrictEqual(report, stored);
 }

@@ -1,7 +1,7 @@
 // The policy `wait` for replicas that share a volume name, and so have a copy on each node. They go to the copies with
 // data first. Once one replica has a node, the others never wait. Read-only.
 
-import { Placement_Strategy, VolumePolicy } from "../../proto/gen/specs.ts";
+import { Mount_Type, Placement_Strategy, VolumePolicy } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { isGlobal } from "../../proto/model/service/mode.ts";
 import { TaskState, isServing, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
@@ -10,9 +10,11 @@ import { dataNameOf, declaredMount, isOnNode, rejectsMount, storageKindOf } from
 import type { LoadBook } from "../placement/load-book.ts";
 import { predecessorOf } from "../placement/standby.ts";
 import { isOnDownNode } from "../store/lookups.ts";
+import { isHostPath } from "../../proto/model/volume/host-path.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { copyId, isHome } from "./copies.ts";
 import { whyBlocked } from "./epochs/blocked.ts";
+import { externalCopiesFor } from "./external.ts";
 import { rejoinedCopyOf } from "./rejoined.ts";
 import { type Requirement, prefersWaiting, requirementsOf } from "./requirements.ts";
 import { type VolumeTask, hasStarted, mountsNamed, nextTaskOf, usesOf, writablePathsOf } from "./uses.ts";
@@ -72,10 +74,13 @@ export function awaitedData(tx: ReadTx, service: NormalizedService, task: Volume
   return [{ name, copies, isAmbiguous: false }];
 }
 
-/** Replicas stay off the nodes that lack their file server, except those where they have written before. */
+/** Replicas stay off the nodes that lack their file server or plugin, except those where they have written before. */
 function servedData(tx: ReadTx, service: NormalizedService, task: VolumeTask): readonly Requirement[] {
-  return writablePathsOf(task, service.spec).flatMap((name) => {
-    const served = servedCopiesFor(tx, service, name);
+  const volumes = task.spec.container.mounts.flatMap(({ source, type }) => (type === Mount_Type.VOLUME ? source : []));
+  return [...writablePathsOf(task, service.spec), ...new Set(volumes)].flatMap((name) => {
+    const served = isHostPath(name)
+      ? servedCopiesFor(tx, service, name)
+      : externalCopiesFor(tx, { service, task }, name);
     const own = tx.volumes.byName(name).filter(({ hasData, shared, stale }) => hasData && !shared && !stale);
     return served.length === 0 ? [] : { name, copies: [...served, ...own], isAmbiguous: false };
   });

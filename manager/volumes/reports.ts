@@ -12,6 +12,7 @@ import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
 import { withConflict } from "./epochs/conflicts.ts";
 import { withReportedOrigin } from "./origin.ts";
 import { withSurvivorConflict } from "./recovery/survivors.ts";
+import { isPluginName } from "../../proto/model/volume/drivers.ts";
 import { limitedExport } from "./host-paths/exports.ts";
 
 /** Leaves room in a transaction for the cluster and the node. */
@@ -79,12 +80,13 @@ function storeReport(
         };
   const hostStorage = tx.allows(HOST_PATH_HOMES) ? report.hostStorage : undefined;
   const fileExport = tx.allows(HOST_PATH_HOMES) ? limitedExport(report.fileExport) : undefined;
+  const driver = tx.allows(HOST_PATH_HOMES) && isPluginName(report.driver ?? "") ? report.driver : undefined;
   const isOther = report.removed || (copy.expiryId !== undefined && report.createdAtMs !== copy.createdAtMs);
   const after = report.present
     ? withConflict(
         tx,
         node,
-        present(isOther ? blank(copy) : copy, { ...report, stack, directory, hostStorage, fileExport }),
+        present(isOther ? blank(copy) : copy, { ...report, stack, directory, hostStorage, fileExport, driver }),
       )
     : absent(copy, report);
   const next =
@@ -118,7 +120,7 @@ function present(copy: NormalizedVolumeCopy, report: VolumeReport): NormalizedVo
   const { directory, disk, hasData, shared, stack } = report;
   if (shared)
     return external(
-      { ...copy, fileExport: report.fileExport ?? copy.fileExport },
+      { ...copy, driver: report.driver, fileExport: report.fileExport ?? copy.fileExport },
       report.hostStorage ?? copy.hostStorage,
     );
   // An empty volume recreated under the same name is not the lost one.
@@ -141,6 +143,7 @@ function present(copy: NormalizedVolumeCopy, report: VolumeReport): NormalizedVo
     shared,
     stack,
     directory,
+    driver: undefined,
     hostStorage: undefined,
     fileExport: undefined,
   };
@@ -168,6 +171,7 @@ function isSame(a: NormalizedVolumeCopy, b: NormalizedVolumeCopy): boolean {
   const flags = [
     "hasData",
     "hostStorage",
+    "driver",
     "inConflict",
     "missing",
     "reported",

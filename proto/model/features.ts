@@ -20,6 +20,7 @@ export const HOST_PATH_HOMES: Feature = {
   fields: [
     "Volume.hostStorage?",
     "Volume.fileExport?",
+    "Volume.driver?",
     "Task.volumes.requiredPaths",
     "Task.volumes.servedPaths",
     "Node.readPaths?",

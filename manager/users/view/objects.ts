@@ -145,6 +145,7 @@ export const volume: Mask<VolumeCopy> = maskOf<VolumeCopy>()(
     "stale",
     "shared",
     "hostStorage",
+    "driver",
     "reported",
     "missing",
     "inConflict",

@@ -125,7 +125,9 @@ test("each container has its own mount, and only volume rm deletes the plugin's 
   await node.hold("c2", { driver: "" });
   assert.deepEqual([[...mock.volumes], [...mock.mounts]], [[["data", options]], ["data c1", "data c2"]]);
   const { reports } = await new VolumeInventory(volumes).take(signal);
-  assert.deepEqual(reports, [{ name: "data", removed: false, present: true, hasData: false, shared: true }]);
+  assert.deepEqual(reports, [
+    { name: "data", removed: false, present: true, hasData: false, shared: true, driver: "mock" },
+  ]);
   const { volume } = await node.handlers.inspectVolume({ name: "data" }, CALL);
   assert.deepEqual(
     [volume?.driver, volume?.scope, volume?.mountpoint],
