@@ -17,7 +17,7 @@ export const BACKUPS: WarningTable = {
     "backup-lacks-files": "A manager cannot back up files that it does not have, so `system backup` exits with 1.",
     "backup-lacks-metadata":
       "The installed restic cannot store these attributes, and the files' contents are complete.",
-    "backup-will-fail": "The volume cannot be backed up at present, and each failed run raises an alert.",
+    "backup-will-fail": "A new schedule that could never work is rejected, and each failed run raises an alert.",
     "destination-directory":
       "Only the user can mount the same storage on every node, and a backup fails on a node without the repository.",
     "keep-passphrase": "A cluster that is lost cannot hand out its passphrase.",

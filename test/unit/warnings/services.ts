@@ -11,7 +11,7 @@ export const SERVICES: WarningTable = {
     "logs-without-redis": "The lines stay on the nodes, where `service logs` reads them.",
     "sidecar-follows": "A sidecar lives with the task whose network it shares, as its file says.",
     "rebalance-skips": "Leaving tasks with their data is the safe outcome.",
-    "unchanged-but-failing": "The deploy changes nothing in that service, and only reports its earlier state.",
+    "unchanged-but-failing": "The job is running or was rolled back, and one that has failed also fails the deploy.",
     "stack-files-not-stored": "The deploy itself is complete, and the user still has the files.",
     "stack-drift": "It describes the cluster to a command that only reads.",
     "deployer-confined": "The service runs with less access, under its own name.",
@@ -23,7 +23,8 @@ export const SERVICES: WarningTable = {
       "A task that has no suitable node stays pending instead of running wrongly, and `why` gives the reason.",
     "host-port-limit": "Two tasks cannot listen on one port of one host.",
     "network-full": "A subnet has a fixed number of addresses, and tasks wait when none is left.",
-    "port-conflict": "Another program on the node has the port, which only its owner can resolve.",
+    "port-conflict":
+      "Another program has the port on some nodes, and publishing it fails if that is so on all of them.",
     "route-not-served":
       "The route needs a router or a resource that is missing now, and `route ls` shows that until it exists.",
     "certificate-chain":
