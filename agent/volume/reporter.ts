@@ -152,8 +152,7 @@ export class VolumeReporter {
   }
 }
 
-/** Devices, file servers and plugins are reported each time, because the leader cannot store where they are until an upgrade has finished. */
+/** Devices are reported each time, because the leader cannot store where they are until an upgrade has finished. */
 function differs(report: VolumeReport, stored: VolumeReport | undefined): boolean {
-  const isExternal = (report.hostStorage ?? report.fileExport ?? report.driver) !== undefined;
-  return report.removed || isExternal || !isDeepStrictEqual(report, stored);
+  return report.removed || report.hostStorage !== undefined || !isDeepStrictEqual(report, stored);
 }
