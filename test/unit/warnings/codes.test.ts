@@ -27,7 +27,7 @@ const sources = projectFiles()
 
 const uses = sources.flatMap(({ path, text }) => [...text.matchAll(CALL)].map(([, code]) => ({ path, code })));
 const rows = [BACKUPS, CLUSTER, COMPOSE, CONTAINERS, SERVICES, VOLUMES]
-  .flatMap(({ harmless, leak, limit, requested, unsafe }) => [harmless, leak, limit, requested, unsafe])
+  .flatMap(({ harmless, leak, limit, requested }) => [harmless, leak, limit, requested])
   .flatMap((each) => Object.entries(each ?? {}));
 const classified = rows.map(([code]) => code);
 

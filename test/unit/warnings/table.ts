@@ -12,6 +12,4 @@ export interface WarningTable {
   readonly requested?: Rows;
   /** Others may gain access to something. No data is lost, and no result is wrong. */
   readonly leak?: Rows;
-  /** Stands in for a safe default or an error. The sentence gives the fix. Add no rows: fix the behavior instead. */
-  readonly unsafe?: Rows;
 }
