@@ -315,7 +315,11 @@ function rollbackStatus(
   // The canary's tasks must not get a larger share while they are being removed.
   const isToBaseline = sameButPlacement(spec.task, (workingSpecOf(service) ?? service.spec).task);
   const trafficCanary = isToBaseline ? pendingCanary(service.updateStatus) : undefined;
-  return UpdateStatus.create({ state, startedAtMs: atMs, ...asMessage("manually requested rollback"), trafficCanary });
+  // If the tasks' version stays, their earlier failures would count as this rollback's.
+  const earlier = makesSameTasks(service.spec, spec) ? service.updateStatus : undefined;
+  const forgivenSlots = earlier === undefined ? [] : [...earlier.forgivenSlots, ...earlier.failedSlots];
+  const message = asMessage("manually requested rollback");
+  return UpdateStatus.create({ state, startedAtMs: atMs, ...message, trafficCanary, forgivenSlots });
 }
 
 function canaryStatus(canary: number): UpdateStatus | undefined {

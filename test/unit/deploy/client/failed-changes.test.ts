@@ -130,6 +130,21 @@ test("a paused update stays, and the service can be scaled and labeled meanwhile
   }
 });
 
+test("rolling back a scale does not fail because of a crash in an earlier update", async () => {
+  const cluster = new UpdateCluster();
+  await cluster.create(replicas(1));
+  const { fate } = cluster.fake;
+  await cluster.update([image("crash:1")]);
+  cluster.until(() => isPaused(cluster.web.updateStatus));
+  cluster.fake.fate = (task) => (task.spec.container.image === "crash:1" ? undefined : fate(task));
+  cluster.pass(60);
+  for (const line of ["service resume web", "service scale web=2", "service rollback web"]) {
+    const { code, err } = await run(cluster, line);
+    assert.equal(code, 0, `${line}: ${err}`);
+  }
+  assert.equal(cluster.images(), "crash:1");
+});
+
 test("replicas beyond the limit per node need --detach, and do not block later updates", async () => {
   const cluster = new UpdateCluster();
   const assertRejected = async (line: string): Promise<void> => {
