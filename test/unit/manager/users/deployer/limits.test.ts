@@ -98,12 +98,12 @@ test("a deploy may move replicas between services, and holds its share until it 
   await bench.submit(stack(1, 3));
 });
 
-/** Service shop_web ran with 3 replicas, and now has none and this image. The stack gives it one. */
-async function scaledToZero(image: string): Promise<{ bench: Bench; stack: StackSpec }> {
+/** Service shop_web ran with 3 replicas, and now has `count` and this image. The stack gives it one. */
+async function scaledDown(image: string, count: number): Promise<{ bench: Bench; stack: StackSpec }> {
   const bench = await Bench.open();
   await bench.create(service({}, {}, replicas(3)));
   bench.fake.settle();
-  await bench.update(service({ image }, {}, replicas(0)));
+  await bench.update(service({ image }, {}, replicas(count)));
   bench.fake.settle();
   bench.limit({ replicas: 2 });
   const services = [{ ...StackService.create(), spec: service({ image: "web:3" }) }];
@@ -111,7 +111,7 @@ async function scaledToZero(image: string): Promise<{ bench: Bench; stack: Stack
 }
 
 test("a deploy counts the version that its rollback would restore", async () => {
-  const { bench, stack } = await scaledToZero("web:2");
+  const { bench, stack } = await scaledDown("stuck:2", 1);
   await assertDenied(bench.submit(stack), /would total 3/);
   bench.limit({ replicas: 3 });
   await bench.submit(stack);
@@ -119,7 +119,7 @@ test("a deploy counts the version that its rollback would restore", async () => 
 });
 
 test("a failed deploy does not undo an earlier scaling to zero", async () => {
-  const { bench, stack } = await scaledToZero("web:1");
+  const { bench, stack } = await scaledDown("web:1", 0);
   const { spec } = bench.service("shop_web");
   bench.fake.fate = (task) => (task.spec.container.image === "web:3" ? TaskState.REJECTED : undefined);
   await bench.submit(stack);
