@@ -317,7 +317,8 @@ function rollbackStatus(
   const trafficCanary = isToBaseline ? pendingCanary(service.updateStatus) : undefined;
   // If the tasks' version stays, their earlier failures would count as this rollback's.
   const earlier = makesSameTasks(service.spec, spec) ? service.updateStatus : undefined;
-  const forgivenSlots = earlier === undefined ? [] : [...earlier.forgivenSlots, ...earlier.failedSlots];
+  const forgivenSlots: readonly string[] =
+    earlier === undefined ? [] : [...earlier.forgivenSlots, ...earlier.failedSlots];
   const message = asMessage("manually requested rollback");
   return UpdateStatus.create({ state, startedAtMs: atMs, ...message, trafficCanary, forgivenSlots });
 }
