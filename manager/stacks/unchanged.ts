@@ -4,11 +4,12 @@ import { compose } from "../../proto/model/note.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
 import { isJob } from "../../proto/model/service/mode.ts";
 import { Action, type NormalizedStep, StepState, stepTitle } from "../../proto/model/service/stack.ts";
+import { slotLabel } from "../../proto/model/task/name.ts";
 import { wantsToRun } from "../../proto/model/task/state.ts";
 import { withFailure } from "../control/stack/deployments.ts";
 import { isTerminatedOrLost } from "../orchestrator/slots.ts";
 import { liveService, liveServiceNamed } from "../store/lookups.ts";
-import { countText, serviceProgressOf } from "./service-progress.ts";
+import { type Failure, countText, serviceProgressOf } from "./service-progress.ts";
 import { type Turn, updateDeployment, updateStep } from "./turn.ts";
 
 /** Returns whether the step is fine. A failure rolls nothing back, so that one lost node does not block all changes. */
@@ -26,12 +27,21 @@ export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
   const trouble = progress.failure ?? progress.trouble;
   const message = trouble === undefined ? compose(count) : compose(`${count}; `, trouble.reason);
   updateStep(turn, step, { state: StepState.STARTED, message });
-  if (turn.isOverdue || progress.failure !== undefined) {
+  if (turn.isOverdue || (progress.failure !== undefined && !awaitsRetry(turn, progress.failure))) {
     const rerun = isJob(service.spec) ? `; "tsswarm service update --force ${service.spec.name}" runs it again` : "";
     const reason = compose(`${stepTitle(step)} is unchanged, and has `, message, rerun);
     updateDeployment(turn, { ...withFailure(turn.deployment, reason), failedTaskId: trouble?.taskId ?? "" });
   }
   return false;
+}
+
+/** The cause of a failure before the deploy may be gone, for example because the deploy brings new credentials. */
+function awaitsRetry({ deployment, tx }: Turn, { taskId = "" }: Failure): boolean {
+  const failed = tx.tasks.get(taskId);
+  if (failed === undefined || failed.endedAtMs > deployment.meta.createdAtMs) return false;
+  return tx.tasks
+    .byService(failed.serviceId)
+    .some((task) => task.id !== failed.id && slotLabel(task) === slotLabel(failed) && wantsToRun(task.desiredState));
 }
 
 /** A sidecar may still be in the network of its target's previous task. */

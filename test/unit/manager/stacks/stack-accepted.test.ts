@@ -85,6 +85,15 @@ test("a deploy that is rolled back does not start a service that had no replicas
   assert.deepEqual([cluster.service("shop_web").spec, running(cluster)], [spec, []]);
 });
 
+test("an unchanged service that was failing gets another attempt before the deploy fails", async () => {
+  const cluster = new StackCluster();
+  const sick = stack({ image: "sick:1" });
+  assert.equal((await cluster.deploy(sick, { noRollback: true })).state, DeploymentState.FAILED);
+  assert.match((await cluster.deploy(sick)).reason, /shop_web is unchanged, and has 0\/1 running/);
+  cluster.fake.fate = () => undefined;
+  await deploy(cluster, { image: "sick:1" });
+});
+
 test("a deploy waits for replicas whose nodes are down or drained", async () => {
   const cluster = new StackCluster();
   cluster.fake.setState("n2", NodeStatus_State.DOWN);
