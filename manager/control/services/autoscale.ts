@@ -8,6 +8,7 @@ import { FIXED_COUNT_HINT, withReplicaCount, withScaledCount } from "../../../pr
 import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
 import { asMessage } from "../../../proto/model/note.ts";
+import { revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkScalable } from "../validate/autoscale.ts";
 import { checkVersion } from "../versions.ts";
@@ -53,15 +54,16 @@ export function checkAgainstAutoscaler(
     version,
   }: { readonly requested: NormalizedServiceSpec | undefined; readonly version: number | undefined },
 ): readonly WarningText[] {
-  const { meta, revision, scaling, spec } = service;
+  const { meta, spec } = service;
   const staysScaled = spec.autoscale !== undefined && (requested ?? spec).autoscale !== undefined;
   const setsCount = staysScaled && requested !== undefined && replicasOf(requested) !== replicasOf(spec);
   const setsOnlyCount = setsCount && hasSameSettings({ ...requested, mode: spec.mode }, spec);
-  const sinceVersion = scaling?.revision === revision ? scaling.sinceVersion : 0;
-  const isOnlyScaled = version !== undefined && sinceVersion > 0 && version >= sinceVersion && version <= view.version;
-  if (version !== meta.version && isOnlyScaled && staysScaled && !setsOnlyCount) return [];
+  const losesCount = requested !== undefined && isCountLost(requested, spec);
+  const seen = version === undefined || version === meta.version ? undefined : countAt(view, service, version);
+  const repeatsCount = !losesCount || replicasOf(requested) === seen;
+  if (seen !== undefined && staysScaled && !setsOnlyCount && repeatsCount) return [];
   if (version !== undefined) checkVersion({ found: meta.version, requested: version });
-  if (requested !== undefined && (setsOnlyCount || isCountLost(requested, spec)))
+  if (setsOnlyCount || losesCount)
     throw preconditionError(
       `service ${spec.name} is autoscaled: leave out the number of replicas, ${FIXED_COUNT_HINT}`,
     );
@@ -73,6 +75,17 @@ export function checkAgainstAutoscaler(
       ),
     ];
   return [];
+}
+
+/**
+ * The number of replicas that a client read at an earlier version. Undefined unless only the autoscaler has changed the
+ * spec since. Of the numbers that it set in between, only the last is known.
+ */
+function countAt(view: ReadTx, { id, revision, scaling }: NormalizedService, version: number): number | undefined {
+  if (scaling?.revision !== revision || scaling.sinceVersion === 0) return undefined;
+  if (version < scaling.sinceVersion || version > view.version) return undefined;
+  const [latest] = revisionsOf(view, id);
+  return version === scaling.sinceVersion && latest !== undefined ? replicasOf(latest.spec) : scaling.from;
 }
 
 /** A request that repeats the current number does not ask for one. */

@@ -133,12 +133,28 @@ test("scaling does not make an update stale, but another user's update does", as
     );
   surge(cluster);
   await assert.rejects(send({}, withReplicaCount(spec, 3)), refusal("OutOfSequence", /out of sequence/));
+  await assert.rejects(send({ by: "first" }, withReplicaCount(spec, 3)), refusal("OutOfSequence", /out of sequence/));
   await send({ by: "first" });
   assert.deepEqual([cluster.spec.labels, cluster.spec.autoscale?.max, count(cluster)], [{ by: "first" }, 9, 6]);
   await assert.rejects(send({ by: "second" }), refusal("OutOfSequence", /out of sequence/));
   new AutoscaleSimulation(cluster.fake, id).run(4, { requests: 2_000 });
   assert.equal(count(cluster), 9);
   await assert.rejects(send({ by: "second" }), refusal("OutOfSequence", /out of sequence/));
+});
+
+test("an update that was read between two scalings may repeat the number that it saw", async () => {
+  const cluster = await started(SCALED);
+  surge(cluster);
+  const { id, meta, spec } = cluster.service(NAME);
+  new AutoscaleSimulation(cluster.fake, id).run(4, { requests: 2_000 });
+  const send = (replicas: number): Promise<unknown> =>
+    cluster.control.updateService(
+      { id, version: meta.version, spec: { ...withReplicaCount(spec, replicas), labels: { a: "b" } } },
+      LOCAL,
+    );
+  await assert.rejects(send(2), refusal("OutOfSequence", /out of sequence/));
+  await send(6);
+  assert.deepEqual([cluster.spec.labels, count(cluster)], [{ a: "b" }, 9]);
 });
 
 test("a new version of a stopped service starts one task, and other changes do not", async () => {
