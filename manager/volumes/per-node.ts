@@ -16,7 +16,7 @@ import { copyId, isHome } from "./copies.ts";
 import { whyBlocked } from "./epochs/blocked.ts";
 import { externalCopiesFor } from "./external.ts";
 import { rejoinedCopyOf } from "./rejoined.ts";
-import { type Requirement, prefersWaiting, requirementsOf } from "./requirements.ts";
+import { type Requirement, prefersWaiting, requirementsOf, withCopiesInUse } from "./requirements.ts";
 import { type VolumeTask, hasStarted, mountsNamed, nextTaskOf, usesOf, writablePathsOf } from "./uses.ts";
 import { servedCopiesFor } from "./host-paths/requirements.ts";
 
@@ -66,7 +66,7 @@ export function awaitedData(tx: ReadTx, service: NormalizedService, task: Volume
     const isPerNode = mountsNamed(service, task, name).some(({ volumePerNode }) => volumePerNode === true);
     const waits =
       service.spec.onVolumeUnavailable === VolumePolicy.WAIT || (started.length > 0 && hasEverything && !isPerNode);
-    return waits ? [{ name, copies: filled, isAmbiguous: false }] : [];
+    return waits ? [withCopiesInUse(tx, service, { name, copies: filled, isAmbiguous: false })] : [];
   }
   // Scaling down and redeploying remove the tasks that would show which copies the replicas made.
   const sinceMs = first.homeOf.includes(service.spec.name) ? first.meta.createdAtMs : -Infinity;

@@ -2,6 +2,7 @@
 
 import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
+import { wantsToRun } from "../../proto/model/task/state.ts";
 import {
   dataSourceOf,
   hasSingleCopy,
@@ -35,7 +36,9 @@ export function requirementsOf(tx: ReadTx, service: NormalizedService, task: Vol
   return usesOf(service, task).flatMap((use) => {
     const own = use.isOwner ? ownHomeOf(tx, { service, task }, use.name) : homeOfRun(tx, service, use.name);
     const found = own === undefined ? requirementWithoutHome(tx, service, use) : [anyOf(use, [own])];
-    return found.map((requirement) => (prefersWaiting(tx, service) ? withRivals(tx, requirement) : requirement));
+    return found
+      .map((requirement) => withCopiesInUse(tx, service, requirement))
+      .map((requirement) => (prefersWaiting(tx, service) ? withRivals(tx, requirement) : requirement));
   });
 }
 
@@ -47,6 +50,15 @@ export function storedHomeOf(tx: ReadTx, { spec }: NormalizedService, name: stri
 function homeOfRun(tx: ReadTx, { spec }: NormalizedService, name: string): NormalizedVolumeCopy | undefined {
   const service = spec.task.oneOff && tx.services.get(spec.task.oneOff.serviceId);
   return service && storedHomeOf(tx, service, name);
+}
+
+/** A one-off command avoids the copies that its service's replicas have left behind. */
+export function withCopiesInUse(tx: ReadTx, { spec }: NormalizedService, requirement: Requirement): Requirement {
+  const { oneOff } = spec.task;
+  if (oneOff === undefined || requirement.copies.some((copy) => copy.shared || isHome(copy))) return requirement;
+  const tasks = tx.tasks.byService(oneOff.serviceId).filter(({ desiredState }) => wantsToRun(desiredState));
+  const copies = requirement.copies.filter((copy) => tasks.some(({ nodeId }) => nodeId === copy.nodeId));
+  return copies.length === 0 ? requirement : { ...requirement, copies };
 }
 
 /** The stored home or, until one is stored, the copy on which the slot last ran. */

@@ -50,7 +50,7 @@ export function runService(
     validateServiceSpec({ ...spec, task: { ...spec.task, oneOff: undefined } });
     checkAgainstCluster(tx, { id: jobId, spec });
     const job = normalizeService(Service.create({ id: jobId, spec, specVersion: 1 }));
-    checkCopyChosen(tx, { job, service });
+    if (request.withVolumes) checkCopyChosen(tx, { job, service });
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
     tx.services.create(addRevision(tx, job, revision));
     // In any other state, a copy could become the fallback of other services.

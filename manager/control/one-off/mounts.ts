@@ -5,13 +5,14 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
-import { isGlobal } from "../../../proto/model/service/mode.ts";
+import { isGlobal, replicasOf } from "../../../proto/model/service/mode.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { dataTitle } from "../../../proto/model/volume/host-path.ts";
 import { singleWriterMounts } from "../../../proto/model/volume/sharing.ts";
 import { isSystemPath, mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { nodesOf } from "../../volumes/obstacle.ts";
+import { awaitedData } from "../../volumes/per-node.ts";
 import { choices } from "../../volumes/remedies/options.ts";
 import { adviceText } from "../../volumes/remedies/remedies.ts";
 import { requirementsOf } from "../../volumes/requirements.ts";
@@ -81,15 +82,22 @@ export function runMounts(view: ReadTx, service: NormalizedService, withVolumes:
   };
 }
 
-/** Throws FailedPrecondition if the job could write to any of several copies, which its service might never use. */
+/** For `--with-volumes`. Throws FailedPrecondition if the job could write to any of several copies. */
 export function checkCopyChosen(
   view: ReadTx,
   { job, service }: Readonly<Record<"job" | "service", NormalizedService>>,
 ): void {
-  const claims = job.spec.task.oneOff?.claims ?? [];
-  for (const { copies, name } of requirementsOf(view, job, nextTaskOf(job, 1))) {
+  const task = nextTaskOf(job, 1);
+  const written = job.spec.task.container.mounts.flatMap((mount) => (mount.readOnly ? [] : keysOf(mount, task)));
+  const hasSeveral = (replicasOf(service.spec) ?? 0) > 1;
+  // Of these, only `awaitedData` includes a mount with the option per-node, which can have no home.
+  for (const { copies, name } of (hasSeveral ? awaitedData : requirementsOf)(view, job, task)) {
     const local = copies.filter(({ shared }) => !shared);
-    if (local.length < 2 || !claims.includes(name)) continue;
+    if (local.length < 2 || !written.includes(name)) continue;
+    if (hasSeveral)
+      throw preconditionError(
+        `the replicas of service ${service.spec.name} have separate copies of ${dataTitle(name)} on ${nodesOf(view, local)}: use "tsswarm exec" in each, or leave out --with-volumes to write to any one`,
+      );
     const fix = isGlobal(service.spec)
       ? `choose one with "tsswarm service update --constraint-add node.hostname==NODE ${service.spec.name}"`
       : adviceText(choices(view, local));

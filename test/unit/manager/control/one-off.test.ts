@@ -10,7 +10,7 @@ import { isAwaitedWriter } from "../../../../manager/volumes/writers.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { FileKind } from "../../../../proto/gen/files.ts";
 import { RunServiceRequest } from "../../../../proto/gen/one-off.ts";
-import { type Mount, Mount_Type, RegistryLogin } from "../../../../proto/gen/specs.ts";
+import { type Mount, Mount_Type, NodeSpec_Availability, RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { credentialsForPull } from "../../../../proto/model/image/registry-credentials.ts";
 import { STACK_LABEL, UP_LABEL } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
@@ -186,6 +186,34 @@ test("a command writes to one of several copies only if that is its service's ho
   for (const withVolumes of [true, false])
     assert.deepEqual([await nodeOfRun("cache", withVolumes), await nodeOfRun("db", withVolumes)], ["a", "b"]);
 });
+
+for (const volumePerNode of [undefined, true])
+  test(`a command uses a copy that a replica uses, and --with-volumes needs a single one (per-node: ${volumePerNode})`, async () => {
+    const cluster = new VolumeCluster();
+    cluster.jobEnd = () => undefined;
+    for (const nodeId of ["a", "b", "c"]) cluster.addCopy("data", nodeId);
+    cluster.exempt.add("web");
+    cluster.createService("web", specOf("web", [local("data", { volumePerNode })], { replicas: 2 }));
+    cluster.settle();
+    const deps = { clock: new ManualClock(), store: cluster.store, random: seededRandom(1) };
+    const start = (withVolumes: boolean) =>
+      runService(deps, RunServiceRequest.create({ ref: "web", withVolumes }), LOCAL);
+    cluster.setAvailability("a", NodeSpec_Availability.DRAIN);
+    cluster.settle();
+    cluster.setAvailability("a", NodeSpec_Availability.ACTIVE);
+    cluster.settle();
+    assert.deepEqual(
+      cluster
+        .running("web")
+        .map(({ nodeId }) => nodeId)
+        .sort(),
+      ["b", "c"],
+    );
+    await assert.rejects(start(true), /separate copies of volume data on host-b.*host-c: use "tsswarm exec"/);
+    const { jobId } = await start(false);
+    cluster.settle();
+    assert.match(cluster.first(jobId).nodeId, /^[bc]$/);
+  });
 
 test("a volume can be moved only after the command", async () => {
   const { cluster, task } = await runOn(local("data"));
