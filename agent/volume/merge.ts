@@ -28,8 +28,14 @@ interface Versions {
   readonly mountPoints: readonly string[];
 }
 
-/** SQLite and DuckDB change a database through such a file, which must never meet another version of it. */
-const JOURNALS = ["-wal", "-journal", ".wal"];
+/** The endings of a database and its journal, in SQLite, DuckDB and Redis. Neither may meet another version of the other. */
+const JOURNALS = [
+  ["", "-wal"],
+  ["", "-journal"],
+  ["", ".wal"],
+  [".base.rdb", ".incr.aof"],
+  [".base.aof", ".incr.aof"],
+] as const;
 
 /** Reads only the paths at which the images differ, so a database in an empty directory costs nothing. */
 export async function planMerge(versions: Versions, signal: AbortSignal): Promise<MergePlan> {
@@ -60,6 +66,17 @@ export async function planMerge(versions: Versions, signal: AbortSignal): Promis
   return { steps, conflicts };
 }
 
+/**
+ * A rollback fails only if it must. After a conflict, the files may be one database, so none is removed, and none is
+ * replaced beside a changed one that the earlier image also has. The remaining conflicts stand in the way.
+ */
+export function asRollback({ conflicts, steps }: MergePlan, after: ImageFiles): MergePlan {
+  if (conflicts.length === 0) return { conflicts, steps };
+  const left = steps.filter(({ name }) => after.has(name));
+  const isMixed = left.some(({ kind }) => kind === "replace");
+  return { steps: left, conflicts: isMixed ? conflicts.filter((name) => after.has(name)) : [] };
+}
+
 /** Moves files out of `image`. Nothing else may use `root`, whose files may be hardlinks to those of the volume. */
 export async function applyMerge(
   { steps }: MergePlan,
@@ -79,6 +96,12 @@ export async function applyMerge(
     await lchown(path, step.access.uid, step.access.gid);
     if (!(await lstat(path)).isSymbolicLink()) await chmod(path, step.access.mode);
   }
+}
+
+function companionsOf(name: string): readonly string[] {
+  const swapped = (from: string, to: string): readonly string[] =>
+    name.endsWith(from) ? [name.slice(0, name.length - from.length) + to] : [];
+  return JOURNALS.flatMap(([database, journal]) => [...swapped(database, journal), ...swapped(journal, database)]);
 }
 
 function isSameAccess(a: Access | undefined, b: Access | undefined): boolean {
@@ -107,7 +130,7 @@ class VolumeFiles {
     const differs = async (each: string): Promise<boolean> =>
       (await this.at(each))?.content !== before.get(each)?.content;
     if (!(await this.#hasParent(name))) return true;
-    const related = [name, ...JOURNALS.map((suffix) => name + suffix)];
+    const related = [name, ...companionsOf(name)];
     if ((await this.at(name))?.content === DIRECTORY && before.get(name)?.content === DIRECTORY)
       await countContents(pathIn(root, name), this.#signal, (path) => {
         related.push(path.toString("latin1", Buffer.byteLength(root)));

@@ -13,7 +13,7 @@ import { kindOf } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
 import { type ImageFiles, digestOf, listFiles, listPath, readList, writeList } from "./image-files.ts";
-import { applyMerge, planMerge } from "./merge.ts";
+import { applyMerge, asRollback, planMerge } from "./merge.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
 import type { StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
@@ -92,10 +92,10 @@ export class Refills {
     const before = (await readList({ path, digest })) ?? [after, new Map()].find((each) => digestOf(each) === digest);
     if (before === undefined) throw fail(`it was moved or restored, and must first be used with image ${images[0]}`);
     const root = join(path, DATA);
-    const plan = await planMerge({ before, after, root, mountPoints: mountPointsOf(origin) }, signal);
+    const planned = await planMerge({ before, after, root, mountPoints: mountPointsOf(origin) }, signal);
+    const plan = images.includes(origin.imageId) ? asRollback(planned, after) : planned;
     const conflicts = plan.conflicts.map((each) => origin.path + Buffer.from(each, "latin1").toString());
-    // A rollback must not fail. As in any volume, it does not undo what tasks have written.
-    if (conflicts.length > 0 && !images.includes(origin.imageId))
+    if (conflicts.length > 0)
       throw fail(`both a task and the image have changed ${shortList(conflicts, FILES_SHOWN_MAX)}`);
     // Replacing the directory would take the volume off a disk that was mounted or linked there.
     const [outer, inner] = await Promise.all([lstat(path), lstat(root)]);

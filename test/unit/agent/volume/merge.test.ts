@@ -19,7 +19,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { listFiles } from "../../../../agent/volume/image-files.ts";
-import { applyMerge, planMerge } from "../../../../agent/volume/merge.ts";
+import { applyMerge, asRollback, planMerge } from "../../../../agent/volume/merge.ts";
 import { setXattr } from "../../../../native/tar/layer-syscalls.ts";
 
 /** A file's text, "/" for an empty directory, or "->" and the target of a symlink. */
@@ -48,7 +48,7 @@ function read(root: string, name = ""): readonly (readonly [string, string])[] {
 
 async function merged(
   t: TestContext,
-  trees: Readonly<Record<"after" | "before" | "volume", Tree>>,
+  trees: Readonly<Record<"after" | "before" | "volume", Tree>> & { readonly isRollback?: boolean },
   change?: (dirs: Readonly<Record<"image" | "root", string>>) => void,
 ) {
   const dir = mkdtempSync(join(tmpdir(), "merge-"));
@@ -59,7 +59,8 @@ async function merged(
     await listFiles(write(join(dir, "before"), trees.before), signal),
     await listFiles(image, signal),
   ];
-  const plan = await planMerge({ before, after, root, mountPoints: ["/mounted"] }, signal);
+  const planned = await planMerge({ before, after, root, mountPoints: ["/mounted"] }, signal);
+  const plan = trees.isRollback === true ? asRollback(planned, after) : planned;
   await applyMerge(plan, { image, root }, signal);
   return { ...plan, root, files: Object.fromEntries(read(root)) };
 }
@@ -89,6 +90,7 @@ for (const [name, volume, after, conflict] of [
   ["a deletion", { a: "/" }, { "a/f": "2" }, "/a/f"],
   ["a file of the same name", { "a/f": "1", g: "mine" }, { "a/f": "1", g: "2" }, "/g"],
   ["a database's log", { "a/f": "1", "a/f-wal": "rows" }, { "a/f": "2" }, "/a/f"],
+  ["a database that gets the image's log", { "a/f": "rows" }, { "a/f": "1", "a/f-wal": "2" }, "/a/f-wal"],
   ["a symlink in place of a directory", { a: "->b", "b/f": "1" }, { "a/f": "1", "a/g": "2" }, "/a/g"],
   ["an addition to a directory that becomes a file", { "a/f": "1", "a/g": "mine" }, { a: "2" }, "/a"],
 ] as const)
@@ -96,6 +98,33 @@ for (const [name, volume, after, conflict] of [
     const { conflicts, files } = await merged(t, { before: { "a/f": "1" }, after, volume });
     assert.deepEqual([conflicts, files], [[conflict], volume]);
   });
+
+test("a Redis log never meets another image's snapshot", async (t) => {
+  const before = { "a.1.base.rdb": "1", "a.1.incr.aof": "" };
+  const [after, volume] = [
+    { ...before, "a.1.base.rdb": "2" },
+    { ...before, "a.1.incr.aof": "rows" },
+  ];
+  assert.deepEqual((await merged(t, { before, after, volume })).conflicts, ["/a.1.base.rdb"]);
+});
+
+test("a rollback neither mixes two versions of a database nor removes a part of one", async (t) => {
+  const used = { before: { control: "2", table: "2" }, volume: { control: "mine", table: "2" }, isRollback: true };
+  assert.deepEqual((await merged(t, { ...used, after: { control: "1", table: "1" } })).conflicts, ["/control"]);
+  for (const after of [{}, { control: "1" }]) {
+    const { conflicts, files } = await merged(t, { ...used, after });
+    assert.deepEqual([conflicts, files], [[], used.volume]);
+  }
+});
+
+test("a rollback restores the code beside a changed file that only the later image has", async (t) => {
+  const [before, volume] = [
+    { code: "2", cache: "2" },
+    { code: "2", cache: "mine" },
+  ];
+  const { conflicts, files } = await merged(t, { before, after: { code: "1" }, volume, isRollback: true });
+  assert.deepEqual([conflicts, files], [[], { code: "1", cache: "mine" }]);
+});
 
 test("a new version keeps the mode that a task set, and a new mode reaches an unchanged file", async (t) => {
   const before = { code: "1", script: "1" };
