@@ -10,6 +10,8 @@ export interface Loss {
   /** The name for `--ignore`, which is the Compose key if there is one. */
   readonly setting: string;
   readonly message: string;
+  /** Set if only this service loses it, which does not matter while its profile is disabled. */
+  readonly service?: string | undefined;
 }
 
 const LINES_MAX = 100;
@@ -20,11 +22,27 @@ export class Losses {
     string,
     { readonly notes: Notes; readonly at?: SourceLocation; readonly message: string }
   >();
+  /** By setting. Undefined stands for a loss that always counts. */
+  readonly #services = new Map<string, Set<string | undefined>>();
+  readonly #extended = new Set<string>();
 
-  add(at: SourceLocation | undefined, { message, setting }: Loss): void {
+  add(at: SourceLocation | undefined, { message, service, setting }: Loss): void {
+    this.#services.set(setting, (this.#services.get(setting) ?? new Set<string | undefined>()).add(service));
     const first = this.#settings.get(setting) ?? { notes: new Notes(), message, ...(at && { at }) };
     first.notes.add(at, asWarning("setting-dropped", message));
     this.#settings.set(setting, first);
+  }
+
+  /** Another service takes this one's settings, so they count even if it is disabled. */
+  markExtended(service: string): void {
+    this.#extended.add(service);
+  }
+
+  /** Forgets the settings that only these services lose. */
+  forget(disabled: readonly string[]): void {
+    const unused = new Set<string | undefined>(disabled.filter((name) => !this.#extended.has(name)));
+    for (const [setting, services] of this.#services)
+      if ([...services].every((name) => unused.has(name))) this.#settings.delete(setting);
   }
 
   /** Adds the first occurrence of each setting. */

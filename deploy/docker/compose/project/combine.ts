@@ -70,7 +70,9 @@ export function combineForCompose(files: readonly Source[], how: CombineContext)
     reading,
   );
   if (how.above.length > 0) return { ...on, services: { ...model.services, ...on.services } };
-  return { ...on, [INACTIVE]: mapNamed(model.services, (each) => (isOn(each) ? undefined : each)) };
+  const inactive = mapNamed(model.services, (each) => (isOn(each) ? undefined : each));
+  reading.losses.forget(Object.keys(inactive));
+  return { ...on, [INACTIVE]: inactive };
 }
 
 /** As in Compose, the last mount at a path wins, even within one file. */
@@ -132,6 +134,7 @@ function extended({ extends: link, ...service }: Service, home: ExtendsContext, 
   const path = link.file === undefined ? home.path : absolutePath(link.file, home.reading);
   if (!home.reading.used.paths.includes(path)) noteInput(home.reading, "file", "extends");
   const reading = link.file === undefined ? home.reading : { ...home.reading, directory: dirname(path) };
+  reading.losses.markExtended(link.service);
   const step = `${link.service} in ${sources.nameOf(path)}`;
   if (chain.includes(step)) throw errorAt(from, `extends cycle detected: ${[...chain, step].join(" -> ")}`);
   if (chain.length > CHAIN_MAX) throw errorAt(from, `extends chain is longer than ${CHAIN_MAX} services`);

@@ -42,6 +42,7 @@ function interpolated(field: Field, written: string): string {
         if (field.reading.lossOfUnset(name) !== undefined) return;
         losses.add(field.node.at, {
           setting: name,
+          service: field.path[0] === "services" ? field.path[1] : undefined,
           message: `variable ${name} is not set, so it is empty: set it, or write \${${name}:-} if it is optional`,
         });
       },
