@@ -190,7 +190,7 @@ test("a kept volume gets the new image's files beside those that a task added, a
   const mounts = [keptSite("added")];
   await succeeds(await siteTask("v1", taskOf("mkdir /site/.cache && echo mine > /site/.cache/a", mounts)));
   const check = "grep v2 /site/page && grep mine /site/.cache/a && test -e /site/v2 -a ! -e /site/v1";
-  await succeeds(await siteTask("v2", taskOf(`${check} && echo edited > /site/v2`, mounts)));
+  await succeeds(await siteTask("v2", taskOf(`${check} && rm -f /site/v2 && echo edited > /site/v2`, mounts)));
   const restored = "grep v1 /site/page && grep edited /site/v2 && test -e /site/v1";
   await succeeds(await siteTask("v1", taskOf(restored, mounts)));
   await assert.rejects(siteTask("v2", taskOf("true", mounts)), /both a task and the image have changed/);
