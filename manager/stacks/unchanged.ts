@@ -1,5 +1,6 @@
 // The last check of a deployment: its unchanged services must run too.
 
+import type { UnixMs } from "../../proto/base/clock.ts";
 import { compose } from "../../proto/model/note.ts";
 import type { NormalizedService } from "../../proto/model/objects.ts";
 import { isJob } from "../../proto/model/service/mode.ts";
@@ -35,13 +36,22 @@ export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
   return false;
 }
 
-/** The cause of a failure before the deploy may be gone, for example because the deploy brings new credentials. */
-function awaitsRetry({ deployment, tx }: Turn, { taskId = "" }: Failure): boolean {
+/** The deploy may have removed the cause of an earlier failure, for example with new credentials or a fixed database. */
+function awaitsRetry(turn: Turn, { taskId = "" }: Failure): boolean {
+  const { tx } = turn;
   const failed = tx.tasks.get(taskId);
-  if (failed === undefined || failed.endedAtMs > deployment.meta.createdAtMs) return false;
+  if (failed === undefined || failed.endedAtMs > changesUpAtMs(turn)) return false;
   return tx.tasks
     .byService(failed.serviceId)
     .some((task) => task.id !== failed.id && slotLabel(task) === slotLabel(failed) && wantsToRun(task.desiredState));
+}
+
+/** When the last task of a changed service came up, or else when the deployment began. */
+function changesUpAtMs(turn: Turn): UnixMs {
+  return turn
+    .steps()
+    .flatMap(({ action, objectId }) => (action === Action.KEEP ? [] : turn.tx.tasks.byService(objectId)))
+    .reduce((last, { runningAtMs }) => Math.max(last, runningAtMs), turn.deployment.meta.createdAtMs);
 }
 
 /** A sidecar may still be in the network of its target's previous task. */

@@ -211,6 +211,19 @@ test("without rollback, a failed service stays, blocks no other service, and can
   assert.equal((await cluster.deploy(stack(service("broken")))).state, DeploymentState.COMPLETE);
 });
 
+test("a deploy waits for an unchanged service that crashes until the changed one is up", async () => {
+  const cluster = new StackCluster();
+  const { fake } = cluster;
+  const app = service("app", { image: "crash:1" });
+  await cluster.deploy(stack(service("db"), app), { noRollback: true });
+  await cluster.send(stack(service("db", { image: "stuck:2" }), app));
+  const { createdAtMs } = cluster.deployment.meta ?? assert.fail();
+  cluster.until(() => fake.tasksOf(cluster.service("app").id).some(({ endedAtMs }) => endedAtMs > createdAtMs + 5_000));
+  fake.fate = () => undefined;
+  const { reason, state } = cluster.finish();
+  assert.equal(state, DeploymentState.COMPLETE, reason);
+});
+
 test("repeating a deploy does not hide a job that has failed", async () => {
   const cluster = new StackCluster();
   const mode = { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1 } } as const;
