@@ -6,6 +6,7 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import type { UpdateServiceRequest, UpdateServiceResponse } from "../../../proto/gen/control.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
+import { imageWithDigest } from "../../../proto/model/image/service-image.ts";
 import {
   type NormalizedService,
   type NormalizedServiceSpec,
@@ -15,9 +16,11 @@ import { isJob } from "../../../proto/model/service/mode.ts";
 import { isUpdateHeld, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
+import { dataMountsOf } from "../../../proto/model/volume/storage.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
-import type { WriteTx } from "../../store/tx.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { hasStarted } from "../../volumes/uses.ts";
 import { authorOf } from "../author.ts";
 import { checkServiceOwnership } from "../ownership/check.ts";
 import { checkVersion } from "../versions.ts";
@@ -48,6 +51,7 @@ export function undoChange(
       replacesTasks && undo?.workingSpec ? (known(undo.workingSpec) ?? workingSpecOf(service)) : undefined;
     const spec = checkedRollback(deps, tx, { service, to: working ?? earlier.spec });
     checkServiceOwnership(tx, spec);
+    checkDataUnmigrated(tx, service, spec);
     const changed = replacesTasks ? withoutRun(tx, withEarlierSpec(tx, service, spec)) : withSpec(tx, service, spec);
     const { updateStatus: status } = service;
     const isMidUpdate = !replacesTasks && (isUpdateInProgress(status) || isUpdateHeld(status));
@@ -56,6 +60,26 @@ export function undoChange(
     tx.services.update(addRevision(tx, { ...changed, previousSpec }, revision));
     return { service: findService(tx, service.id), warnings: [] };
   });
+}
+
+/** A new image may convert its data when it starts, so only the user may return to the old image after that. */
+function checkDataUnmigrated(
+  tx: ReadTx,
+  { id, spec, specVersion }: NormalizedService,
+  to: NormalizedServiceSpec,
+): void {
+  const image = imageWithDigest(spec.task.container);
+  if (image === imageWithDigest(to.task.container)) return;
+  const hasWritten = tx.tasks
+    .byService(id)
+    .filter((task) => hasStarted(task) && (task.specVersion === specVersion || wantsToRun(task.desiredState)))
+    .some(
+      ({ spec: { container } }) => imageWithDigest(container) === image && dataMountsOf(container.mounts).length > 0,
+    );
+  if (hasWritten)
+    throw preconditionError(
+      `the new image has started on the service's data: if the old image can still read it, run "tsswarm service rollback ${spec.name}"`,
+    );
 }
 
 /** A job runs neither with the undone spec nor again with the earlier one. */

@@ -36,6 +36,7 @@ export async function giveUp(
       return failure("The change was not undone, because the service has been changed again.");
   } catch (error) {
     if (client.signal.aborted || !isSwarmError(error)) throw error;
+    if (error.code === "FailedPrecondition") return failure(`The change stays in effect, because ${error.message}`);
     return failure(`The change may still be in effect, because undoing it failed: ${error.message}`);
   }
   const outcome = before === undefined ? `Service ${service.spec.name} was removed` : "The change was undone";

@@ -89,6 +89,17 @@ for (const line of ["service scale web=3", "service update --replicas 3 --env-ad
     );
   });
 
+test("an update is not undone once its image has started on the data", async () => {
+  const cluster = await crowded();
+  const update = "service update --no-resolve-image --replicas 3 --image good:2";
+  assert.match((await run(cluster, `${update} web`)).err, /was undone/);
+  assert.equal(cluster.images(), "good:1 good:1");
+  const { code, err } = await run(cluster, `${update} --mount-add src=data{{.Task.Slot}},dst=/data web`);
+  assert.equal(code, 1);
+  assert.match(err, /stays in effect, because the new image has started on the service's data.*service rollback web/);
+  assert.equal(cluster.images(), "good:2 good:2");
+});
+
 test("a change is not undone after another one", async () => {
   const cluster = await crowded();
   let other: Promise<void> | undefined;
