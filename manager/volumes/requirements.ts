@@ -16,6 +16,7 @@ import type { ReadTx } from "../store/tx.ts";
 import { copyOn, isHome, isHomeInUse } from "./copies.ts";
 import { whyBlocked } from "./epochs/blocked.ts";
 import { rivalsOf } from "./epochs/conflicts.ts";
+import { externalCopiesFor } from "./external.ts";
 import { resumingNodeOf } from "./moves/holds.ts";
 import { awaitsReboot } from "./reboot-hold.ts";
 import { rejoinedCopyOf } from "./rejoined.ts";
@@ -35,7 +36,7 @@ export interface Requirement {
 export function requirementsOf(tx: ReadTx, service: NormalizedService, task: VolumeTask): readonly Requirement[] {
   return usesOf(service, task).flatMap((use) => {
     const own = use.isOwner ? ownHomeOf(tx, { service, task }, use.name) : homeOfRun(tx, service, use.name);
-    const found = own === undefined ? requirementWithoutHome(tx, service, use) : [anyOf(use, [own])];
+    const found = own === undefined ? requirementWithoutHome(tx, { service, task }, use) : [anyOf(use, [own])];
     return found
       .map((requirement) => withCopiesInUse(tx, service, requirement))
       .map((requirement) => (prefersWaiting(tx, service) ? withRivals(tx, requirement) : requirement));
@@ -79,7 +80,11 @@ export function ownHomeOf(
   return copy === undefined || copy.stale || copy.shared ? undefined : { ...copy, hasData: true };
 }
 
-function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: VolumeUse): readonly Requirement[] {
+function requirementWithoutHome(
+  tx: ReadTx,
+  { service, task }: { readonly service: NormalizedService; readonly task: VolumeTask },
+  use: VolumeUse,
+): readonly Requirement[] {
   const isPath = isHostPath(use.name);
   const served = isPath ? servedCopiesFor(tx, service, use.name) : [];
   if (served.length > 0) return [anyOf(use, served)];
@@ -101,6 +106,8 @@ function requirementWithoutHome(tx: ReadTx, service: NormalizedService, use: Vol
     if (followed.length > 0) return [anyOf(use, followed)];
     if (!prefersWaiting(tx, service)) return [];
   }
+  const external = externalCopiesFor(tx, { service, task }, use.name);
+  if (external.length > 0) return [anyOf(use, external)];
   const shared = allowed.filter((copy) => copy.shared);
   if (shared.length > 0) return use.isOwner ? [anyOf(use, shared)] : [];
   const filled = all.filter((copy) => copy.hasData && !copy.stale && !copy.shared && !rejoinedCopyOf(tx, copy));

@@ -196,6 +196,22 @@ test("removing the last node with an export does not start its task on other fil
   }
 });
 
+test("a volume that names different exports on two nodes keeps its task on the first", () => {
+  const cluster = new PathCluster();
+  const report = (nodeId: string, path: string): void => {
+    const volume = VolumeReport.create({ name: "data", present: true, shared: true, fileExport: { path } });
+    cluster.commit((tx) => void storeReports(tx, nodeId, [volume]));
+    cluster.settle();
+  };
+  report("a", "nfs:/one");
+  cluster.start("db", [local("data")]);
+  report("b", "nfs:/two");
+  cluster.setAvailable("a", NodeSpec_Availability.DRAIN);
+  assert.equal(cluster.first("db").nodeId, "a");
+  report("c", "nfs:/one");
+  assert.equal(cluster.first("db").nodeId, "c");
+});
+
 test("tasks that only name a volume of a file server or a plugin stay off nodes that would create an empty one", () => {
   for (const storage of [{ fileExport: { path: "nfs:/one" } }, { driver: "rclone" }]) {
     const cluster = new PathCluster();
@@ -207,6 +223,11 @@ test("tasks that only name a volume of a file server or a plugin stay off nodes 
     cluster.start("web", [local("data")], { mode: { $case: "replicated", value: { replicas: 3 } } });
     const nodes = new Set(cluster.running("web").map(({ nodeId }) => nodeId));
     assert.deepEqual([...nodes].sort(), "driver" in storage ? ["a", "c"] : ["a"]);
+
+    cluster.start("db", [local("data")], on("a"));
+    cluster.updateService("db", () => specOf("db", [local("data")], on("b")));
+    cluster.settle();
+    assert.ok(cluster.running("db").every(({ nodeId }) => nodeId !== "b"));
   }
 });
 
