@@ -6,7 +6,7 @@ import type { LoadBook } from "../placement/load-book.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { failoverRoomFilter } from "./failover/room.ts";
 import { type VolumeFilter, volumeFilter } from "./filter.ts";
-import { readPathFilters } from "./host-paths/read-paths.ts";
+import { readPathFiltersOfTask } from "./host-paths/read-paths.ts";
 import { followingFilters } from "./links/following.ts";
 
 export interface TaskFilters {
@@ -21,7 +21,7 @@ export interface TaskFilters {
 export function taskFilters(tx: ReadTx, book: LoadBook, request: PlacementRequest): TaskFilters {
   const { task } = request;
   const following = followingFilters(tx, task);
-  const ofPaths = readPathFilters(tx, tx.services.get(task.serviceId)?.spec, task.spec.container.mounts);
+  const ofPaths = readPathFiltersOfTask(tx, task, following.length > 0);
   const general = [...filtersFor(request), ...following, ...ofPaths].concat(failoverRoomFilter(tx, task) ?? []);
   const ofVolumes = volumeFilter({ tx, book, task, filters: general });
   const obstacle = (): Obstacle | undefined =>

@@ -26,6 +26,8 @@ import { activeDeploymentSteps, liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isHome } from "../copies.ts";
 import { upcomingServices } from "../links/group.ts";
+import { requirementsOf } from "../requirements.ts";
+import { hasStarted } from "../uses.ts";
 
 const LEVEL = 5;
 /** Two rounds of reports. A node that has not reported by then cannot examine the path, and is not excluded. */
@@ -74,13 +76,35 @@ export function withReadPaths(
   return equalValues(readPaths, node.readPaths) ? undefined : { ...node, readPaths };
 }
 
+/**
+ * A task that its data or its target ties to a node cannot go to the files. If its predecessor ran there with the same
+ * path, it goes on as before, so files that appear on another node never stop a service.
+ */
+export function readPathFiltersOfTask(tx: ReadTx, task: NormalizedTask, isFollower: boolean): readonly Filter[] {
+  const service = tx.services.get(task.serviceId);
+  const paths = service === undefined ? [] : readPathsOf(service.spec, task.spec.container.mounts);
+  if (service === undefined || paths.length === 0) return [];
+  const isTied = isFollower || requirementsOf(tx, service, task).length > 0;
+  const earlier = isTied ? tx.tasks.bySlot(task).filter(hasStarted) : [];
+  return paths.flatMap((path) => {
+    const readers = earlier.filter(({ spec }) => readPathsOf(service.spec, spec.container.mounts).includes(path));
+    return readPathFilters(tx, service.spec, [path]).map((filter): Filter => {
+      const hasRun = (nodeId: string): boolean => readers.some((each) => each.nodeId === nodeId);
+      return {
+        ...filter,
+        accepts: (load) => hasRun(load.node.id) || filter.accepts(load),
+        refusals: (load) => (hasRun(load.node.id) ? [] : filter.refusals(load)),
+      };
+    });
+  });
+}
+
 export function readPathFilters(
   tx: ReadTx,
-  spec: NormalizedServiceSpec | undefined,
-  mounts?: readonly Mount[],
+  spec: NormalizedServiceSpec,
+  paths: readonly string[] = readPathsOf(spec),
 ): readonly Filter[] {
-  if (spec === undefined) return [];
-  return readPathsOf(spec, mounts).flatMap((path) => {
+  return paths.flatMap((path) => {
     const holders = allowedNodes(tx, spec).filter((node) => hasFiles(node, path) === true);
     // A reader follows the home of a path that a service writes to, even while that is empty.
     if (holders.length === 0 || tx.volumes.byName(path).some(isHome)) return [];
@@ -107,10 +131,9 @@ export function pathReportsDueAt(tx: ReadTx, task: NormalizedTask): UnixMs {
       .filter((node) => isAvailable(node) && levelOfVersion(node.description.engineVersion) >= LEVEL)
       .filter((node) => paths.some((path) => hasFiles(node, path) === undefined));
   });
-  return silent.reduce(
-    (at, { meta }) => Math.max(at, meta.createdAtMs + REPORT_MS, task.meta.createdAtMs + REPORT_MS),
-    0,
-  );
+  // The nodes were asked when the service changed, so one that never reports does not delay every restart and failover.
+  const askedAtMs = Math.min(task.meta.createdAtMs, service.meta.updatedAtMs);
+  return silent.reduce((at, { meta }) => Math.max(at, meta.createdAtMs + REPORT_MS, askedAtMs + REPORT_MS), 0);
 }
 
 /** Undefined if the node has not reported the path. */

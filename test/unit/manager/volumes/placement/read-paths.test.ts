@@ -10,6 +10,7 @@ import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { HostStorage } from "../../../../../proto/gen/volumes.ts";
 import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
 import { hasEnded } from "../../../../../proto/model/service/stack.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { NodeStatus_State } from "../../../../../proto/gen/objects.ts";
 import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
@@ -85,4 +86,26 @@ test("a volume starts where a later service that shares it has its files, and ca
   const { view } = cluster.fake;
   const why = whyCannotTakeOver(view, view.volumes.byName("site"), defined(view.nodes.get("n1"), "the node"));
   assert.match(why ?? "", /cannot run service web \(host path \/srv\/m has files only on host-n3\): copy them/);
+});
+
+test("a task whose home never had the files restarts there after another node gets some", async () => {
+  const cluster = await deployed({ n1: "empty", n2: "empty", n3: "empty" }, specOf("web", [local("site"), MEDIA]));
+  const [home] = nodesOf(cluster);
+  await report(cluster, { [home === "n3" ? "n2" : "n3"]: "files" });
+  for (const task of cluster.fake.running(cluster.service("web").id)) cluster.fake.report(task, TaskState.FAILED);
+  assert.deepEqual(nodesOf(cluster), [home]);
+});
+
+test("a node that never reports the path does not delay a replacement", async () => {
+  const cluster = await deployed({ n1: "files", n2: "files" }, specOf("web", [local("site"), MEDIA]));
+  const { fake } = cluster;
+  fake.settle();
+  fake.nowMs += 60_000;
+  const [task] = fake.running(cluster.service("web").id);
+  fake.report(defined(task, "the task"), TaskState.FAILED);
+  while (fake.run());
+  assert.deepEqual(
+    fake.wanted(cluster.service("web").id).map(({ nodeId }) => nodeId),
+    [task?.nodeId],
+  );
 });
