@@ -1,7 +1,7 @@
 // Sequences of everyday commands lose no write on real daemons. everyday-properties.test.ts runs many more on a model.
 
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { EXAMPLES } from "../support/everyday/examples.ts";
@@ -48,4 +48,25 @@ test("a VOLUME with the image's code follows updates and rollbacks, and returns 
   assert.equal(await files(), "ec");
   await lab.run("service", "update", "--image=site:2", "--mount-add=dst=/site,volume-nocopy", "site");
   assert.equal(await files(), "ec");
+});
+
+test("replicas that only read a host path run on the nodes that have its files", async () => {
+  const copyTo = (node: string): void => {
+    mkdirSync(`${lab.scratch}/disk-${node}/media`, { recursive: true });
+    writeFileSync(`${lab.scratch}/disk-${node}/media/film`, node);
+  };
+  const film = async (slot: number): Promise<string> =>
+    (await lab.run("exec", `player.${slot}`, "cat", "/media/film")).trim();
+  mkdirSync(`${lab.scratch}/disk-w1/media`);
+  copyTo("w2");
+  const mount = `--mount=type=bind,src=${lab.scratch}/local/media,dst=/media,readonly,bind-create-src`;
+  const flags = ["--replicas=2", "--replicas-max-per-node=2", "--stop-grace-period=0s", "--update-monitor=1s"];
+  await lab.run("service", "create", "--name=player", ...flags, mount, "tsswarm/demo:1");
+  assert.deepEqual([await film(1), await film(2)], ["w2", "w2"]);
+  await lab.run("service", "update", "--detach", "--replicas=3", "player");
+  await lab.until((view) => view.wanted("player").find(({ status }) => /missing or empty/.test(status.error)));
+  copyTo("w1");
+  await lab.untilRunning("player", 3);
+  assert.equal(await film(3), "w1");
+  await lab.remove("player");
 });
