@@ -22,8 +22,12 @@ export function portConflicts(view: ReadTx, reported: ReadonlyMap<string, readon
       .filter(isIngressPort)
       .flatMap((published): readonly ProgramPort[] => {
         const port = printPort(published);
-        const nodes = nodesOf.get(port)?.sort(compareText).slice(0, NODES_MAX);
-        return nodes === undefined ? [] : [{ serviceId: service.id, serviceName: service.spec.name, port, nodes }];
+        const all = nodesOf.get(port)?.sort(compareText);
+        if (all === undefined) return [];
+        const unlisted = all.length > NODES_MAX && { unlistedNodes: all.length - NODES_MAX };
+        return [
+          { serviceId: service.id, serviceName: service.spec.name, port, nodes: all.slice(0, NODES_MAX), ...unlisted },
+        ];
       }),
   );
 }

@@ -45,7 +45,9 @@ export const RESPONSES: { readonly [M in Method]?: (reader: Reader) => Mask<Resp
   listNodes: () =>
     maskOf<Control.ListNodesResponse>()(["warnings", "needsRotationIds"], {
       nodes: each(node),
-      programPorts: each(maskOf<Control.ProgramPort>()(["serviceId", "serviceName", "port", "nodes"], {})),
+      programPorts: each(
+        maskOf<Control.ProgramPort>()(["serviceId", "serviceName", "port", "nodes", "unlistedNodes"], {}),
+      ),
     }),
   getTunnel: () =>
     maskOf<TunnelStatus>()(["inUse"], {

@@ -15,8 +15,9 @@ export function portConflictWarning(conflict: ProgramPort): WarningText {
   return asWarning("port-conflict", `WARNING: ${portConflictText(conflict)}`);
 }
 
-export function portConflictText({ nodes, port, serviceName }: ProgramPort): string {
-  return `port ${port} is already in use on ${nodes.join(", ")}, so service ${serviceName} is not published there`;
+export function portConflictText({ nodes, port, serviceName, unlistedNodes }: ProgramPort): string {
+  const more = unlistedNodes === undefined ? "" : ` and ${unlistedNodes} more`;
+  return `port ${port} is already in use on ${nodes.join(", ")}${more}, so service ${serviceName} is not published there`;
 }
 
 export async function portConflictWarnings(
@@ -55,5 +56,8 @@ async function conflictsOf(
   });
   const ready = nodes.filter(({ status }) => status?.state === NodeStatus_State.READY).length;
   const conflicts = programPorts.filter(({ serviceId }) => serviceIds.has(serviceId));
-  return { conflicts, closed: conflicts.filter((each) => ready > 0 && each.nodes.length >= ready) };
+  return {
+    conflicts,
+    closed: conflicts.filter((each) => ready > 0 && each.nodes.length + (each.unlistedNodes ?? 0) >= ready),
+  };
 }

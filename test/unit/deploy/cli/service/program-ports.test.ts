@@ -38,14 +38,19 @@ test("a running service is not a failure if the leader is lost before its ports 
 });
 
 test("a port that stays in use on every node is a failure", async () => {
-  const published = (nodesAt: (nowMs: number) => readonly string[]): ReturnType<typeof untilPublished> => {
+  const published = (
+    nodesAt: (nowMs: number) => readonly string[],
+    unlistedNodes?: number,
+  ): ReturnType<typeof untilPublished> => {
     let nowMs = 0;
     const clock = { monotonicMs: () => nowMs, sleep: (ms: number) => Promise.resolve(void (nowMs += ms)) };
     const nodes = [NodeStatus_State.READY, NodeStatus_State.READY, NodeStatus_State.DOWN].map((state) => ({
       status: { state },
     }));
     const listNodes = async function* (): AsyncGenerator<ListNodesResponse> {
-      const programPorts = [{ serviceId: "s1", serviceName: "web", port: "80/tcp", nodes: nodesAt(nowMs) }];
+      const programPorts = [
+        { serviceId: "s1", serviceName: "web", port: "80/tcp", nodes: nodesAt(nowMs), unlistedNodes },
+      ];
       yield await Promise.resolve(ListNodesResponse.create({ nodes, programPorts }));
     };
     const context = { clock, control: () => Promise.resolve({ listNodes }), signal: new AbortController().signal };
@@ -53,6 +58,7 @@ test("a port that stays in use on every node is a failure", async () => {
   };
   const { failure = "" } = await published(() => ["m1", "w1"]);
   assert.match(failure, /port 80\/tcp is already in use on m1, w1.*stop the program/);
+  assert.match((await published(() => ["m1"], 1)).failure ?? "", /in use on m1 and 1 more,/);
   const [warning] = (await published((nowMs) => (nowMs < 5_000 ? ["m1", "w1"] : ["w1"]))).warnings;
   assert.match(warning ?? "", /already in use on w1,/);
 });
