@@ -8,7 +8,12 @@ import { volumeFilter } from "../../../../../manager/volumes/filter.ts";
 import { homeWarnings } from "../../../../../manager/volumes/warnings.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { RecoveredVolume, Recovery, RecoveryBackup } from "../../../../../proto/gen/recovery.ts";
-import { ServiceSpec, UpdateConfig_Order, VolumePolicy } from "../../../../../proto/gen/specs.ts";
+import {
+  NodeSpec_Availability,
+  ServiceSpec,
+  UpdateConfig_Order,
+  VolumePolicy,
+} from "../../../../../proto/gen/specs.ts";
 import { VolumeCopy } from "../../../../../proto/gen/volumes.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
@@ -143,6 +148,18 @@ test("replicas that have only run on one node wait for its data, unless the moun
       cluster.bringBack("c");
       assert.match(nodesOf(cluster), /c/);
     }
+});
+
+test("a drain moves replicas that all ran on the first node of a cluster that has grown", () => {
+  const cluster = withData("");
+  for (const id of "ab") cluster.lose(id);
+  cluster.exempt.add("web");
+  cluster.start("web", [DATA], { replicas: 2 });
+  cluster.addCopy("data", "c");
+  assert.equal(nodesOf(cluster), "cc");
+  cluster.bringBack("a");
+  cluster.setAvailability("c", NodeSpec_Availability.DRAIN);
+  assert.equal(nodesOf(cluster), "aa");
 });
 
 test("the last replica keeps running if its successor would wait", () => {
