@@ -1,12 +1,22 @@
 // Unpacks the layers that a power failure has lost, from the blobs that survived it.
 
+import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
+import type { Random } from "../../../proto/base/random.ts";
+import type { ContentStore } from "./content-store.ts";
 import type { StoredImage } from "./image-index.ts";
-import type { ImageStorage } from "./image-storage.ts";
+import type { LayerStore } from "./layer-store.ts";
+
+interface Stores {
+  readonly clock: Clock;
+  readonly content: ContentStore;
+  readonly layers: LayerStore;
+  readonly random: Random;
+}
 
 /** Call it at startup, before anything is collected. Throws if a missing layer has no intact blob. */
 export async function unpackLostLayers(
-  { clock, content, layers, random }: Pick<ImageStorage, "clock" | "content" | "layers" | "random">,
+  { clock, content, layers, random }: Stores,
   { document, layers: chain, roots }: StoredImage,
   signal: AbortSignal,
 ): Promise<void> {
