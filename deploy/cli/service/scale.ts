@@ -31,7 +31,7 @@ export async function scaleServices(
   const attempt = (ref: string, action: () => Promise<void>): Promise<void> =>
     action().catch((error: unknown) => {
       if (endsCommand(error)) throw error;
-      inform(context, `${ref}: ${failureText(error)}`);
+      inform(context, `${ref}: ${failureText(error, context.now())}`);
       context.exit(1);
     });
   const scaled: (readonly [ref: string, change: Change])[] = [];
