@@ -153,7 +153,7 @@ test("a webhook that an unencrypted backup restored without its URL and secret i
   const [clock, random] = [new ManualClock(), seededRandom(1)];
   const [store, restored] = [memoryStore(clock), memoryStore(clock)];
   await setWebhook({ store, random }, { ...hookAt("a"), events: ["disk"] }, LOCAL);
-  restored.restore(Buffer.concat([...store.save()]), store.version);
+  restored.restore(Buffer.concat([...store.save()]), 0);
   await restored.update((tx) => {
     for (const webhook of tx.webhooks.all()) tx.webhooks.update({ ...webhook, url: "", secret: "" });
   });

@@ -28,7 +28,7 @@ async function backedUp(t: TestContext): Promise<BackupCluster> {
   cluster.start("db", [local("data")]);
   await cluster.ok("backup data --schedule @hourly");
   for (let hour = 0; hour < 3; hour += 1) await cluster.pass(HOUR_MS);
-  await cluster.ok("backup data --schedule @hourly --keep-last 1");
+  await cluster.ok("backup data --schedule @hourly --keep-last 1 --yes");
   return cluster;
 }
 
@@ -263,7 +263,7 @@ test("retention keeps the last copy of an image, and an alert fires, until a bac
   for (let hour = 0; hour < 3; hour += 1) await cluster.pass(HOUR_MS);
   const missingImages = [{ digest: "sha256:1", name: "app:1", backupId: cluster.backups[0]?.id ?? "" }];
   cluster.commit((tx) => tx.backupStates.update({ ...cluster.state(""), missingImages }));
-  await cluster.ok("backup --cluster-state --schedule @hourly --keep-last 1");
+  await cluster.ok("backup --cluster-state --schedule @hourly --keep-last 1 --yes");
   await cluster.ok("destination prune");
   assert.deepEqual(numbers(cluster), [1, 3]);
   assert.match(JSON.stringify(backupFailed(cluster.state(""))), /lacks images .*app:1/);
