@@ -47,12 +47,33 @@ function nameClaims(label: string): readonly Claim[] {
   return [{ kind: "traefik", key: prefix.toLowerCase(), title: `the Traefik ${kind} ${name}`, name }];
 }
 
+/** The parts between the outermost "||", each of which takes requests by itself. */
+function alternativesOf(rule: string): readonly string[] {
+  const parts: string[] = [];
+  let [depth, start] = [0, 0];
+  for (const { 0: token, index } of rule.matchAll(/`[^`]*`|"[^"]*"|[()]|\|\|/g)) {
+    if (token === "(") depth += 1;
+    if (token === ")") depth -= 1;
+    if (token !== "||" || depth > 0) continue;
+    parts.push(rule.slice(start, index));
+    start = index + token.length;
+  }
+  return [...parts, rule.slice(start)].map((part) => part.trim());
+}
+
 function ruleClaims(rule: string): readonly Claim[] {
   const kind = "traefik";
   const hosts = [...rule.matchAll(HOSTS)].flatMap(([, list = ""]) => list.toLowerCase().match(/[^\s,`"]+/g) ?? []);
   const selector = rule.replaceAll(HOSTS, "");
+  const claimOf = (name: string): Claim => ({
+    kind,
+    key: `rule ${name.replaceAll(/\s/g, "")}`,
+    title: `the Traefik rule ${name}`,
+    name,
+  });
   return [
-    { kind, key: `rule ${rule.replaceAll(/\s/g, "")}`, title: `the Traefik rule ${rule}`, name: rule },
+    claimOf(rule),
     ...hosts.map((name): Claim => ({ kind, key: `host ${name}`, title: `the Traefik host ${name}`, name, selector })),
+    ...alternativesOf(rule).map(claimOf),
   ];
 }

@@ -194,6 +194,8 @@ test("a preview's Traefik labels take no requests from another stack", async (t)
     [labels("pr-1", shop), /stack shop needs the Traefik rule Host/],
     [labels("pr-1", "Host(`Shop.test`) && PathPrefix(`/api`)"), /other stacks could need the Traefik rule Host/],
     [labels("pr-1", `${own} || Host(\`Shop.test\`)`), /stack shop needs the Traefik host shop.test/],
+    [labels("pr-1", `${shop} || PathPrefix(\`/pr-1\`)`), /stack shop needs the Traefik rule Host/],
+    [labels("pr-1", `${own} || PathPrefix(\`/api\`)`), /other stacks could need the Traefik rule PathPrefix/],
   ] as const)
     for (const web of [{ deploy: { labels: taken } }, { labels: taken }]) {
       project.edit({ web });
@@ -204,6 +206,7 @@ test("a preview's Traefik labels take no requests from another stack", async (t)
     // As in Docker, variables are not expanded in keys.
     Object.entries(labels("${COMPOSE_PROJECT_NAME}", own)).map((entry) => entry.join("=")),
     labels("pr-1", `${shop} && PathPrefix(\`/pr-1\`)`),
+    labels("pr-1", `${own} && (PathPrefix(\`/api\`) || PathPrefix(\`/ws\`))`),
   ]) {
     project.edit({ web: { deploy: { labels: free } } });
     await assertDeployed(project, "pr-1", ...PREVIEW);
