@@ -152,17 +152,9 @@ test("doctor lists the services that keep an old behavior", async () => {
   assert.match(stdout, /file-not-kept\/blog_app: .* \/app\.ini is lost/);
 });
 
-test("stacks still share their volume, and up asks before it discards what was written to a bound file", async () => {
-  await mixed.current(
-    "m1",
-    "stack",
-    "deploy",
-    "-d",
-    "--resolve-image=never",
-    "-c",
-    composeFile(mixed, "guest"),
-    "guest",
-  );
+test("stacks keep what they share or hold, and up asks before it discards what was written to a bound file", async () => {
+  for (const stack of ["guest", "preview"])
+    await mixed.current("m1", "stack", "deploy", "-d", "--resolve-image=never", "-c", composeFile(mixed, stack), stack);
   const up = await lab.tsswarm("m1", ["up", "--resolve-image=never", "-f", composeFile(mixed, "blog")]);
   assert.notEqual(up.code, 0);
   assert.match(up.stderr, /app\.ini.*--yes/s);

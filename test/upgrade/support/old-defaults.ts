@@ -15,6 +15,9 @@ export const OLD_DEFAULTS = {
   unnamed: 1,
   overlap: 1,
   sized: 1,
+  unpublished: 1,
+  reader: 1,
+  preview_app: 1,
   blog_app: 1,
   owner_app: 1,
   guest_app: 1,
@@ -39,7 +42,7 @@ export function composeFile({ lab }: MixedLab, stack: string): string {
 }
 
 export async function relyOnOldDefaults(mixed: MixedLab): Promise<void> {
-  await Promise.all([createServices(mixed), ignoreSize(mixed), shareVolume(mixed), bindFile(mixed)]);
+  await Promise.all([createServices, ignoreSize, shareVolume, deployPreview, bindFile].map((rely) => rely(mixed)));
 }
 
 function create({ earlier }: MixedLab, name: string, flags: readonly string[], image = DEMO): Promise<string> {
@@ -61,6 +64,11 @@ async function createServices(mixed: MixedLab): Promise<void> {
   await create(mixed, "device", [`--mount=source=device,target=/data,${device}`]);
   await create(mixed, "unnamed", ["--mount=type=volume,target=/data"]);
   await create(mixed, "overlap", ["--update-order=start-first", "--mount=source=overlap,target=/data"]);
+  await mixed.earlier(NODE, "network", "create", "-d", "overlay", "--internal", "inner");
+  const port = "--publish=mode=host,published=8091,target=80";
+  await create(mixed, "unpublished", ["--network=inner", port, "--mount=source=unpublished,target=/data"]);
+  const missing = `--mount=type=bind,source=${scratch}/missing,target=/conf,readonly,bind-create-src`;
+  await create(mixed, "reader", [missing, "--mount=source=reader,target=/data"]);
   write(`${scratch}/image/Dockerfile`, `FROM ${DEMO}\nVOLUME /data\n`);
   await mixed.earlier(NODE, "build", "-t", "declared:1", `${scratch}/image`);
   await create(mixed, "declared", [], "declared:1");
@@ -83,6 +91,15 @@ async function shareVolume(mixed: MixedLab): Promise<void> {
     await mixed.earlier(NODE, "stack", "deploy", "-d", "--resolve-image=never", "-c", composeFile(mixed, stack), stack);
     await mixed.lab.untilRunning(`${stack}_app`, 1);
   }
+}
+
+/** It has a fixed port, and a Traefik router without its stack's name. */
+async function deployPreview(mixed: MixedLab): Promise<void> {
+  const file = composeFile(mixed, "preview");
+  const labels = { "traefik.http.routers.web.rule": "Host(`next.test`)" };
+  const app = { ...APP, labels, ports: ["8090:80"], volumes: ["data:/data"] };
+  write(file, JSON.stringify({ services: { app }, volumes: { data: {} } }));
+  await mixed.earlier(NODE, "stack", "deploy", "-d", "--resolve-image=never", "--expires=1d", "-c", file, "preview");
 }
 
 /** A project with a writable bound file and a bound directory. */
