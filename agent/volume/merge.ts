@@ -28,7 +28,7 @@ interface Versions {
   readonly mountPoints: readonly string[];
 }
 
-/** The endings of a database and its journal, in SQLite, DuckDB and Redis. Neither may meet another version of the other. */
+/** The endings of a database and its journal in SQLite, DuckDB and Redis. Their versions must never be mixed. */
 const JOURNALS = [
   ["", "-wal"],
   ["", "-journal"],

@@ -41,8 +41,8 @@ export async function* encryptBackup(
 }
 
 /**
- * Decrypts a backup, or passes it through if the passphrase is empty, as 0.4.0 allowed. Throws InvalidArgument if the passphrase does not
- * fit the backup.
+ * Decrypts a backup, or passes it through if the passphrase is empty, because 0.4.0 wrote such backups. Throws
+ * InvalidArgument if the passphrase does not fit the backup.
  */
 export async function* decryptBackup(
   source: AsyncIterable<Uint8Array>,
