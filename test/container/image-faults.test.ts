@@ -3,11 +3,22 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, symlinkSync, watch, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  watch,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { writeTar, type TarMember } from "../../deploy/packaging/demo-image/tar-writer.ts";
+import { digestOf } from "../support/agent/fake-origin.ts";
 import { ON_TMPFS } from "../support/storage-driver.ts";
 import {
   assertClean,
@@ -116,6 +127,9 @@ test("startup removes crash leftovers and skips an incomplete image", async () =
   writeFileSync(join(dir, "blobs/sha256", "c".repeat(64)), "orphan");
   symlinkSync("/etc", join(dir, "layers", `x.tmp-5678`));
   rmSync(join(lost, ".."), { recursive: true });
+  // With its blob, the layer would be unpacked again.
+  const [blob] = globSync(`content/**/${digestOf(webTwo.layers.at(-1)).replace("sha256:", "")}`, { cwd: dir });
+  rmSync(join(dir, blob));
   const again = await openStore(dir);
   assert.deepEqual(
     (await again.store.list()).map((image) => image.tags),
