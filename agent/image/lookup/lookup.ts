@@ -91,8 +91,10 @@ export class ImageLookup {
     } catch (error) {
       signal.throwIfAborted();
       const failure = errorText(error);
-      if (named !== undefined)
-        return { ...UNPINNED, digest: named, warning: asWarning("image-lookup-failed", failure) };
+      // Like a digest, an image's ID cannot refer to different images on different nodes.
+      const exact = registryOfImage(name) === undefined ? (held?.digest ?? "") : named;
+      if (exact !== undefined)
+        return { ...UNPINNED, digest: exact, warning: asWarning("image-lookup-failed", failure) };
       return { ...(await this.#withoutRegistry(request, { held, error }, signal)), failure };
     }
   }

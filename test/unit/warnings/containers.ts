@@ -13,7 +13,7 @@ export const CONTAINERS: WarningTable = {
     "ipc-shared": "The container gets the namespace that it asked for.",
   },
   limit: {
-    "image-lookup-failed": "The registry is unreachable, and the user's digest identifies the image without it.",
+    "image-lookup-failed": "The registry is unreachable, and the user's digest or ID identifies the image without it.",
     "image-not-found": "No node has the image and no registry provides it, so no task starts until one does.",
     "image-not-updated": "The registry is unreachable, so the service keeps its image and the command exits with 1.",
     "credentials-unavailable":

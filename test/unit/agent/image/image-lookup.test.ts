@@ -107,6 +107,13 @@ test("a new service does not fall back to a pulled image, whose digest the error
   assert.equal((await own.resolve({ ...WEB, reference: `web:1@${LOCAL}` }, signal)).digest, LOCAL);
 });
 
+test("an image's ID needs no registry, whether or not this node has the image", async () => {
+  const request = { ...WEB, reference: sha256("id") };
+  const images = storeOf({ [request.reference]: STALE });
+  assert.equal((await lookup(DOWN, undefined, { images }).resolve(request, signal)).digest, LOCAL);
+  assert.equal((await lookup(DOWN).resolve(request, signal)).digest, "");
+});
+
 test("the Docker CLI's create is rejected after its lookup failed, and then works with --no-resolve-image", async () => {
   const own = lookup(DOWN, STALE);
   assert.equal((await own.describe(WEB, signal)).failure, "docker.io is down");
