@@ -10,7 +10,8 @@ import { dnsStandIns } from "../cluster/support/processes.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { MixedLab } from "./support/mixed-lab.ts";
 
-const mixed = await MixedLab.open({ name: "dns", managers: 1, workers: 0 });
+// The container runs on a worker, because the only manager could not return to the earlier release.
+const mixed = await MixedLab.open({ name: "dns", managers: 1, workers: 1 });
 const { lab } = mixed;
 const output = `${lab.scratch}/lookups`;
 
@@ -31,7 +32,7 @@ async function assertResolving(): Promise<void> {
 }
 
 async function upgrade(): Promise<void> {
-  await mixed.replace("m1", "current");
+  await mixed.replace("w1", "current");
   await assertResolving();
 }
 
@@ -41,7 +42,7 @@ test("an adopted container resolves names while the upgraded daemon is down", as
   await mixed.earlier("m1", "network", "create", "-d", "overlay", "app");
   const flags = ["--name", "client", "--network", "app", "--mount", `type=bind,src=${lab.scratch},dst=/probe`];
   // With few source ports, queries keep using conntrack entries that lead to an earlier process's socket.
-  flags.push("--sysctl", "net.ipv4.ip_local_port_range=20000 20099");
+  flags.push("--sysctl", "net.ipv4.ip_local_port_range=20000 20099", "--constraint", "node.role==worker");
   await mixed.earlier(
     "m1",
     "service",
@@ -55,18 +56,18 @@ test("an adopted container resolves names while the upgraded daemon is down", as
   );
   await assertResolving();
   await upgrade();
-  await lab.kill("m1");
+  await lab.kill("w1");
   await assertResolving();
-  await lab.start("m1");
+  await lab.start("w1");
   await assertResolving();
 });
 
 test("a downgrade and another upgrade fail no lookup, and the stand-in yields to the earlier release", async () => {
-  await mixed.replace("m1", "earlier");
+  await mixed.replace("w1", "earlier");
   await assertResolving();
   await upgrade();
-  await mixed.replace("m1", "earlier");
-  const count = (program: "node" | "sh") => dnsStandIns(labNodePaths(lab.lab.name, "m1").runDir, program).length;
+  await mixed.replace("w1", "earlier");
+  const count = (program: "node" | "sh") => dnsStandIns(labNodePaths(lab.lab.name, "w1").runDir, program).length;
   // The running daemon keeps one shell waiting, for its own exit.
   await eventually(() => (count("node") === 0 && count("sh") === 1) || undefined);
   await assertResolving();
