@@ -19,6 +19,7 @@ import {
 import { loweredRetention, scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { withEndedSchedules } from "../../volumes/backups/ended-schedules.ts";
 import { sourceOf, whyNeverBackedUp } from "../../volumes/backups/source.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { checkBackupSchedule } from "../validate/backups.ts";
@@ -56,7 +57,7 @@ export function setSchedule(
     keep: effectiveRetention(request.keep),
   };
   checkBackupSchedule({ path: "schedule", value: schedule });
-  const lowered = loweredRetention({ before, after: [schedule] });
+  const lowered = loweredRetention(withEndedSchedules(tx, "", { before, after: [schedule] }));
   checkLossesConfirmed(lowered, { command: "volume backup", confirmed: confirmedLosses });
   const why = volume === "" || before.length > 0 ? undefined : whyNeverBackedUp(tx, { volume, services });
   if (why !== undefined) throw preconditionError(`every scheduled backup would fail: ${why}`);

@@ -9,7 +9,6 @@ import { Mount, Mount_Type, ServiceSpec } from "../../../proto/gen/specs.ts";
 import { PLANNED_DIGEST, isPrivateCopy } from "../../../proto/model/image/project-files.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL, UP_LABEL } from "../../../proto/model/service/stack.ts";
-import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
 import { directoryOfVolume, inFirstSlot, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
 import { dataMountsOf, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import { deployedServices } from "../../store/lookups.ts";
@@ -91,13 +90,11 @@ export function dataRecordOf(spec: Spec): ServiceSpec {
   });
   const kept: readonly Mount[] = mounts.filter((mount) => storageKindOf(mount) !== "none");
   const container = { image, mounts: kept };
-  const record = ServiceSpec.create({
+  return ServiceSpec.create({
     name: spec.name,
     labels: isUp(spec) ? { [UP_LABEL]: "" } : {},
     task: { container },
   });
-  const schedules = backupSchedulesOf(spec).map((each) => ({ ...each, preCommand: undefined, test: undefined }));
-  return schedules.length === 0 ? record : { ...record, backups: { schedules } };
 }
 
 /** The stack's services as its removal recorded them, unless it has been deployed since. */

@@ -14,7 +14,7 @@ import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import { dataMountsOf } from "../../../proto/model/volume/storage.ts";
 import { deployedServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { removedSpecs } from "./data-changes.ts";
+import { withEndedSchedules } from "../../volumes/backups/ended-schedules.ts";
 
 type Spec = NormalizedServiceSpec;
 type Change = Readonly<Record<"before" | "spec", Spec>>;
@@ -54,15 +54,12 @@ export function endedProtection(
   stack: string,
 ): readonly string[] {
   const isOurs = ({ labels }: Spec): boolean => labels[STACK_LABEL] === stack;
-  const [before, after] = [specsIn(view), specsIn(planned)];
-  // A service that returns after the stack's removal continues its schedules.
-  const removed = removedSpecs(view, stack).filter((old) => !before.some(({ name }) => name === old.name));
-  return [...lossesOf(view, isOurs, { before, after }), ...new Set(loweredIn({ before: removed, after }))];
+  return lossesOf(view, isOurs, { before: specsIn(view), after: specsIn(planned) });
 }
 
 /** The same for an update or rollback of one service. */
 export function endedByUpdate(view: ReadTx, { before: old, spec }: Change): readonly string[] {
-  if (dataMountsOf(old.task.container.mounts).length === 0) return [];
+  if (dataMountsOf(old.task.container.mounts).length === 0 && spec.backups === undefined) return [];
   const isOurs = ({ name }: Spec): boolean => name === spec.name;
   const before = specsIn(view);
   return lossesOf(view, isOurs, { before, after: before.map((each) => (isOurs(each) ? spec : each)) });
@@ -92,14 +89,18 @@ function lossesOf(
       }),
     ),
   );
-  return [...new Set([...lines, ...loweredIn({ before: before.filter(isOurs), after })])];
+  return [...new Set([...lines, ...loweredIn(view, { before, after: after.filter(isOurs) })])];
 }
 
 /** A schedule counts only the backups that it has made under the same service's name. */
-function loweredIn({ after, before }: Readonly<Record<"after" | "before", readonly Spec[]>>): readonly string[] {
-  return before.flatMap((old) => {
-    const spec = after.find(({ name }) => name === old.name);
-    return loweredRetention({ before: backupSchedulesOf(old), after: backupSchedulesOf(spec ?? {}) });
+function loweredIn(
+  view: ReadTx,
+  { after, before }: Readonly<Record<"after" | "before", readonly Spec[]>>,
+): readonly string[] {
+  return after.flatMap((spec) => {
+    const old = before.find(({ name }) => name === spec.name);
+    const change = { before: backupSchedulesOf(old ?? {}), after: backupSchedulesOf(spec) };
+    return loweredRetention(withEndedSchedules(view, spec.name, change));
   });
 }
 

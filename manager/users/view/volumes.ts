@@ -81,6 +81,7 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
     warnings: () => [],
     keep: maskOf<BackupRetention>()(KEEP_RULES, {}),
     schedules: each(maskOf<ScheduleState>()(["id", "service", "stack", "dueAtMs"], { schedule: backupSchedule })),
+    endedSchedules: () => [],
     run: maskOf<BackupPurpose>()(["origin", "scheduleIds"], {}),
     earlier: maskOf<EarlierSeries>()(["origin", "snapshotId", "createdAtMs"], {}),
     manual: maskOf<BackupRun>()(["nodeId", "stack"], {}),

@@ -44,7 +44,7 @@ export function runsAdminCommand(state: BackupState, { work }: NormalizedVolumeJ
 export function forDeployer(state: BackupState): BackupState {
   const isHidden = state.isErrorPrivate === true && state.error !== "";
   const error = isHidden ? `a backup with an admin's pre-backup command failed: ${HIDDEN}` : state.error;
-  return { ...state, schedules: [], error };
+  return { ...state, schedules: [], endedSchedules: [], error };
 }
 
 export function withDueTimes(state: NormalizedBackupState, schedules: readonly ScheduleState[]): NormalizedBackupState {

@@ -13,6 +13,7 @@ import type { NormalizedBackupState } from "../../../proto/model/volume/objects.
 import type { NewId } from "../../pass.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import { isHome } from "../copies.ts";
+import { endedSchedulesOf } from "./ended-schedules.ts";
 import { isRunning, newState, withDueTimes } from "./runs.ts";
 import { type OwnedSchedule, allSchedules } from "./schedules.ts";
 import { mountedVolumes } from "./users.ts";
@@ -69,6 +70,7 @@ function withSchedules(
   return {
     ...withDueTimes(state, schedules),
     ...summaryOf(owned),
+    endedSchedules: endedSchedulesOf(state, owned),
     ...(schedules.some(({ dueAtMs }) => dueAtMs <= now) ? {} : { failures: 0 }),
     ...(owned.length === 0 && state.dueAtMs !== 0 ? { error: "" } : {}),
     ...(owned.some(({ schedule }) => schedule.keep !== undefined) ? {} : { cleanupError: "" }),

@@ -7,9 +7,9 @@ import { backupSubject } from "./backup-health.ts";
 import { KEEP_RULES, backupSchedulesOf, effectiveRetention, printRetention, timesKey } from "./backup-schedule.ts";
 
 /** The schedules of one service, or those of one destination. */
-type Change = Readonly<Record<"after" | "before", readonly BackupSchedule[]>>;
+export type ScheduleChange = Readonly<Record<"after" | "before", readonly BackupSchedule[]>>;
 
-export function scheduleWarnings({ after, before }: Change): readonly WarningText[] {
+export function scheduleWarnings({ after, before }: ScheduleChange): readonly WarningText[] {
   return before.flatMap((old) => {
     if (after.some((each) => isSameSchedule(each, old))) return [];
     const isReplaced = after.some(
@@ -23,7 +23,7 @@ export function scheduleWarnings({ after, before }: Change): readonly WarningTex
 }
 
 /** Returns one line for each schedule that would remove backups that it keeps now. */
-export function loweredRetention({ after, before }: Change): readonly string[] {
+export function loweredRetention({ after, before }: ScheduleChange): readonly string[] {
   return before.flatMap((old) => {
     const successors = after.filter((each) => isSameSchedule(each, old));
     const [successor] = successors;

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { syncStates } from "../../../../../manager/volumes/backups/states.ts";
 import { VolumeSupport } from "../../../../../proto/gen/objects.ts";
 import { BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
 import { BackupDestination } from "../../../../../proto/gen/backups.ts";
@@ -166,9 +167,24 @@ test("a deploy and a rollback ask before a schedule keeps fewer backups", async 
   await assertCommandAsks(project, "service rollback -d shop_db", /would keep last 3 instead of last 5/);
 });
 
-test("a stack that was removed asks before it returns with a schedule that keeps fewer backups", async (t) => {
-  const project = await deployed(t, "db:/db", keeping(9));
-  assert.equal((await project.down()).code, 0);
-  project.edit({ db: ["db:/db"] }, `volumes: {${keeping(3)}}`);
-  await assertAsks(project, /would keep last 3 instead of last 9/);
-});
+for (const [how, end] of [
+  ["down", async (project) => assert.equal((await project.down()).code, 0)],
+  ["service rm", (project) => assertRuns(project, "service rm shop_db")],
+  [
+    "a deploy without it",
+    (project) => {
+      project.edit({ db: ["db:/db"] }, "volumes: {db: {}}");
+      return project.up("--yes");
+    },
+  ],
+] as const satisfies readonly [string, (project: BoundProject) => Promise<unknown>][])
+  test(`a schedule that ended with ${how} asks before it returns and keeps fewer backups`, async (t) => {
+    const project = await deployed(t, "db:/db", keeping(9));
+    const sync = (): void =>
+      project.cluster.fake.commit((tx) => void syncStates(tx, { limit: 100, newId: () => "b1", now: tx.atMs }));
+    sync();
+    await end(project);
+    sync();
+    project.edit({ db: ["db:/db"] }, `volumes: {${keeping(3)}}`);
+    await assertAsks(project, /would keep last 3 instead of last 9/);
+  });

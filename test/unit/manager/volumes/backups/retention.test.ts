@@ -140,6 +140,24 @@ test("an admin's schedule keeps fewer backups only once that is confirmed", asyn
   await cluster.ok("backup data --schedule @hourly --keep-last 2");
 });
 
+test("an admin's schedule that returns after a break keeps fewer backups only once that is confirmed", async (t) => {
+  const cluster = await database(t, []);
+  await cluster.ok("backup data --schedule @hourly --keep-last 5");
+  await passHours(cluster, 3);
+  await cluster.ok("backup data --schedule none");
+  await passHours(cluster, 1);
+  const lower = "backup data --schedule @hourly --keep-last 1";
+  await cluster.fails(lower, /would keep last 1 instead of last 5, .*\n.*add --yes/);
+  await cluster.ok("backup data --schedule @daily --keep-last 1");
+  await passHours(cluster, 1);
+  await cluster.fails(lower, /would keep last 1 instead of last 5/);
+  assert.deepEqual(hoursOf(cluster), [1, 2, 3]);
+  await cluster.ok(`${lower} --yes`);
+  await cluster.ok(lower);
+  await passHours(cluster, 1);
+  assert.deepEqual([hoursOf(cluster), cluster.state("data").endedSchedules.length], [[6], 1]);
+});
+
 test("an automatic rollback to an older version keeps as many backups as before the failed update", async (t) => {
   const service = (await database(t, [HOURLY])).service("db");
   const longer = { ...service.spec, backups: { schedules: [schedule("@hourly", { last: 9 })] } };
