@@ -144,8 +144,9 @@ function failed(options: StepOptions, error: unknown): Outcome {
   const text = errorText(error).slice(0, ERROR_LENGTH_MAX);
   // A task that failed to stop may still be running, so it must not be reported as ended.
   if (!wantsToRun(desiredState)) return { kind: "retry", error: text };
-  if (hasReason(error, "network-lost"))
-    return withStatus(options, { state: TaskState.SHUTDOWN, message: text, error: "", why: because("network-lost") });
+  const stopped = (["network-lost", "volume-refilled"] as const).find((code) => hasReason(error, code));
+  if (stopped !== undefined)
+    return withStatus(options, { state: TaskState.SHUTDOWN, message: text, error: "", why: because(stopped) });
   const temporary = status.state < TaskState.STARTING && isSwarmError(error, "Unavailable", "DeadlineExceeded");
   if (temporary && options.mayRetry) return { kind: "retry", error: text };
   const state = status.state < TaskState.STARTING ? TaskState.REJECTED : TaskState.FAILED;

@@ -18,6 +18,7 @@ import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import type { ReportProgress } from "../../proto/model/task/status.ts";
 import type { FoundContainer } from "../container/adopt.ts";
 import { containerUsage } from "../container/disk-usage.ts";
+import type { HealthCheck } from "../container/health/config.ts";
 import type { HealthResult } from "../container/health/log.ts";
 import { readLogAttributes } from "../container/logs/attributes.ts";
 import { imageIdsOf, withMountedImages } from "../container/image-mounts.ts";
@@ -38,6 +39,7 @@ import { TaskHealth } from "./health.ts";
 import { TaskStopper } from "./stopper.ts";
 import { serveStream } from "./streams.ts";
 import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
+import { isSidecar } from "./sidecar-rules.ts";
 import type { Sidecars } from "./sidecars.ts";
 import { OneOffRelay } from "./one-off.ts";
 import { statusOf } from "./status.ts";
@@ -191,7 +193,7 @@ export class ContainerController implements Controller {
       await this.#create(image, { task: withoutNetworks(this.#task), report, isTrial: true }, signal);
       this.#readyImage = image;
       await this.#unit.discard(signal);
-    } else if (this.#task.spec.networkOf !== undefined) this.#readyImage = image;
+    } else if (isSidecar(this.#task)) this.#readyImage = image;
     else await this.#create(image, { task: this.#task, report }, signal);
   }
 
@@ -253,8 +255,8 @@ export class ContainerController implements Controller {
         ? this.#stopper.stopUntilEnded(existing.container, signal)
         : this.#shutdown(signal);
     };
-    const { id, spec } = this.#task;
-    return this.#thenUnmounted(spec.networkOf ? this.#sidecars.run(id, { step, stop }, signal) : step(signal), signal);
+    const ran = isSidecar(this.#task) ? this.#sidecars.run(this.#task.id, { step, stop }, signal) : step(signal);
+    return this.#thenUnmounted(ran, signal);
   }
 
   /**
@@ -280,19 +282,20 @@ export class ContainerController implements Controller {
     this.#imageVolumes = declaredVolumes(image.config).paths;
     const isJoining = task.spec.networkOf !== undefined && !isTrial;
     const joins = isJoining ? { network: await this.#sidecars.join(task.id, signal) } : {};
-    const check = await this.#files.provide(
-      task,
-      { make: (request) => this.#unit.make({ ...request, isTrial, joins }, image, signal), report },
-      signal,
-    );
-    this.#health.created(check);
+    const create = (): Promise<HealthCheck | undefined> =>
+      this.#files.provide(
+        task,
+        { make: (request) => this.#unit.make({ ...request, isTrial, joins }, image, signal), report },
+        signal,
+      );
+    this.#health.created(await (isTrial ? create() : this.#sidecars.create(task.id, create, signal)));
   }
 
   async #start(report: ReportPorts, onSlow: ReportSlowStart, signal: AbortSignal): Promise<void> {
     const isUnmade = this.#unit.existing.kind === "none" || this.#unit.existing.kind === "half";
     // #readyImage is lost if the daemon restarted after the task was prepared.
     const isDeferred = mayHaveTrial(this.#task) || mountsAtStart(this.#deps, this.#task);
-    if (isUnmade && (this.#readyImage !== undefined || isDeferred || this.#task.spec.networkOf !== undefined)) {
+    if (isUnmade && (this.#readyImage !== undefined || isDeferred || isSidecar(this.#task))) {
       const image = this.#readyImage ?? (await this.#image(ignored, signal));
       await this.#create(image, { task: this.#task, report: ignored }, signal);
     }

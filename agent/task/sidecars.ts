@@ -1,33 +1,26 @@
-// Pairs each sidecar on this node with the task whose network namespace it shares, its target. Managers only choose the
-// node, so a sidecar also stops with its target while they are unreachable.
+// Stops each sidecar on this node with the task whose network namespace it shares, its target, and while a volume that it
+// inherits gets new files. Managers only choose the node, so this also works while they are unreachable.
 
 import { childSignal } from "../../proto/base/abort.ts";
 import { AssertionError } from "../../proto/base/assert.ts";
-import { SwarmError } from "../../proto/base/errors.ts";
-import { because } from "../../proto/base/reason.ts";
 import type { Clock } from "../../proto/base/clock.ts";
+import { type SwarmError, hasReason } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
-import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { STACK_LABEL } from "../../proto/model/service/stack.ts";
-import { wantsToRun } from "../../proto/model/task/state.ts";
+import { DEFAULTS } from "../../proto/model/defaults.ts";
 import type { JoinedContainer } from "../container/request.ts";
-import type { ContainerUnit } from "../container/unit.ts";
+import {
+  type Entry,
+  type LocalTask,
+  inheritsFrom,
+  isCompletedJob,
+  isOpen,
+  mayJoin,
+  networkLost,
+  volumeRefilled,
+} from "./sidecar-rules.ts";
 
 /** How long a target's stop waits for its sidecars to exit. */
 const STOP_WAIT_MS = 30_000;
-
-interface LocalTask {
-  readonly task: () => NormalizedTask;
-  readonly unit: ContainerUnit;
-  /** Also true without a health check. */
-  readonly isHealthy: () => boolean;
-}
-
-interface Entry extends LocalTask {
-  /** The ID of the task that it has joined. */
-  targetId: string | undefined;
-  isStopping: boolean;
-}
 
 interface SidecarStep {
   readonly step: (signal: AbortSignal) => Promise<void>;
@@ -48,7 +41,10 @@ export class Sidecars {
   }
 
   add(local: LocalTask): void {
-    this.#tasks.set(local.task().id, { ...local, targetId: local.unit.record?.joinedTaskId, isStopping: false });
+    const { existing, record } = local.unit;
+    const volumes = existing.kind === "none" ? "unused" : "using";
+    const state = { targetId: record?.joinedTaskId, isStopping: false, isRefilling: false };
+    this.#tasks.set(local.task().id, { ...local, ...state, volumes });
     this.changed();
   }
 
@@ -75,25 +71,54 @@ export class Sidecars {
     }
   }
 
-  /** Runs a sidecar's step. If it loses its target, stops it and rejects with the reason "network-lost". */
+  /**
+   * Creates a task's container. New files replace a volume's directory, so if `create` finds sidecars on such a volume,
+   * they are stopped and it is called again. Their successors wait here meanwhile.
+   */
+  async create<T>(id: string, create: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const own = this.#tasks.get(id);
+    if (own === undefined) return create();
+    const mustWait = (): boolean =>
+      this.#tasks.values().some((owner) => owner.isRefilling && inheritsFrom(own, { owner }));
+    while (mustWait()) await this.#until(() => !mustWait(), signal);
+    if (own.volumes === "unused") own.volumes = "using";
+    try {
+      return await create();
+    } catch (error) {
+      if (!hasReason(error, "volume-in-use")) throw error;
+    }
+    own.isRefilling = true;
+    try {
+      await this.#evictSidecarsOf(own, signal);
+      return await create();
+    } finally {
+      own.isRefilling = false;
+      this.changed();
+    }
+  }
+
+  /** Runs a sidecar's step. If it must stop, stops it and rejects with "network-lost" or "volume-refilled". */
   async run(id: string, { step, stop }: SidecarStep, signal: AbortSignal): Promise<void> {
     const sidecar = this.#tasks.get(id);
     await this.#until(() => !this.#awaitsAdoption(sidecar?.targetId ?? ""), signal);
     const child = childSignal(signal);
-    const waits = [step(child.signal), this.#until(() => this.#hasLostTarget(id), child.signal)];
+    const mustStop = (): boolean => this.#hasLostTarget(id) || sidecar?.volumes === "evicted";
+    const cause = (): SwarmError => (sidecar?.volumes === "evicted" ? volumeRefilled() : networkLost());
+    const waits = [step(child.signal), this.#until(mustStop, child.signal)];
     try {
       await Promise.race(waits);
-      if (!this.#hasLostTarget(id) || (sidecar !== undefined && isCompletedJob(sidecar))) return;
+      if (!mustStop() || (sidecar !== undefined && isCompletedJob(sidecar))) return;
     } catch (error) {
-      if (signal.aborted || error instanceof AssertionError || !this.#hasLostTarget(id)) throw error;
+      if (signal.aborted || error instanceof AssertionError || !mustStop()) throw error;
     } finally {
-      child.abort(networkLost());
+      child.abort(cause());
       child.release();
       await Promise.allSettled(waits);
     }
     signal.throwIfAborted();
     await stop();
-    throw networkLost();
+    this.changed();
+    throw cause();
   }
 
   /** Throws if the task is a sidecar that has lost its target. */
@@ -108,6 +133,17 @@ export class Sidecars {
     this.changed();
     const isAlone = (): boolean => !this.#tasks.values().some((each) => each.targetId === id && each.unit.isAlive);
     await this.#until(isAlone, signal, STOP_WAIT_MS);
+  }
+
+  async #evictSidecarsOf(owner: Entry, signal: AbortSignal): Promise<void> {
+    const users = [...this.#tasks.values()].filter(
+      (each) => each.volumes !== "unused" && inheritsFrom(each, { owner }),
+    );
+    for (const each of users) each.volumes = "evicted";
+    this.changed();
+    const graceMs = Math.max(0, ...users.map(({ task }) => task().spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs));
+    const areGone = (): boolean => users.every(({ unit }) => ["none", "ended", "lost"].includes(unit.existing.kind));
+    await this.#until(areGone, signal, graceMs + STOP_WAIT_MS);
   }
 
   /** Whether the target is stopping, or has a successor, whose health check or routed port may need the sidecar. */
@@ -136,26 +172,4 @@ export class Sidecars {
       this.#waiters.delete(waiter);
     }
   }
-}
-
-function networkLost(): SwarmError {
-  return new SwarmError("Cancelled", "the shared network is gone", { reason: because("network-lost") });
-}
-
-function isCompletedJob({ task, unit: { existing } }: Entry): boolean {
-  return task().jobIteration > 0 && existing.kind === "ended" && existing.exit?.code === 0;
-}
-
-function isOpen({ isStopping, unit }: Entry): boolean {
-  return unit.isAlive && !isStopping;
-}
-
-/** The name may since have passed to another stack, and an earlier version of the target may be on the host's network. */
-function mayJoin({ serviceLabels, spec: { networkOf } }: NormalizedTask, target: Entry): boolean {
-  const task = target.task();
-  if (task.serviceName !== networkOf?.service || task.serviceLabels[STACK_LABEL] !== serviceLabels[STACK_LABEL])
-    return false;
-  const { addresses = [], hasOnlyLoopback = false } = target.unit.record ?? {};
-  if (task.spec.networkOf !== undefined || (addresses.length === 0 && !hasOnlyLoopback)) return false;
-  return wantsToRun(task.desiredState) && isOpen(target) && (!networkOf.awaitsHealth || target.isHealthy());
 }

@@ -8,6 +8,7 @@ import { type ImageDirectory, type VolumeTool, syncFileSystem } from "../../nati
 import { type SwarmError, errorText, preconditionError } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import { isWithin } from "../../proto/base/path.ts";
+import { type Reason, because } from "../../proto/base/reason.ts";
 import { shortList } from "../../proto/base/text.ts";
 import { kindOf } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
@@ -87,7 +88,8 @@ export class Refills {
     const { path, record } = volume;
     const { files: after, origin } = image;
     const { digest, images } = originIn(record);
-    const fail = (why: string): SwarmError => cannotFollow(record, origin, why);
+    const fail = (why: string, reason?: Reason): SwarmError =>
+      preconditionError(cannotFollow(record, origin, why), reason);
     // The list does not move with the data, and the first task on the new node may already have another image.
     const before = (await readList({ path, digest })) ?? [after, new Map()].find((each) => digestOf(each) === digest);
     if (before === undefined) throw fail(`it was moved or restored, and must first be used with image ${images[0]}`);
@@ -103,7 +105,7 @@ export class Refills {
       throw fail(`${root} is a mount point or a symlink`);
     if (origin.isTrial === true) return;
     if (plan.steps.length === 0) return this.#save(volume, image);
-    if (isShared) throw fail("another container is running on it, and must stop first");
+    if (isShared) throw fail("another container is running on it, and must stop first", because("volume-in-use"));
     // The copy replaces the volume together with its record, so a crash leaves one version or the other.
     await staging.createVolume(async (id) => {
       const { path: staged } = await staging.staged(id, record);
@@ -148,11 +150,11 @@ export class Refills {
   }
 }
 
-function cannotFollow({ name }: VolumeRecord, { path }: Origin, why: string): SwarmError {
-  return preconditionError(
+function cannotFollow({ name }: VolumeRecord, { path }: Origin, why: string): string {
+  return (
     `volume ${name} cannot get the new image's files: ${why}. To keep the volume as it is, update with ` +
-      `--mount-add dst=${path},volume-nocopy; to leave it behind and use the image's files, with ` +
-      "--anonymous-volumes discard (in a stack file, volume.nocopy or x-tsswarm.anonymous_volumes)",
+    `--mount-add dst=${path},volume-nocopy; to leave it behind and use the image's files, with ` +
+    "--anonymous-volumes discard (in a stack file, volume.nocopy or x-tsswarm.anonymous_volumes)"
   );
 }
 

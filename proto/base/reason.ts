@@ -55,6 +55,8 @@ interface StatusReasons {
   "host-shutdown": never;
   /** A sidecar was stopped, because the task whose network it shared has stopped or has a successor. */
   "network-lost": never;
+  /** A sidecar was stopped, so that a volume that it inherits can get the files of its owner's new image. */
+  "volume-refilled": never;
   /** A task is in a restored backup, but no longer on its node. */
   "ended-since-backup": never;
   "node-left": never;

@@ -135,3 +135,45 @@ services:
   await site.run("up");
   assert.deepEqual(await site.taskIds("web", "backup"), ids);
 });
+
+test("a volume that volumes_from shares gets each new image's files, and keeps what was written", async () => {
+  const image = (code: string): string => `FROM tsswarm/demo:1\nRUN mkdir /code && echo ${code} >/code/a\nVOLUME /code`;
+  const file = (command: string): string => `
+x-common: &common { image: "tsswarm/demo:1", deploy: { update_config: { monitor: 100ms } } }
+services:
+  app: { build: ., command: "${command}", deploy: { update_config: { monitor: 1s } } }
+  web: { <<: *common, volumes_from: [app], restart: "no" }
+  backup: { <<: *common, volumes_from: ["web:ro"] }`;
+  const shop = new Project(lab, "shop", { "compose.yml": file("/httpd"), Dockerfile: image("one") });
+  const assertSeen = async (code: string): Promise<void> => {
+    for (const name of ["app", "web", "backup"]) {
+      await lab.untilRunning(`shop_${name}`, 1);
+      assert.equal(await shop.exec(name, "cat /code/a /code/upload"), `${code}\nsaved\n`, name);
+    }
+  };
+  await shop.run("up");
+  await shop.exec("web", "echo saved >/code/upload");
+  for (const code of ["two", "three"]) {
+    shop.write({ Dockerfile: image(code) });
+    await shop.run("up");
+    await assertSeen(code);
+  }
+
+  const ids = await shop.taskIds("web", "backup");
+  shop.write({ Dockerfile: `${image("three")}\nENV RELEASE=4` });
+  await shop.run("up");
+  assert.deepEqual(await shop.taskIds("web", "backup"), ids, "an image with the same files restarts no sidecar");
+
+  shop.write({ "compose.yml": file("false"), Dockerfile: image("broken") });
+  assert.match((await shop.tsswarm(["up"])).stderr, /rolled back/);
+  await assertSeen("three");
+
+  await shop.exec("web", "echo edited >/code/a");
+  const before = await shop.taskIds("app", "web", "backup");
+  shop.write({ "compose.yml": file("/httpd"), Dockerfile: image("five") });
+  const conflict = await shop.tsswarm(["up"]);
+  assert.equal(conflict.code, 1);
+  assert.match(conflict.stderr, /both a task and the image have changed \/code\/a/);
+  assert.deepEqual(await shop.taskIds("app", "web", "backup"), before);
+  await assertSeen("edited");
+});

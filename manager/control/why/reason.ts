@@ -41,6 +41,7 @@ function hasRunningTarget(view: ReadTx, { nodeId, spec }: NormalizedTask): boole
 
 function ended({ status }: NormalizedTask): string {
   if (hasTaskReason(status, "network-lost")) return "it was stopped with the task whose network it shared";
+  if (hasTaskReason(status, "volume-refilled")) return "it was stopped for a shared volume to get a new image's files";
   const { container, error } = status;
   const code = container?.exitCode === undefined ? "" : ` with exit code ${container.exitCode}`;
   const memory = container?.oomKilled === true ? ", killed because it was out of memory" : "";

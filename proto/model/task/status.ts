@@ -16,6 +16,7 @@ const MESSAGE_REASONS: readonly ReasonCode[] = [
   "pull-progress",
   "host-shutdown",
   "network-lost",
+  "volume-refilled",
   "ended-since-backup",
 ];
 
@@ -83,7 +84,9 @@ export function isStoppedByHost(status: TaskStatus): boolean {
 
 /** The node stopped a task that had not failed, so it is replaced regardless of its restart policy. */
 export function isStoppedByNode(status: TaskStatus): boolean {
-  return status.state === TaskState.SHUTDOWN && hasTaskReason(status, "host-shutdown", "network-lost");
+  return (
+    status.state === TaskState.SHUTDOWN && hasTaskReason(status, "host-shutdown", "network-lost", "volume-refilled")
+  );
 }
 
 export function isContainerLost(status: TaskStatus): boolean {

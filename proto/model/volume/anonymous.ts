@@ -32,16 +32,20 @@ export function isKeptVolume({ volumeLabels }: Mount): boolean {
   return KEPT_LABEL in volumeLabels;
 }
 
-/** Whether the leader or `up` named an anonymous volume of which each slot has its own. */
+/** Whether the mount has an anonymous volume that the leader or `up` named. */
+export function isNamedAnonymous(mount: Mount): boolean {
+  const stack = mount.volumeLabels[STACK_LABEL];
+  return isKeptVolume(mount) || (stack !== undefined && isKeptAnonymous({ name: mount.source, stack }));
+}
+
+/** Leaves out those that `up` shares through `volumes_from`. */
 export function isSlotsOwnVolume(mount: Mount): boolean {
-  const { source: name, volumeLabels, volumeSingleCopy } = mount;
-  const stack = volumeLabels[STACK_LABEL];
-  return isKeptVolume(mount) || (stack !== undefined && isKeptAnonymous({ name, stack }) && volumeSingleCopy !== true);
+  return isKeptVolume(mount) || (isNamedAnonymous(mount) && mount.volumeSingleCopy !== true);
 }
 
 /** Whether the volume gets the files that a new image changes (agent/volume/refill.ts). */
 export function followsImage(mount: Mount): boolean {
-  return isSlotsOwnVolume(mount) && !mount.volumeNoCopy && mount.volumeSeed === undefined && !mount.volumeSubpath;
+  return isNamedAnonymous(mount) && !mount.volumeNoCopy && mount.volumeSeed === undefined && !mount.volumeSubpath;
 }
 
 /** Whether the mount is an anonymous volume in a plain directory, which can be renamed while it is in use. */

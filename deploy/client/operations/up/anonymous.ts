@@ -26,7 +26,7 @@ export function withKeptVolumes(
   onProgress: OnProgress,
 ): StackService {
   const spec = normalizeServiceSpec(service.spec);
-  const { imageDigest, localImage, mounts } = spec.task.container;
+  const { mounts } = spec.task.container;
   const before = deployed.find((each) => each.spec.name === spec.name)?.spec.task.container;
   const had = (before?.mounts ?? [])
     .filter(({ source: name }) => isKeptAnonymous({ name, stack }))
@@ -36,9 +36,6 @@ export function withKeptVolumes(
   if (!isShared && had.length === 0 && before?.mounts.some(isKeptVolume) === true) return service;
   // A service that is scaled up keeps what it has.
   if (!isShared && (isJob(spec) || (!isSingleReplica(spec) && had.length === 0))) return service;
-  // A volume that other services use cannot follow the image. In an application's own image, it often covers code. In a
-  // database's, this advice would be dangerous.
-  const isRebuilt = isShared && localImage !== undefined && imageDigest !== before?.imageDigest;
   // A failed lookup of the image must not unmount its volumes.
   const ofImage = uncoveredPaths(mounts, service.imageVolumes?.paths ?? had);
   const added = sortedBy(ofImage, String).map((target) => Mount.create({ type: Mount_Type.VOLUME, target }));
@@ -46,14 +43,12 @@ export function withKeptVolumes(
     const { source, target, type, volumeLabels } = mount;
     if (type !== Mount_Type.VOLUME || source !== "") return mount;
     const key = anonymousKey({ service: spec.name.slice(stack.length + 1), target: cleanPath(target) });
-    const effect = had.includes(target)
-      ? 'which hides the new image\'s files there: unless it holds data, run "tsswarm down" and remove the volume'
-      : "also after down, so the task stays on its node: if it is only a cache, mount a tmpfs there";
+    const effect = "also after down, so the task stays on its node: if it is only a cache, mount a tmpfs there";
     const message = asWarning(
       "data-in-volume",
       `service ${spec.name}: ${target} is kept in volume ${stack}_${inFirstSlot(key)}, ${effect}`,
     );
-    if (!had.includes(target) || isRebuilt) onProgress({ kind: "warning", message });
+    if (!had.includes(target)) onProgress({ kind: "warning", message });
     return {
       ...mount,
       ...(isShared && { volumeSingleCopy: true }),

@@ -9,8 +9,10 @@ import { setTimeout } from "node:timers/promises";
 import type { Controller } from "../../../../agent/exec/executor.ts";
 import { ContainerExecutor } from "../../../../agent/task/executor.ts";
 import { containerIdOf } from "../../../../proto/base/container-id.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { because } from "../../../../proto/base/reason.ts";
 import { NodeDescription } from "../../../../proto/gen/objects.ts";
+import { Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import { FakeTaskHost } from "../../../support/agent/fake-runtime.ts";
@@ -32,6 +34,8 @@ class Node {
   readonly #dir: string;
   executor: ContainerExecutor;
   isOnHostNetwork = false;
+  /** The container that must change its volume's files, and so needs to be alone on it. */
+  refilling = "";
 
   static async open(t: TestContext): Promise<Node> {
     const dir = await mkdtemp(join(tmpdir(), "tsswarm-sidecars-"));
@@ -50,6 +54,13 @@ class Node {
     return new ContainerExecutor({
       ...deps,
       describe: () => Promise.resolve(NodeDescription.create()),
+      volumes: {
+        ...deps.volumes,
+        hold: (request, signal) =>
+          request.containerId === this.refilling && this.host.holding.size > 0
+            ? Promise.reject(preconditionError("in use", because("volume-in-use")))
+            : deps.volumes.hold(request, signal),
+      },
       network: {
         ...deps.network,
         reserve: (...args) => (this.isOnHostNetwork ? Promise.resolve(onHost) : deps.network.reserve(...args)),
@@ -120,4 +131,39 @@ test("a sidecar that is adopted before its target runs until the target has a su
   await node.start(vpn(2));
   await lost;
   assert.equal(node.host.process(SIDECAR_ID).state, "exited");
+});
+
+function onSharedVolume(id: string, follows: string[]): NormalizedTask {
+  const task = makeTask(id);
+  const mount = Mount.create({
+    type: Mount_Type.VOLUME,
+    source: "shop_anon.app.code.1",
+    target: "/code",
+    volumeLabels: { [STACK_LABEL]: "shop" },
+    volumeNoCopy: follows.length > 0,
+    volumeSingleCopy: true,
+  });
+  const { container, placement } = task.spec;
+  const spec = { ...task.spec, container: { ...container, mounts: [mount] }, placement: { ...placement, follows } };
+  return { ...task, spec };
+}
+
+test("a sidecar stops for its volume's new files, and its successor waits until the owner has them", async (t) => {
+  const node = await Node.open(t);
+  const [web, backup] = [onSharedVolume("w1", ["app"]), onSharedVolume("b1", ["web"])];
+  const stopped = [];
+  for (const task of [web, backup])
+    stopped.push(assert.rejects((await node.start(task)).wait(live), { reason: because("volume-refilled") }));
+  const slow = node.host.process(containerIdOf(backup.id));
+  slow.dies = [];
+  const [owner, next] = [onSharedVolume("a2", []), onSharedVolume("w2", ["app"])];
+  node.refilling = containerIdOf(owner.id);
+  const started = [node.start(owner)];
+  await stopped[0];
+  started.push(node.start(next));
+  await setTimeout(50);
+  assert.deepEqual([...node.host.holding], [containerIdOf(backup.id)]);
+  node.host.exit(containerIdOf(backup.id), 0);
+  await Promise.all([...stopped, ...started]);
+  assert.deepEqual([...node.host.holding], [owner.id, next.id].map(containerIdOf));
 });
