@@ -57,7 +57,7 @@ export function setSchedule(
     keep: effectiveRetention(request.keep),
   };
   checkBackupSchedule({ path: "schedule", value: schedule });
-  const lowered = loweredRetention(withEndedSchedules(tx, "", { before, after: [schedule] }));
+  const lowered = loweredRetention(withEndedSchedules(tx, { before, after: [schedule] }));
   checkLossesConfirmed(lowered, { command: "volume backup", confirmed: confirmedLosses });
   const why = volume === "" || before.length > 0 ? undefined : whyNeverBackedUp(tx, { volume, services });
   if (why !== undefined) throw preconditionError(`every scheduled backup would fail: ${why}`);

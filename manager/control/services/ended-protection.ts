@@ -100,7 +100,7 @@ function loweredIn(
   return after.flatMap((spec) => {
     const old = before.find(({ name }) => name === spec.name);
     const change = { before: backupSchedulesOf(old ?? {}), after: backupSchedulesOf(spec) };
-    return loweredRetention(withEndedSchedules(view, spec.name, change));
+    return loweredRetention(withEndedSchedules(view, change, spec));
   });
 }
 

@@ -3,10 +3,15 @@
 
 import type { BackupSchedule } from "../../../proto/gen/backup-specs.ts";
 import type { BackupState, ScheduleState } from "../../../proto/gen/backups.ts";
+import { Mount } from "../../../proto/gen/specs.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { schedulesIn } from "../../../proto/model/volume/backup-schedule.ts";
-import { inFirstSlot } from "../../../proto/model/volume/project-volumes.ts";
 import { type ScheduleChange, isSameSchedule } from "../../../proto/model/volume/schedule-warnings.ts";
+import { mountSourceForSlot } from "../../../proto/model/volume/storage.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
+
+type Owner = Pick<NormalizedServiceSpec, "labels" | "name">;
 
 const ENDED_MAX = 16;
 
@@ -22,19 +27,23 @@ export function endedSchedulesOf(state: BackupState, remaining: readonly { reado
     .slice(0, ENDED_MAX);
 }
 
-/** Adds to `before` the earlier settings of the schedules that return. `service` is empty for an admin's. */
-export function withEndedSchedules(view: ReadTx, service: string, { after, before }: ScheduleChange): ScheduleChange {
+/** Adds to `before` the earlier settings of the schedules that return. An admin's have no `service`. */
+export function withEndedSchedules(view: ReadTx, { after, before }: ScheduleChange, service?: Owner): ScheduleChange {
   const added = after.filter((each) => !before.some((had) => isSameSchedule(had, each)));
-  return { after, before: [...before, ...added.flatMap((each) => earlierOf(view, service, each) ?? [])] };
+  return { after, before: [...before, ...added.flatMap((each) => earlierOf(view, each, service) ?? [])] };
 }
 
-function earlierOf(view: ReadTx, service: string, schedule: BackupSchedule): BackupSchedule | undefined {
+function earlierOf(view: ReadTx, schedule: BackupSchedule, service: Owner | undefined): BackupSchedule | undefined {
   const { volume } = schedule;
-  // The pass may not have seen the end yet. Every slot's volume had the same settings.
+  const { labels: serviceLabels = {}, name: serviceName = "" } = service ?? {};
+  const serviceId = liveServiceNamed(view, serviceName)?.id ?? "";
+  // Every slot's volume had the same settings.
+  const name = mountSourceForSlot(Mount.create({ source: volume }), { serviceId, serviceLabels, serviceName, slot: 1 });
+  // The pass may not have seen the end yet.
   return view.backupStates
-    .byVolume(inFirstSlot(volume))
+    .byVolume(name)
     .flatMap(({ endedSchedules, schedules }) => schedulesIn({ schedules: [...schedules, ...endedSchedules] }))
-    .filter((each) => each.service === service)
+    .filter((each) => each.service === serviceName)
     .map((each) => ({ ...each.schedule, volume }))
     .find((each) => isSameSchedule(each, schedule));
 }

@@ -12,8 +12,8 @@ import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { BoundProject } from "./support/bound-project.ts";
 
 const BACKUP = "{x-tsswarm: {backup: {destination: offsite, schedule: '0 3 * * *'}}}";
-const keeping = (last: number): string =>
-  `db: {x-tsswarm: {backup: {destination: offsite, schedule: '0 3 * * *', keep: {last: ${last}}}}}`;
+const keeping = (last: number, name = "shop_db"): string =>
+  `db: {name: '${name}', x-tsswarm: {backup: {destination: offsite, schedule: '0 3 * * *', keep: {last: ${last}}}}}`;
 const REPLICAS = "{driver_opts: {size: 1g, replicas: '2'}}";
 
 async function deployed(t: TestContext, mount: string, volumes: string): Promise<BoundProject> {
@@ -167,24 +167,26 @@ test("a deploy and a rollback ask before a schedule keeps fewer backups", async 
   await assertCommandAsks(project, "service rollback -d shop_db", /would keep last 3 instead of last 5/);
 });
 
-for (const [how, end] of [
-  ["down", async (project) => assert.equal((await project.down()).code, 0)],
-  ["service rm", (project) => assertRuns(project, "service rm shop_db")],
-  [
-    "a deploy without it",
-    (project) => {
-      project.edit({ db: ["db:/db"] }, "volumes: {db: {}}");
-      return project.up("--yes");
-    },
-  ],
-] as const satisfies readonly [string, (project: BoundProject) => Promise<unknown>][])
-  test(`a schedule that ended with ${how} asks before it returns and keeps fewer backups`, async (t) => {
-    const project = await deployed(t, "db:/db", keeping(9));
-    const sync = (): void =>
-      project.cluster.fake.commit((tx) => void syncStates(tx, { limit: 100, newId: () => "b1", now: tx.atMs }));
-    sync();
-    await end(project);
-    sync();
-    project.edit({ db: ["db:/db"] }, `volumes: {${keeping(3)}}`);
-    await assertAsks(project, /would keep last 3 instead of last 9/);
+async function assertAsksOnReturn(t: TestContext, name: string, end: (project: BoundProject) => Promise<unknown>) {
+  const project = await deployed(t, "db:/db", keeping(9, name));
+  const sync = (): void =>
+    project.cluster.fake.commit((tx) => void syncStates(tx, { limit: 100, newId: () => "b1", now: tx.atMs }));
+  sync();
+  await end(project);
+  sync();
+  project.edit({ db: ["db:/db"] }, `volumes: {${keeping(3, name)}}`);
+  await assertAsks(project, /would keep last 3 instead of last 9/);
+}
+
+test("a stack that was removed asks before it returns with a schedule that keeps fewer backups", async (t) => {
+  for (const name of ["shop_db", "data-{{ .Service.Name }}"])
+    await assertAsksOnReturn(t, name, async (project) => assert.equal((await project.down()).code, 0));
+});
+
+test("so does a schedule that ended with its service, or with a deploy", async (t) => {
+  await assertAsksOnReturn(t, "shop_db", (project) => assertRuns(project, "service rm shop_db"));
+  await assertAsksOnReturn(t, "shop_db", (project) => {
+    project.edit({ db: ["db:/db"] }, "volumes: {db: {}}");
+    return project.up("--yes");
   });
+});
