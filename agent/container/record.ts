@@ -30,6 +30,8 @@ export interface ContainerRecord {
   readonly hasOnlyLoopback?: boolean;
   /** For a sidecar, the task whose network namespace it is in. */
   readonly joinedTaskId?: string | undefined;
+  /** A sidecar is being stopped for a volume's new files, so its exit is neither a success nor a failure. */
+  readonly isEvicted?: boolean;
   /** Host ports actually bound. */
   readonly ports: readonly PortConfig[];
 }

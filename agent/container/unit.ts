@@ -16,7 +16,7 @@ import type { HealthCheck } from "./health/config.ts";
 import { createContainer } from "./create.ts";
 import type { ContainerImage, ContainerDeps } from "./deps.ts";
 import { imageIdsOf } from "./image-mounts.ts";
-import type { ContainerRecord } from "./record.ts";
+import { type ContainerRecord, writeRecord } from "./record.ts";
 import type { ContainerRequest } from "./request.ts";
 import { isOnPlugin } from "./volumes.ts";
 
@@ -156,6 +156,14 @@ export class ContainerUnit {
       });
     }
     await this.release({ kind: "ended", exit });
+  }
+
+  /** Tells the next daemon why a running container stops. */
+  async markEvicted(): Promise<void> {
+    if (this.#record === undefined || !this.isAlive) return;
+    const record = { ...this.#record, isEvicted: true };
+    await writeRecord(this.dir, record);
+    this.#record = record;
   }
 
   /** Releases the resources of a container that exited while the agent was down. */

@@ -126,7 +126,9 @@ function useOf(
     createsSubpath: mount.volumeCreateSubpath,
     seed: seed && { ...seed, layers: seeds?.get(seed.digest)?.layers },
     image: isFilled ? { layers, path: posix.resolve(target) } : undefined,
-    origin: follows ? { ...originOf(image, { mounts, target }), isTrial } : undefined,
+    origin: follows
+      ? { ...originOf(image, { mounts, target }), isTrial, isInherited: mount.volumeSingleCopy }
+      : undefined,
   };
 }
 

@@ -4,8 +4,9 @@ import { containerIdOf } from "../../proto/base/container-id.ts";
 import { unlessInvalid, errorText } from "../../proto/base/errors.ts";
 import { cleanPath } from "../../proto/base/path.ts";
 import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
+import type { Mount } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
-import { isKeepable, isSlotsOwnVolume } from "../../proto/model/volume/anonymous.ts";
+import { followsImage, isKeepable, isSlotsOwnVolume } from "../../proto/model/volume/anonymous.ts";
 import { imageVolumes, hasAnonymousVolume, originOf } from "../container/volumes.ts";
 import type { TaskDeps } from "./deps.ts";
 import { expandTask } from "./templates.ts";
@@ -30,14 +31,16 @@ export async function keepAnonymousVolumes(
   signal: AbortSignal,
   imageId?: string,
 ): Promise<void> {
-  if (!task.spec.container.mounts.some(isSlotsOwnVolume)) return;
+  const isKept = (mount: Mount): boolean => isSlotsOwnVolume(mount) || followsImage(mount);
+  if (!task.spec.container.mounts.some(isKept)) return;
   const containerId = containerIdOf(task.id);
   // A task with an invalid template is rejected before it has volumes.
   const mounts = unlessInvalid(() => expandTask(task, node).spec.container.mounts) ?? [];
   await Promise.all(
-    mounts.filter(isSlotsOwnVolume).map(({ source: name, target, volumeLabels: labels }) => {
+    mounts.filter(isKept).map(({ source: name, target, volumeLabels: labels }) => {
+      // A one-off command may have another image than the service that owns the volume.
       const origin =
-        imageId === undefined
+        imageId === undefined || task.spec.oneOff !== undefined
           ? undefined
           : async () => originOf(await images.provide({ image: imageId }, () => undefined, signal), { mounts, target });
       return volumes.keepAnonymous({ containerId, target, name, labels, origin }, signal);

@@ -42,7 +42,7 @@ export class Sidecars {
 
   add(local: LocalTask): void {
     const { existing, record } = local.unit;
-    const volumes = existing.kind === "none" ? "unused" : "using";
+    const volumes = record?.isEvicted === true ? "evicted" : existing.kind === "none" ? "unused" : "using";
     const state = { targetId: record?.joinedTaskId, isStopping: false, isRefilling: false };
     this.#tasks.set(local.task().id, { ...local, ...state, volumes });
     this.changed();
@@ -139,8 +139,11 @@ export class Sidecars {
     const users = [...this.#tasks.values()].filter(
       (each) => each.volumes !== "unused" && inheritsFrom(each, { owner }),
     );
-    for (const each of users) each.volumes = "evicted";
-    this.changed();
+    for (const each of users) {
+      await each.unit.markEvicted();
+      each.volumes = "evicted";
+      this.changed();
+    }
     const graceMs = Math.max(0, ...users.map(({ task }) => task().spec.container.stopGraceMs ?? DEFAULTS.stopGraceMs));
     const areGone = (): boolean => users.every(({ unit }) => ["none", "ended", "lost"].includes(unit.existing.kind));
     await this.#until(areGone, signal, graceMs + STOP_WAIT_MS);

@@ -28,6 +28,8 @@ export interface Origin extends ImageDirectory {
   readonly imageId: string;
   /** Every path at which the container mounts something. */
   readonly targets: readonly string[];
+  /** Other services have the volume through `volumes_from`, so it cannot be discarded with its task. */
+  readonly isInherited?: boolean | undefined;
   /** The container only tests whether its task could start, perhaps while the previous one runs. */
   readonly isTrial?: boolean | undefined;
 }
@@ -150,11 +152,14 @@ export class Refills {
   }
 }
 
-function cannotFollow({ name }: VolumeRecord, { path }: Origin, why: string): string {
+function cannotFollow({ name }: VolumeRecord, { isInherited, path }: Origin, why: string): string {
+  const renew =
+    isInherited === true
+      ? `to delete it and use the image's files, run "tsswarm down" and "tsswarm volume rm --cluster ${name}" first`
+      : "to leave it behind and use the image's files, with --anonymous-volumes discard (x-tsswarm.anonymous_volumes)";
   return (
     `volume ${name} cannot get the new image's files: ${why}. To keep the volume as it is, update with ` +
-    `--mount-add dst=${path},volume-nocopy; to leave it behind and use the image's files, with ` +
-    "--anonymous-volumes discard (in a stack file, volume.nocopy or x-tsswarm.anonymous_volumes)"
+    `--mount-add dst=${path},volume-nocopy (in a stack file, volume.nocopy); ${renew}`
   );
 }
 

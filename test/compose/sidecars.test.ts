@@ -145,11 +145,9 @@ services:
   web: { <<: *common, volumes_from: [app], restart: "no" }
   backup: { <<: *common, volumes_from: ["web:ro"] }`;
   const shop = new Project(lab, "shop", { "compose.yml": file("/httpd"), Dockerfile: image("one") });
+  const names = ["app", "web", "backup"];
   const assertSeen = async (code: string): Promise<void> => {
-    for (const name of ["app", "web", "backup"]) {
-      await lab.untilRunning(`shop_${name}`, 1);
-      assert.equal(await shop.exec(name, "cat /code/a /code/upload"), `${code}\nsaved\n`, name);
-    }
+    for (const name of names) assert.equal(await shop.exec(name, "cat /code/a /code/upload"), `${code}\nsaved\n`, name);
   };
   await shop.run("up");
   await shop.exec("web", "echo saved >/code/upload");
@@ -166,14 +164,21 @@ services:
 
   shop.write({ "compose.yml": file("false"), Dockerfile: image("broken") });
   assert.match((await shop.tsswarm(["up"])).stderr, /rolled back/);
+  for (const name of names) await lab.untilRunning(`shop_${name}`, 1);
   await assertSeen("three");
 
   await shop.exec("web", "echo edited >/code/a");
-  const before = await shop.taskIds("app", "web", "backup");
+  const before = await shop.taskIds(...names);
   shop.write({ "compose.yml": file("/httpd"), Dockerfile: image("five") });
   const conflict = await shop.tsswarm(["up"]);
   assert.equal(conflict.code, 1);
   assert.match(conflict.stderr, /both a task and the image have changed \/code\/a/);
-  assert.deepEqual(await shop.taskIds("app", "web", "backup"), before);
+  assert.deepEqual(await shop.taskIds(...names), before);
   await assertSeen("edited");
+
+  const [, volume] = /"tsswarm down" and "tsswarm volume rm --cluster (\S+)"/.exec(conflict.stderr) ?? [];
+  await shop.run("down");
+  await lab.run("volume", "rm", "--cluster", volume);
+  await shop.run("up");
+  assert.equal(await shop.exec("web", "cat /code/*"), "five\n");
 });

@@ -167,3 +167,22 @@ test("a sidecar stops for its volume's new files, and its successor waits until 
   await Promise.all([...stopped, ...started]);
   assert.deepEqual([...node.host.holding], [owner.id, next.id].map(containerIdOf));
 });
+
+test("a sidecar that exits during a daemon restart is still reported as stopped for its volume", async (t) => {
+  const node = await Node.open(t);
+  const [web, owner] = [onSharedVolume("w1", ["app"]), onSharedVolume("a2", [])];
+  const daemon = new AbortController();
+  const steps = [(await node.start(web)).wait(daemon.signal)];
+  const process = node.host.process(containerIdOf(web.id));
+  process.dies = [];
+  node.refilling = containerIdOf(owner.id);
+  steps.push((await node.executor.controller(owner, live)).prepare(daemon.signal));
+  while (process.signals.length === 0) await setTimeout(5);
+  daemon.abort();
+  await Promise.allSettled(steps);
+  node.executor = node.newExecutor();
+  await node.executor.sweep(new Set([web.id, owner.id]), live);
+  const adopted = await node.executor.controller(web, live);
+  node.host.exit(containerIdOf(web.id), 0);
+  await assert.rejects(adopted.wait(live), { reason: because("volume-refilled") });
+});
