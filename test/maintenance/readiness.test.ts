@@ -35,7 +35,7 @@ test("a new cluster has only warnings, and passes once they are accepted, also t
   });
   assert.deepEqual(
     ids.filter((id) => !/^(host\/|reboot-required)/.test(id)),
-    ["even-managers", "no-daily-check", "no-state-backup", "no-webhook", "whatif/quorum"],
+    ["even-managers", "network-isolation-off", "no-daily-check", "no-state-backup", "no-webhook", "whatif/quorum"],
   );
   const env = { TSSWARM_CONTEXT_DATA: await lab.run("user", "create", "ada", "--role", "admin") };
   const remotely = ["env", "-u", "TSSWARM_HOST", "-u", "TSSWARM_CONTEXT", `${BIN_DIR}/tsswarm`, "doctor", "--cluster"];

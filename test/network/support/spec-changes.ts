@@ -339,7 +339,7 @@ function networkChanges(): readonly Change[] {
 function composeChanges({ filesDigest: digest }: LabFacts): readonly Change[] {
   const [bound, data] = ["task.container.mounts.4", "task.container.mounts.5"];
   const image = { digest, subpath: FILES_ENTRY, files: { path: "./conf", stack: "shop" } };
-  const files = { path: "./site", content: "edited", privateCopy: true, sizeBytes: 1, replacedAtMs: 1 };
+  const files = { path: "./site", content: "edited", sizeBytes: 1, replacedAtMs: 1 };
   const volume = {
     type: Mount_Type.VOLUME,
     source: "filled",
@@ -357,11 +357,13 @@ function composeChanges({ filesDigest: digest }: LabFacts): readonly Change[] {
       with: { [bound]: { type: Mount_Type.IMAGE, source: "./conf", target: "/conf", image } },
     },
     ...each(`${bound}.image.files.`, files),
+    // A task that can write to a private copy is protected from every later update.
+    { path: `${bound}.image.files.privateCopy`, value: true, with: { [`${bound}.readOnly`]: true } },
     { path: `${data}.volumeSeed.subpath`, value: FILES_ENTRY, with: { [data]: { ...volume, volumeSingleCopy: true } } },
     { path: `${data}.volumeCreateSubpath`, value: true, with: { [`${data}.volumeSubpath`]: "new" } },
     // The volume exists, so its seed is no longer read.
     ...each(`${data}.volumeSeed.`, { digest: `sha256:${"1".repeat(64)}`, "local.node": "m1", "local.createdAtMs": 1 }),
-    ...each(`${data}.volumeSeed.files.`, { ...files, stack: "other" }),
+    ...each(`${data}.volumeSeed.files.`, { ...files, privateCopy: true, stack: "other" }),
     { path: `${data}.volumeSingleCopy`, value: false, with: { [`${data}.volumeSeed`]: image } },
     { path: `${data}.volumePerNode`, value: true },
     { path: `${data}.sharedStorage`, value: true },
