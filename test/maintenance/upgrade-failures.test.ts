@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HostReport_Progress } from "../../proto/gen/maintenance.ts";
+import { CANNOT_LEAD } from "./support/packages.ts";
 import { UpgradeLab } from "./support/upgrade-lab.ts";
 
 const cluster = await UpgradeLab.open({ name: "upfail", managers: 3, workers: 1 });
@@ -21,9 +22,8 @@ test("a node whose daemon crashes goes back by itself", async (t) => {
 
 test("a package that cannot lead is rolled back at its first manager", async (t) => {
   const checkTraffic = await cluster.startTraffic(t);
-  const patch = `sed -i 's/"this manager is now the leader"/process.exit(1)/' dist/*.js`;
   cluster.assertExit(
-    await cluster.upgrade({ revision: 3, patch }, "--force", "--timeout=90s"),
+    await cluster.upgrade({ revision: 3, patch: CANNOT_LEAD }, "--force", "--timeout=90s"),
     /m2: it could not lead/,
   );
   await cluster.assertSettledAt(1);

@@ -3,6 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CANNOT_LEAD } from "../maintenance/support/packages.ts";
 import { LINK_NODE, SLIM, bootCluster } from "./support/maintenance.ts";
 import { tasksOf } from "./support/tasks.ts";
 
@@ -39,7 +40,7 @@ test("a package that crashes is rolled back", async () => {
 });
 
 test("the only manager goes back from a package that cannot lead, and the confirmed worker follows", async () => {
-  const flags = broken(4, `sed -i 's/"this manager is now the leader"/process.exit(1)/' dist/*.js`);
+  const flags = broken(4, CANNOT_LEAD);
   await upgrade(flags, /n2: done.*was rolled back: node n1: .*\nexit 1$/s);
   await cluster.assertSettledAt(1);
 });

@@ -7,6 +7,11 @@ import { ROOT } from "../../../deploy/packaging/target.ts";
 import { VERSION } from "../../../proto/model/levels.ts";
 import { runProgram } from "../../cluster/support/program.ts";
 
+/** The bundler may wrap a line anywhere inside a string. */
+const LEADING = '"this manager is now the leader"'.split("").join(String.raw`(\\\n)?`);
+/** A patch that makes the daemon exit when it becomes the leader. */
+export const CANNOT_LEAD = `sed -zEi 's/${LEADING}/process.exit(1)/' dist/*.js`;
+
 export async function shell(script: string, env: Readonly<Record<string, string>> = {}): Promise<void> {
   const { code, stderr } = await runProgram(["sh", "-euc", script], { env });
   assert.equal(code, 0, stderr);
