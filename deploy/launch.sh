@@ -43,6 +43,6 @@ for up in . ../.. ../../.. ../../../.. ../../../../..; do
   return
 done
 node=node
-node -e 'process.exit(parseInt(process.versions.node) < 24 ? 1 : 0)' 2>/dev/null ||
-  fail "Node 24 not found. npm installs it as the optional dependency node-$machine:" \
+node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)' 2>/dev/null ||
+  fail "Node 26 not found. npm installs it as the optional dependency node-$machine:" \
     "install tsswarm again, without --omit=optional."

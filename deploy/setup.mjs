@@ -30,7 +30,9 @@ const BUILD = ["gcc", "make", "libc6-dev", "busybox-static"];
 const VOLUME_ENGINES = ["rsync", "restic", "btrfs-progs"];
 /** A lab needs more than the daemon: it links nodes with iproute2 and partitions them with nft. */
 const RUN = [...BUILD, "curl", "iproute2", "nftables", "util-linux", "wireguard-go", ...VOLUME_ENGINES];
-const TEST = [...RUN, "attr", "e2fsprogs", "libcap2-bin", "redis-tools", "git", "openssl", "rpm", "xz-utils"];
+/** `npm run package` sets the library path of Node with patchelf. */
+const PACKAGING = ["patchelf", "rpm"];
+const TEST = [...RUN, "attr", "e2fsprogs", "libcap2-bin", "redis-tools", "git", "openssl", ...PACKAGING, "xz-utils"];
 /** What `npm run package -- --arch arm64` needs on amd64. */
 const CROSS = ["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross"];
 const BROWSER = ["chromium", "fonts-liberation"];
@@ -39,13 +41,14 @@ const WORDPRESS_LIBRARIES = ["libaprutil1", "libargon2-1", "libsodium23", "libxm
 const MARIADB_LIBRARIES = ["libaio1", "libnuma1", "liburing2"];
 /** The Debian packages of each profile. `check` stops after the generated code, which is all that static checks need. */
 const PACKAGES = {
-  check: [],
+  // The pinned Node links to it. For the other profiles, gcc brings it.
+  check: ["libatomic1"],
   build: BUILD,
   cross: [...BUILD, ...CROSS],
-  unit: [...BUILD, "git", "rpm", "xz-utils"],
+  unit: [...BUILD, "git", ...PACKAGING, "xz-utils"],
   fuzz: [...BUILD, "clang", "libclang-rt-dev"],
   run: RUN,
-  package: [...RUN, "rpm"],
+  package: [...RUN, ...PACKAGING],
   test: TEST,
   cluster: [...TEST, "python3-docker", "musl-tools", ...BROWSER, ...POSTGRES_LIBRARIES],
   network: [
@@ -73,7 +76,7 @@ const PACKAGES = {
     "qemu-system-x86",
     "qemu-system-arm",
     "mmdebstrap",
-    "rpm",
+    ...PACKAGING,
     "e2fsprogs",
     "kmod",
     "openssh-client",
@@ -86,6 +89,7 @@ const PACKAGES = {
     "etcd-server",
     "iperf3",
     "nginx-light",
+    "patchelf",
     "wireguard-tools",
     "wrk",
     "openssh-client",

@@ -29,7 +29,7 @@ export interface KeyAndRequest {
 /** Returns an ECDSA P-256 key (PKCS #8) and a request signed with it, both as PEM. */
 export async function newKeyAndRequest(): Promise<KeyAndRequest> {
   const { privateKey } = await promisify(generateKeyPair)("ec", { namedCurve: "P-256" });
-  return requestFor(privateKey.export({ type: "pkcs8", format: "pem" }).toString());
+  return requestFor(privateKey.export({ type: "pkcs8", format: "pem" }));
 }
 
 export function requestFor(keyPem: string): KeyAndRequest {

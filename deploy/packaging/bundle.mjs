@@ -23,7 +23,7 @@ const COMMON = {
   outdir: STAGING,
   bundle: true,
   platform: "node",
-  target: "node24",
+  target: "node26",
   // The last two are optional add-ons of ws.
   external: ["koffi", "bufferutil", "utf-8-validate"],
   sourcemap: "linked",

@@ -4,7 +4,7 @@ import { cpSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import { buildDemoImage } from "./demo-image/build.ts";
-import { type LicenseNotice, debianLicenses } from "./demo-image/debian-licenses.ts";
+import { type DebianPackage, type LicenseNotice, debianLicenses } from "./demo-image/debian-licenses.ts";
 import { licensesOfBundle, writeNotices } from "./package/licenses.ts";
 
 export const ROOT: string = join(import.meta.dirname, "../..");
@@ -18,6 +18,9 @@ export interface Target {
   readonly modules: string;
   /** The output directory of native/Makefile. */
   readonly binaries: string;
+  /** The C compiler for this architecture, and the Debian package with its libatomic. */
+  readonly compiler: string;
+  readonly libatomic: DebianPackage;
   readonly busybox: string;
   /** The licenses of BusyBox and of the C library in the binaries. */
   readonly licenses: readonly LicenseNotice[];
@@ -29,6 +32,8 @@ export function hostTarget(): Target {
     cpu: process.arch,
     modules: join(ROOT, "node_modules"),
     binaries: join(ROOT, "native/build"),
+    compiler: "gcc",
+    libatomic: { name: "libatomic1" },
     busybox: "/bin/busybox",
     licenses: debianLicenses(),
   };

@@ -26,7 +26,7 @@ async function derive(root: Root, name: string, usage: x509.ExtendedKeyUsage): P
   const seed = hkdfSync("sha256", root.caKeyPem, "", `tsswarm dashboard route: ${name}`, SEED_BYTES);
   const der = Buffer.concat([PKCS8_PREFIX, Buffer.from(seed)]);
   const key = createPrivateKey({ key: der, format: "der", type: "pkcs8" });
-  const keyPem = key.export({ format: "pem", type: "pkcs8" }).toString();
+  const keyPem = key.export({ format: "pem", type: "pkcs8" });
   const spki = createPublicKey(keyPem).export({ format: "der", type: "spki" });
   const { notAfter, notBefore } = new x509.X509Certificate(Buffer.from(root.caCertPem).toString());
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(

@@ -12,9 +12,7 @@ const COMMON_NAME_MAX = 64;
 
 /** ECDSA P-256 in PKCS #8. */
 export function newKeyPem(): string {
-  return generateKeyPairSync("ec", { namedCurve: "P-256" })
-    .privateKey.export({ type: "pkcs8", format: "pem" })
-    .toString();
+  return generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({ type: "pkcs8", format: "pem" });
 }
 
 export async function issueForHost(

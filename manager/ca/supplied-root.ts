@@ -27,7 +27,7 @@ export async function suppliedRoot(
   const certificate = readCertificate(caCertPem, sources.clock.now());
   const key = readKey(caKeyPem);
   if (!certificate.checkPrivateKey(key)) throw invalid("key", "it does not match the certificate");
-  const keyPem = key.export({ type: "pkcs8", format: "pem" }).toString();
+  const keyPem = key.export({ type: "pkcs8", format: "pem" });
   const root = { keyPem, certPem: certificate.toString().trim(), caDigest: digestOf(certificate) };
   const current = new X509Certificate(currentPem);
   if (current.raw.equals(certificate.raw)) return root;

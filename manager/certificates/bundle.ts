@@ -46,7 +46,7 @@ export function readBundle(input: { readonly chain: string; readonly key: string
   if (leaf === undefined)
     return { kind: "mismatch", reason: "the private key does not match the certificate", certificates };
   const chainPem = chainOf(leaf, certificates).join("");
-  const keyPem = key.export({ type: "pkcs8", format: "pem" }).toString();
+  const keyPem = key.export({ type: "pkcs8", format: "pem" });
   const reason = whyUnusable({ chainPem, keyPem });
   if (reason !== undefined) return { kind: "invalid", reason };
   const [notBeforeMs, expiresAtMs] = [leaf.validFromDate.getTime(), leaf.validToDate.getTime()];

@@ -54,8 +54,7 @@ export class StreamBroker {
 
   /** Calls `listener` when a stream is announced. Returns a function that unsubscribes. */
   listen(nodeId: string, listener: () => void): () => void {
-    const listeners = this.#listeners.get(nodeId) ?? new Set();
-    this.#listeners.set(nodeId, listeners.add(listener));
+    const listeners = this.#listeners.getOrInsert(nodeId, new Set()).add(listener);
     return () => {
       listeners.delete(listener);
       if (listeners.size === 0 && this.#listeners.get(nodeId) === listeners) this.#listeners.delete(nodeId);

@@ -90,8 +90,7 @@ export class ShimClient {
   #request(type: number, payload: Uint8Array | undefined, signal: AbortSignal): Promise<Frame> {
     if (this.#connection.closed) return Promise.reject(gone());
     const { promise, resolve, reject } = Promise.withResolvers<Frame>();
-    const queue = this.#waiting.get(type) ?? [];
-    this.#waiting.set(type, queue);
+    const queue = this.#waiting.getOrInsert(type, []);
     queue.push({ resolve, reject });
     this.#connection.send(type, payload);
     return abortable(promise, signal);

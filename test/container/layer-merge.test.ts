@@ -115,7 +115,7 @@ test("random layers match overlayfs", async () => {
     index < 2 ? members : members.flatMap(withParents);
   let valid = 0;
   await fc.assert(
-    fc.asyncProperty(layers, async (each) => void (valid += await compare(each.map(listed)))),
+    fc.property(layers, async (each) => void (valid += await compare(each.map(listed)))),
     { numRuns: 25, endOnFailure: true },
   );
   assert.ok(valid > 50, `only ${valid} layers were valid`);

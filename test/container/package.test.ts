@@ -18,13 +18,14 @@ import { assertValidSbom } from "./support/cyclonedx.ts";
 
 const MAIN = fileURLToPath(new URL("../../deploy/packaging/package/main.ts", import.meta.url));
 const PACK_MS_MAX = 280_000;
-/** Makes the host look fresh to the script below: nothing installed and no systemd running. */
+/** Makes the host look fresh to the script below: nothing installed, no libatomic and no systemd running. */
 const MACHINE = `for dir in /var/lib /run; do mount -t tmpfs none $dir; done
   for dir in usr etc; do
     mkdir -p /run/new/$dir /run/work/$dir
     mount -t overlay -o lowerdir=/$dir,upperdir=/run/new/$dir,workdir=/run/work/$dir none /$dir
   done
   mount -t tmpfs none /usr/local
+  rm /usr/lib/*/libatomic.so*
   rm -f /etc/systemd/system/tsswarmd.service /etc/systemd/system/*.wants/tsswarmd.service
   cd $0/tsswarm-*/`;
 /** Gives dpkg an empty database. */
@@ -115,6 +116,7 @@ test("each package has a valid bill of materials, with the versions that it ship
   assert.equal(named("node")?.cpe, `cpe:2.3:a:nodejs:node.js:${node.trim().slice(1)}:*:*:*:*:*:*:*`);
   assert.equal(named("haproxy")?.version, (await must([join(programs, "haproxy/haproxy"), "-v"])).split(" ")[2]);
   for (const name of ["haproxy", "openssl", "lua5.4"]) assert.match(named(name)?.purl ?? name, /distro=debian-13$/);
+  assert.match(readFileSync(join(programs, "THIRD-PARTY-LICENSES"), "utf8"), /^libatomic1 \(Debian\)$/m);
   assert.match(named("busybox")?.purl ?? "", /^pkg:deb\/debian\/busybox@1%3A.*distro=debian-\d+$/);
   assert.match(named("@grpc/grpc-js")?.purl ?? "", /^pkg:npm\/%40grpc\/grpc-js@\d/);
 });

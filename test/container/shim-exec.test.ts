@@ -77,6 +77,7 @@ test("a slow reader applies backpressure and loses nothing", async () => {
     bound(),
   );
   session.stderr.resume();
+  // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- only its type is an interface
   await once(session.stdout, "readable");
   // Other sessions are still served.
   assert.equal((await execIn(long.container, ["echo", "hi"])).stdout, "hi\n");
@@ -160,6 +161,7 @@ test("closing a session hangs up its command", async () => {
     { args: ["sh", "-c", "echo $$; sleep 1000"], env: [], cwd: "", user: "", tty: true, stdin: true, size: undefined },
     bound(),
   );
+  // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- only its type is an interface
   const [first] = (await once(session.stdout, "data")) as [Buffer];
   session.close();
   const pid = first.toString().trim();

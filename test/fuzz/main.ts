@@ -11,7 +11,7 @@ import { tar } from "./tar.ts";
 import { template } from "./template.ts";
 import { wal } from "./wal.ts";
 
-const TARGETS = new Map<string, (budget: Budget) => Outcome>([
+const TARGETS = new Map<string, (budget: Budget) => Outcome | Promise<Outcome>>([
   ...SHIM_TARGETS.map((name) => [name, (budget: Budget) => fuzzShim(name, budget)] as const),
   ...Object.entries({ tar, dockerfile, template, wal }).map(
     ([name, target]) => [name, (budget: Budget) => fuzz(target, budget)] as const,
@@ -32,7 +32,7 @@ const chosen = (command.args.length > 0 ? command.args : known).map((name) => ({
 
 console.log(`seed ${budget.seed}, ${budget.seconds} s per target`);
 for (const { name, run } of chosen) {
-  const { runs, failure = runs > 0 ? undefined : "no input was run" } = run(budget);
+  const { runs, failure = runs > 0 ? undefined : "no input was run" } = await run(budget);
   console.log(`${name}: ${runs} inputs, ${failure === undefined ? "no failure" : `FAILED\n${failure}`}`);
   if (failure !== undefined) process.exitCode = 1;
 }

@@ -37,7 +37,7 @@ const INPUT_MS_MAX = 5_000;
 const BATCH_RUNS = 2_000;
 const BATCH_MS_MAX = 60_000;
 
-export function fuzz({ check, samples, tokens }: Target, { seconds, seed }: Budget): Outcome {
+export async function fuzz({ check, samples, tokens }: Target, { seconds, seed }: Budget): Promise<Outcome> {
   const sample = fc.constantFrom(...samples);
   const piece = fc.oneof(
     { weight: 4, arbitrary: fc.constantFrom(...tokens.map((token) => Buffer.from(token, "latin1"))) },
@@ -55,20 +55,22 @@ export function fuzz({ check, samples, tokens }: Target, { seconds, seed }: Budg
   const input = fc
     .tuple(sample, fc.array(edit, { maxLength: 5 }))
     .map(([bytes, edits]) => edits.reduce(edited, Buffer.from(bytes)));
+  /** The input that is running, or else the last that failed, which is the smallest. */
   let current: Buffer = Buffer.alloc(0);
   const property = fc.property(input, (bytes) => {
+    const earlier = current;
     current = bytes;
     const started = performance.now();
     check(Buffer.from(bytes));
     assert.ok(performance.now() - started < INPUT_MS_MAX, "the parser is too slow");
+    current = earlier;
   });
   let runs = 0;
   for (const end = performance.now() + seconds * 1_000; performance.now() < end; runs += BATCH_RUNS) {
-    const batch = () => fc.check(property, { seed: seed + runs, numRuns: BATCH_RUNS });
+    const batch = () => fc.assert(property, { seed: seed + runs, numRuns: BATCH_RUNS });
     try {
       // This timeout interrupts even a synchronous loop.
-      const result = runInNewContext("batch()", { batch }, { timeout: BATCH_MS_MAX }) as ReturnType<typeof batch>;
-      if (result.counterexample !== null) return failed(runs, result.counterexample[0], result.errorInstance);
+      await runInNewContext("batch()", { batch }, { timeout: BATCH_MS_MAX });
     } catch (error) {
       return failed(runs, current, error);
     }

@@ -65,9 +65,9 @@ const setups = fc.record({
   checkQuorum: fc.boolean(),
 });
 
-test("no message makes the core throw, whatever its role", () => {
+test("no message makes the core throw, whatever its role", async () => {
   let taken = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(setups, fc.array(hostile, { maxLength: 12 }), ({ role, ...config }, messages) => {
       const node = new SingleNode({ voters: [1, 2, 3], learners: [4], terms: [1, 2, 2], commit: 2, config });
       node.settle();

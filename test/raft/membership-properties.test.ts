@@ -73,9 +73,9 @@ function votersOf(conf: ConfState): string {
 
 const histories = fc.array(change, { maxLength: 6 });
 
-test("simple and joint changes give the same members and progress", () => {
+test("simple and joint changes give the same members and progress", async () => {
   let taken = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(histories, singles, fc.boolean(), (history, changes, autoLeave) => {
       const tracker = trackerAfter(history);
       const base = { tracker, lastIndex: 100 };
@@ -105,8 +105,8 @@ test("simple and joint changes give the same members and progress", () => {
   assert.ok(taken > 200, `only ${taken} changes were possible in one step`);
 });
 
-test("a simple change is rejected exactly if it would change more than one voter or leave none", () => {
-  fc.assert(
+test("a simple change is rejected exactly if it would change more than one voter or leave none", async () => {
+  await fc.assert(
     fc.property(histories, singles, (history, changes) => {
       const tracker = trackerAfter(history);
       const base = { tracker, lastIndex: 100 };
@@ -126,8 +126,8 @@ test("a simple change is rejected exactly if it would change more than one voter
   );
 });
 
-test("any change preserves the membership invariants, and a joint membership keeps both halves", () => {
-  fc.assert(
+test("any change preserves the membership invariants, and a joint membership keeps both halves", async () => {
+  await fc.assert(
     fc.property(histories, change, (history, one) => {
       const tracker = trackerAfter(history);
       const before = toConfState(tracker.config);
@@ -150,8 +150,8 @@ test("any change preserves the membership invariants, and a joint membership kee
   );
 });
 
-test("a stored membership reads back unchanged", () => {
-  fc.assert(
+test("a stored membership reads back unchanged", async () => {
+  await fc.assert(
     fc.property(histories, (history) => {
       const conf = toConfState(trackerAfter(history).config);
       const tracker = new ProgressTracker({ maxMessages: 10, maxBytes: 0 });
@@ -165,8 +165,8 @@ test("a stored membership reads back unchanged", () => {
   );
 });
 
-test("a change round-trips through an entry, and invalid bytes are rejected without throwing", () => {
-  fc.assert(
+test("a change round-trips through an entry, and invalid bytes are rejected without throwing", async () => {
+  await fc.assert(
     fc.property(change, fc.uint8Array({ maxLength: 40 }), (one, bytes) => {
       const { type, data } = encodeConfChange(one, "batch");
       assert.deepEqual(decodeConfChange(type, data), one);

@@ -54,8 +54,8 @@ function* subsets(ids: readonly number[]): Iterable<ReadonlySet<number>> {
   for (let bits = 0; bits < 2 ** ids.length; bits++) yield new Set(ids.filter((_, i) => ((bits >> i) & 1) === 1));
 }
 
-test("a majority commits what more than half of the voters hold, and nothing above it", () => {
-  fc.assert(
+test("a majority commits what more than half of the voters hold, and nothing above it", async () => {
+  await fc.assert(
     fc.property(voters, acks, (set, said) => {
       const acked = (id: number): number => said[id - 1] ?? 0;
       assert.equal(majorityCommitted(set, acked), committedByTrying(acked, moreThanHalf(set)));
@@ -64,8 +64,8 @@ test("a majority commits what more than half of the voters hold, and nothing abo
   );
 });
 
-test("a joint quorum commits what more than half of both halves hold, and nothing above it", () => {
-  fc.assert(
+test("a joint quorum commits what more than half of both halves hold, and nothing above it", async () => {
+  await fc.assert(
     fc.property(voters, voters, acks, (incoming, outgoing, said) => {
       const acked = (id: number): number => said[id - 1] ?? 0;
       const joint = new JointQuorum({ incoming, outgoing });
@@ -75,8 +75,8 @@ test("a joint quorum commits what more than half of both halves hold, and nothin
   );
 });
 
-test("a vote is won, lost or pending according to all possible outcomes of the missing votes", () => {
-  fc.assert(
+test("a vote is won, lost or pending according to all possible outcomes of the missing votes", async () => {
+  await fc.assert(
     fc.property(voters, votes, (set, said) => {
       assert.equal(majorityVote(set, said), voteByTrying(set, said, moreThanHalf(set)));
     }),
@@ -84,8 +84,8 @@ test("a vote is won, lost or pending according to all possible outcomes of the m
   );
 });
 
-test("a joint vote is won only if both halves are won, and lost as soon as one is lost", () => {
-  fc.assert(
+test("a joint vote is won only if both halves are won, and lost as soon as one is lost", async () => {
+  await fc.assert(
     fc.property(voters, voters, votes, (incoming, outgoing, said) => {
       const joint = new JointQuorum({ incoming, outgoing });
       const [a, b] = [majorityVote(incoming, said), majorityVote(outgoing, said)];
@@ -101,8 +101,8 @@ test("a joint vote is won only if both halves are won, and lost as soon as one i
   );
 });
 
-test("any two quorums of a membership share a voter, as do a joint quorum and a quorum of either half", () => {
-  fc.assert(
+test("any two quorums of a membership share a voter, as do a joint quorum and a quorum of either half", async () => {
+  await fc.assert(
     fc.property(smallVoters, smallVoters, (incoming, outgoing) => {
       fc.pre(incoming.size > 0 && outgoing.size > 0);
       const joint = new JointQuorum({ incoming, outgoing });

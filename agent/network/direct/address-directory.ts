@@ -82,8 +82,7 @@ export class AddressDirectory {
     const touched = new Map<string, Set<string>>();
     for (const { before, after } of endpoints)
       for (const known of this.#networksOf([...(before?.addresses ?? []), ...(after?.addresses ?? [])])) {
-        const serviceIds = touched.get(known.network.id) ?? new Set();
-        touched.set(known.network.id, serviceIds);
+        const serviceIds = touched.getOrInsert(known.network.id, new Set());
         for (const entry of [before, after]) if (entry !== undefined) serviceIds.add(entry.serviceId);
         this.#place(known, { before, after });
       }
@@ -194,8 +193,7 @@ export class AddressDirectory {
   }
 
   #note({ network }: NetworkIndex, address: string): void {
-    const addresses = this.#changed.get(network.id) ?? new Set();
-    this.#changed.set(network.id, addresses);
+    const addresses = this.#changed.getOrInsert(network.id, new Set());
     addresses.add(address);
   }
 }

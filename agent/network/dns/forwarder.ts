@@ -141,7 +141,7 @@ export class Forwarder {
       signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
       socket.on("error", reject);
       socket.on("end", () => reject(unavailable(`DNS server ${server} closed the connection`)));
-      socket.on("data", (bytes) => {
+      socket.on("data", (bytes: Buffer) => {
         received = Buffer.concat([received, bytes]);
         if (received.length < 2 || received.length < 2 + received.readUInt16BE(0)) {
           if (received.length > TCP_BYTES_MAX + 2) reject(new SwarmError("Internal", "DNS response is too long"));

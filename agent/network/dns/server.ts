@@ -105,7 +105,7 @@ export class DnsServer {
       this.#connections.delete(socket);
       this.#onProgress?.();
     });
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       cancel();
       cancel = this.#options.clock.after(IDLE_MS_MAX, () => socket.destroy());
       received = Buffer.concat([received, bytes]);

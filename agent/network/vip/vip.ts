@@ -192,7 +192,7 @@ export class VirtualAddresses implements NetworkComponent {
       for (const address of addresses)
         for (const container of new Set([...(this.#knowing.get(address) ?? []), ...everybody])) {
           if (container.wiring.attachments.every(({ network }) => network.id !== networkId)) continue;
-          changed.set(container, (changed.get(container) ?? new Set()).add(address));
+          changed.getOrInsert(container, new Set()).add(address);
         }
     }
     const done = await Promise.allSettled([...changed].map(([{ client }, addresses]) => client.change(addresses)));

@@ -100,7 +100,7 @@ export class TeamDashboard {
 
   /** Passes on a router's connection, whose TLS handshake has not been answered. */
   acceptRouter(socket: Socket): void {
-    const hello = (socket.read() as Buffer | null)?.toString("base64") ?? "";
+    const hello = (socket.read(socket.readableLength) as Buffer | null)?.toString("base64") ?? "";
     if (this.#server === undefined) socket.destroy();
     else this.#server.acceptRouter(socket, hello);
   }

@@ -1,6 +1,6 @@
 // Checks that this daemon is its host's service, and reboots the host.
 
-import { type ExecFileException, execFile } from "node:child_process";
+import { type ExecException, execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { errorText, preconditionError } from "../../../proto/base/errors.ts";
 
@@ -24,7 +24,7 @@ export function hostSystemd({ env, pid }: Pick<NodeJS.Process, "env" | "pid">): 
     reboot: async () => {
       await systemctl("reboot").catch((error: unknown) => {
         // The shutdown may kill systemctl before it exits.
-        if (!(error as ExecFileException).signal) throw preconditionError(`cannot reboot: ${errorText(error).trim()}`);
+        if (!(error as ExecException).signal) throw preconditionError(`cannot reboot: ${errorText(error).trim()}`);
       });
     },
   };

@@ -21,7 +21,7 @@ export function peekServerName(socket: Socket): Promise<string | undefined> {
     };
     const fail = (): void => settle();
     const read = (): void => {
-      const piece = socket.read() as Buffer | null;
+      const piece = socket.read(socket.readableLength) as Buffer | null;
       if (piece === null) return;
       bytes = Buffer.concat([bytes, piece]);
       const name = serverNameOf(bytes);

@@ -44,7 +44,7 @@ export async function bundleClient(
     splitting: true,
     format: "esm",
     platform: "node",
-    target: "node24",
+    target: "node26",
     // The Node build of yaml prints its input if the user has LOG_STREAM or LOG_TOKENS set.
     alias: { yaml: "./node_modules/yaml/browser/index.js", "yaml/util": "./node_modules/yaml/browser/dist/util.js" },
     banner: { js: REQUIRE },

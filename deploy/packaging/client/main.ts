@@ -19,7 +19,7 @@ const MANIFEST = {
   description: "The CLI and a typed client for tsswarm clusters",
   license: "Apache-2.0",
   type: "module",
-  engines: { node: ">=24" },
+  engines: { node: ">=26" },
   bin: { tsswarm: "tsswarm.cjs" },
   types: "./types/index.d.ts",
   exports: { ".": { types: "./types/index.d.ts", default: "./lib/index.js" }, "./package.json": "./package.json" },

@@ -1,5 +1,5 @@
-// License texts and source locations of the Debian packages in the static binaries and the demo image. They are read from
-// the packages that the build used.
+// License texts and source locations of the Debian packages in the static binaries, in the demo image and beside Node.
+// They are read from the packages that the build used.
 
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -14,7 +14,7 @@ export interface LicenseNotice {
   readonly components: readonly Component[];
 }
 
-interface DebianPackage {
+export interface DebianPackage {
   readonly name: string;
   /** Set if the package is not installed: its file, and the directory that it was unpacked to. */
   readonly unpacked?: { readonly deb: string; readonly root: string };
@@ -30,6 +30,7 @@ const CONTENTS = {
       "The binaries in dist/build, and BusyBox and the HTTP server in the demo image, contain parts of the GNU C Library. tsswarm's binaries can be relinked with another version of it from tsswarm's source code.",
     license: "LGPL-2.1",
   },
+  libatomic: { about: "Node.js uses GCC's libatomic, which is included as shipped by Debian.", license: "GPL-3" },
 } as const;
 type Content = keyof typeof CONTENTS;
 
@@ -41,10 +42,15 @@ export const DEBIAN_VERSION_FILE = "/etc/debian_version";
  * missing.
  */
 export function debianLicenses(
-  packages: Readonly<Record<Content, DebianPackage>> = INSTALLED,
+  packages: Readonly<Record<"busybox" | "libc", DebianPackage>> = INSTALLED,
 ): readonly LicenseNotice[] {
   if (!existsSync(DEBIAN_VERSION_FILE)) return [];
   return [licenseOf(packages.busybox, "busybox"), licenseOf(packages.libc, "libc")];
+}
+
+/** The same for the library that only packages contain. */
+export function libatomicLicenses(from: DebianPackage): readonly LicenseNotice[] {
+  return existsSync(DEBIAN_VERSION_FILE) ? [licenseOf(from, "libatomic")] : [];
 }
 
 function licenseOf(from: DebianPackage, content: Content): LicenseNotice {

@@ -33,6 +33,8 @@ export async function buildForArm64(dir: string): Promise<Build> {
     cpu: "arm64",
     modules,
     binaries,
+    compiler: COMPILER,
+    libatomic: { name: "libatomic1-arm64-cross", builtFrom: `gcc-${runTool(COMPILER, ["-dumpversion"]).trim()}` },
     // Debian 13 has it under /usr.
     busybox: join(root, existsSync(join(root, "usr/bin/busybox")) ? "usr/bin/busybox" : "bin/busybox"),
     licenses: debianLicenses({

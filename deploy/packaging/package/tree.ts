@@ -9,7 +9,8 @@ import { VERSION } from "../../version.ts";
 import { formatLicenses } from "../demo-image/debian-licenses.ts";
 import { SBOM_FILE_NAME, formatSbom, readSbom } from "../sbom.ts";
 import { ROOT, type Target } from "../target.ts";
-import { LICENSES_FILE_NAME, readLicense } from "./licenses.ts";
+import { LICENSES_FILE_NAME } from "./licenses.ts";
+import { writeNode } from "./node.ts";
 
 /** The installation directory in the units in deploy/. */
 const UNIT_PROGRAMS = "/opt/tsswarm";
@@ -71,14 +72,12 @@ export function writeInstallTree(root: string, paths: InstallPaths, { build, rev
       filter: (path) => !NOT_SHIPPED.test(path),
     });
   for (const name of ["package.json", "LICENSE", ...files]) copy(name === "dist" ? dist : join(ROOT, name), name);
-  const node = `node-linux-${target.cpu}`;
-  copy(join(target.modules, node, "bin/node"), `node_modules/${node}/bin/node`);
+  const nodeLicenses = writeNode(target, { root, programs: paths.programs });
   for (const script of ["may-remove.sh", "unmount-volumes.sh"])
     cpSync(join(import.meta.dirname, script), join(programs, script));
   writeFile(join(programs, "package-version"), `${VERSION}-${revision}\n`);
-  const nodeLicense = readLicense(join(target.modules, node));
-  const components = [...readSbom(join(dist, SBOM_FILE_NAME)), ...nodeLicense.components];
-  const terms = [readFileSync(join(dist, LICENSES_FILE_NAME), "utf8"), formatLicenses([nodeLicense])];
+  const components = [...readSbom(join(dist, SBOM_FILE_NAME)), ...nodeLicenses.flatMap((each) => each.components)];
+  const terms = [readFileSync(join(dist, LICENSES_FILE_NAME), "utf8"), formatLicenses(nodeLicenses)];
   if (haproxy !== undefined) {
     copy(haproxy, "haproxy");
     components.push(...readSbom(join(haproxy, SBOM_FILE_NAME)));

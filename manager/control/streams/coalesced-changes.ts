@@ -31,8 +31,7 @@ export function coalescedChanges(
   const waiting = new Map(KIND_NAMES.map((kind) => [kind, new Map<string, StoreEvent>()]));
   let count = 0;
   const notice = new Notifier();
-  const all = readers.get(store) ?? new Set();
-  readers.set(store, all.add(notice));
+  const all = readers.getOrInsert(store, new Set()).add(notice);
   let version = 0;
   const unsubscribe = store.subscribe((commit) => {
     ({ version } = commit);

@@ -16,8 +16,7 @@ export class NodeWaiters {
   /** Resolves at the next `wake` for the node, or after `maxMs`. Rejects with the signal's reason. */
   async wait(nodeId: string, signal: AbortSignal, maxMs?: number): Promise<void> {
     const notice = new Notifier();
-    const notices = this.#waiting.get(nodeId) ?? new Set();
-    this.#waiting.set(nodeId, notices.add(notice));
+    const notices = this.#waiting.getOrInsert(nodeId, new Set()).add(notice);
     try {
       await notice.waitAtMost(this.#clock, maxMs, signal);
     } finally {

@@ -71,7 +71,7 @@ function matcher(pattern: string): RegExp {
     if (part === "?") return "[^/]";
     if (part.length > 2 && part.startsWith("[")) return part.replaceAll("\\", "\\\\");
     const plain = part.length === 2 && part.startsWith("\\") ? part.slice(1) : part;
-    return plain.replace(/[\\^$.*+?()[\]{}|/]/g, "\\$&");
+    return RegExp.escape(plain);
   });
   try {
     return new RegExp(`^${source.join("")}$`);

@@ -40,7 +40,9 @@ export async function assertSameAsDocker<Input>(daemons: Daemons, comparison: Co
   const { inputs, observe, runs, expected = {} } = comparison;
   const patterns = Object.values(expected).flat();
   const reports = new Map<string, string>();
-  for (const input of fc.sample(inputs, runs === 1 ? 1 : (numberInEnv("TSSWARM_TEST_RUNS") ?? runs))) {
+  for (const input of await fc.sample(inputs, {
+    numRuns: runs === 1 ? 1 : (numberInEnv("TSSWARM_TEST_RUNS") ?? runs),
+  })) {
     const name = `generated-${++inputCount}`;
     const [docker, tsswarm] = await Promise.all([
       observe(daemons.docker, input, name),

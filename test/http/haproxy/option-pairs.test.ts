@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import { createServer as createHttp2Server } from "node:http2";
+import { type ServerHttp2Stream, createServer as createHttp2Server } from "node:http2";
 import { test } from "node:test";
 import { createGunzip } from "node:zlib";
 import { RouteConfig_Protocol, RouteOptions } from "../../../proto/gen/route-specs.ts";
@@ -64,7 +64,7 @@ test("all options work on one route, and each applies once", async (t) => {
 
 test("a gRPC call streams through the filters and keeps its trailers", async (t) => {
   const f = await RouterFixture.open(t);
-  const server = createHttp2Server().on("stream", (stream) => {
+  const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream) => {
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "5" })).pipe(stream);
   });

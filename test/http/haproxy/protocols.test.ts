@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type IncomingHttpHeaders, createServer } from "node:http2";
+import { type IncomingHttpHeaders, type ServerHttp2Stream, createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
@@ -42,7 +42,7 @@ test("a WebSocket over HTTP/2 reaches an HTTP/1.1 task", async (t) => {
 
 test("a gRPC call streams both ways and ends with its trailers, also if it was held across a reload", async (t) => {
   const f = await RouterFixture.open(t);
-  const server = createServer().on("stream", (stream) => {
+  const server = createServer().on("stream", (stream: ServerHttp2Stream) => {
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "5" })).pipe(stream);
   });

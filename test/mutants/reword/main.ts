@@ -5,7 +5,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { API } from "typescript/unstable/sync";
+import { API } from "typescript/sync";
 import { defined } from "../../../proto/base/assert.ts";
 import { ROOT, projectFiles } from "../../support/source-tree.ts";
 import { TEST_DATA, externalDataDir } from "../../support/test-data.ts";
@@ -33,11 +33,10 @@ const NOT_RUN: readonly string[] = [
 const isUnder = (path: string, starts: readonly string[]): boolean => starts.some((start) => path.startsWith(start));
 
 function rewrite(dir: string, files: readonly string[]): void {
-  const config = join(dir, "reword.json");
-  writeFileSync(config, JSON.stringify({ files, compilerOptions: { noResolve: true, noLib: true, types: [] } }));
   const api = new API({ cwd: dir });
   try {
-    const { program } = defined(api.updateSnapshot({ openProjects: [config] }).getProject(config), "the project");
+    const roots = files.map((path) => join(dir, path));
+    const program = api.createProgram(roots, { noResolve: true, noLib: true, types: [] });
     const parsed = files.map((path) => ({
       isTest: path.startsWith("test/"),
       file: defined(program.getSourceFile(join(dir, path)), path),

@@ -1,7 +1,7 @@
 // Rewrites one file: rewords the messages of a source file, or makes a test's comparisons ignore the rewording.
 
-import { type Node, type SourceFile, SyntaxKind } from "typescript/unstable/ast";
-import * as is from "typescript/unstable/ast/is";
+import { type Node, type SourceFile, SyntaxKind } from "typescript/ast";
+import * as is from "typescript/ast/is";
 import { reworded } from "./letters.ts";
 
 const MATCHING = /\.(includes|startsWith|endsWith|indexOf|match|matchAll|search|split|replace|replaceAll|test|exec)$/;

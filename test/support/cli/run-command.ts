@@ -12,6 +12,7 @@ import type { LocalService } from "../../../proto/gen/local.ts";
 import { VERSION } from "../../../proto/model/levels.ts";
 import type { Client } from "../../../proto/rpc/methods.ts";
 import { type ScriptedApi, serveScript } from "./scripted-api.ts";
+import { bufferedText } from "../buffered-text.ts";
 
 export interface CommandOutcome {
   readonly out: string;
@@ -80,6 +81,5 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
     code = 1;
   }
   api?.close();
-  const text = (stream: PassThrough): string => (stream.read() as Buffer | null)?.toString() ?? "";
-  return { out: text(stdout), err: text(stderr), code };
+  return { out: bufferedText(stdout), err: bufferedText(stderr), code };
 }

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import { fc } from "../../support/fast-check.ts";
 import { earlier } from "../../../manager/pass.ts";
 import { WakeTimes } from "../../../manager/wake-times.ts";
 
@@ -12,7 +12,7 @@ const step = fc.record({
   delayMs: fc.nat(100),
 });
 
-test("a key becomes due once, at the last time that was set for it", () => {
+test("a key becomes due once, at the last time that was set for it", async () => {
   const property = fc.property(fc.array(step, { minLength: 300, maxLength: 400 }), (steps) => {
     const wakes = new WakeTimes();
     const model = new Map<string, number>();
@@ -33,5 +33,5 @@ test("a key becomes due once, at the last time that was set for it", () => {
       assert.equal(wakes.next(), earlier([...model.values()]));
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  await fc.assert(property, { seed: 1, numRuns: 50 });
 });

@@ -13,6 +13,8 @@ const PROBE_MS = 5_000;
 /** Time for the client to close first. Closing with unread input can discard the end of the response. */
 const LINGER_MS = 5_000;
 const LINE_BYTES_MAX = 256;
+/** A result of llhttp's on_headers_complete. */
+const SKIP_BODY_AND_UPGRADE = 2;
 
 /** Node hands over a request's connection if `upgrade` is true. Chunked input without an upgrade stays plain HTTP. */
 export class ApiMessage extends IncomingMessage {
@@ -25,6 +27,23 @@ export class ApiMessage extends IncomingMessage {
   set upgrade(_requested: boolean) {
     // The parser's value is ignored.
   }
+}
+
+interface Parser {
+  onIncoming: (message: IncomingMessage, keepsAlive: boolean) => number;
+}
+
+/**
+ * Makes the connection's parser stop at the end of a hijacked request's header. Without an Upgrade header, it would take
+ * the input after the body for another request. Node has no option for this.
+ */
+export function stopParsingAtHijack(socket: Socket): void {
+  const { parser } = socket as Socket & { readonly parser: Parser };
+  const { onIncoming } = parser;
+  parser.onIncoming = (message, keepsAlive) => {
+    const result = onIncoming(message, keepsAlive);
+    return result === 0 && message instanceof ApiMessage && message.upgrade ? SKIP_BODY_AND_UPGRADE : result;
+  };
 }
 
 /** Closes the socket when the response is complete or the client has disconnected. */

@@ -15,7 +15,7 @@ import { type Peer, eventAuthor } from "./peer.ts";
 import type { ApiRequest } from "./request.ts";
 import { type Router, createRouter } from "./router.ts";
 import { send, sendRaw, switchToHttp2, serializeResponse } from "./send.ts";
-import { ApiMessage, RawInput, closeWhenDone } from "./hijack.ts";
+import { ApiMessage, RawInput, closeWhenDone, stopParsingAtHijack } from "./hijack.ts";
 import { Users } from "./users.ts";
 
 /** Some clients repeat the whole body in the query. */
@@ -83,6 +83,7 @@ export class ApiServer {
       if (!this.#hijacked.has(socket)) this.#connections.abandon(socket);
     });
     this.#http.emit("connection", socket);
+    stopParsingAtHijack(socket);
   }
 
   async #plain(message: IncomingMessage, response: ServerResponse): Promise<void> {

@@ -19,6 +19,7 @@ function start(addr: string, settings: JoinSettings): Promise<void> {
 }
 
 process.on("disconnect", () => process.exit());
+// eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- only its type is an interface
 for await (const [command] of on(process, "message") as AsyncIterable<[AgentCommand]>) {
   if (command.kind === "start")
     await Promise.all(

@@ -9,12 +9,13 @@ import { seededRandom } from "../../../../proto/base/random.ts";
 const ORDER = 0xffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551n;
 
 type Key = webcrypto.CryptoKey;
+type KeyPair = Readonly<Record<"privateKey" | "publicKey", KeyObject>>;
 
 /** Replaces functions of node:crypto while `run` is pending, so nothing else may use them meanwhile. */
 export async function withSeededCrypto<T>(seed: number, run: () => Promise<T>): Promise<T> {
   const random = seededRandom(seed);
   const { generateKeyPairSync, sign, subtle } = crypto;
-  const newPair = (): crypto.KeyPairKeyObjectResult => keyPair(Buffer.from(random.bytes(32)));
+  const newPair = (): KeyPair => keyPair(Buffer.from(random.bytes(32)));
   const importKey = subtle.importKey.bind(subtle);
   const methods = {
     // Signing needs an extractable key.
@@ -47,7 +48,7 @@ export async function withSeededCrypto<T>(seed: number, run: () => Promise<T>): 
   }
 }
 
-function keyPair(secret: Buffer): crypto.KeyPairKeyObjectResult {
+function keyPair(secret: Buffer): KeyPair {
   const { x, y } = pointOf(secret);
   const numbers = { d: secret.toString("base64url"), x: x.toString("base64url"), y: y.toString("base64url") };
   const privateKey = crypto.createPrivateKey({ format: "jwk", key: { kty: "EC", crv: "P-256", ...numbers } });

@@ -75,9 +75,9 @@ test("blank lines, a bare CMD and a USER with a space mean what they do in a Doc
   assert.deepEqual(withChanges({}, ["", "CMD", "USER a b"]), { Cmd: ["/bin/sh", "-c"], User: "a b" });
 });
 
-test("any line is either accepted or rejected with InvalidArgument", () => {
+test("any line is either accepted or rejected with InvalidArgument", async () => {
   const names = fc.constantFrom("CMD", "ENV", "LABEL", "EXPOSE", "VOLUME", "WORKDIR", "");
-  fc.assert(
+  await fc.assert(
     fc.property(names, fc.string(), (name, rest) => {
       try {
         withChanges({}, [`${name} ${rest}`]);

@@ -83,8 +83,8 @@ const checks: fc.Arbitrary<HealthCheck> = fc.record({
   startIntervalMs: fc.integer({ min: 1, max: 300 }),
 });
 
-test("is unhealthy after exactly the set failures in a row, ignoring those in the start period before a success", () => {
-  fc.assert(
+test("is unhealthy after exactly the set failures in a row, ignoring those in the start period before a success", async () => {
+  await fc.assert(
     fc.property(checks, outcomes, (check, seen) => {
       let state = STARTING;
       let sinceStartMs = 0;
@@ -104,8 +104,8 @@ test("is unhealthy after exactly the set failures in a row, ignoring those in th
   );
 });
 
-test("checks use the start interval during the start period, then the interval, and never run immediately", () => {
-  fc.assert(
+test("checks use the start interval during the start period, then the interval, and never run immediately", async () => {
+  await fc.assert(
     fc.property(checks, fc.nat(4_000), (check, sinceStartMs) => {
       assert.equal(untilNextMs(HEALTHY, check, sinceStartMs), check.intervalMs);
       const starting = untilNextMs(STARTING, check, sinceStartMs);

@@ -45,8 +45,8 @@ test("a task with a restart delay is held at ready only", () => {
   assert.deepEqual(decide(makeTask("t1", { state: TaskState.PREPARING }), 700), { kind: "prepare" });
 });
 
-test("a task that should not run is shut down once from any state, and a finished one is left alone", () => {
-  fc.assert(
+test("a task that should not run is shut down once from any state, and a finished one is left alone", async () => {
+  await fc.assert(
     fc.property(fc.constantFrom(...states), fc.constantFrom(...states), fc.nat(), (state, desired, holdMs) => {
       const decision = decide(makeTask("t1", { state, desired }), holdMs);
       if (isTerminal(state)) assert.equal(decision.kind, "pause");

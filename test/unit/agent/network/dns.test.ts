@@ -280,7 +280,7 @@ test("skips a server that refuses, fails or only refers, and uses the last respo
 test("forwards TCP queries over TCP", async () => {
   const clock = new ManualClock();
   const server = createServer((socket) => {
-    socket.on("data", (bytes) => {
+    socket.on("data", (bytes: Buffer) => {
       const query = decode(bytes.subarray(2));
       const whole = framed(encode(response(query, 0, [{ type: "A", name: "a.example", ttl: 1, data: "192.0.2.9" }])));
       socket.write(whole.subarray(0, 5));

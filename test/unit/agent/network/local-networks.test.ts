@@ -45,7 +45,7 @@ test("rejects an invalid network with the reason", () => {
   for (const [body, sentence] of cases) assert.throws(() => asked(body), sentence);
 });
 
-test("any address configuration yields either a network or an error message", () => {
+test("any address configuration yields either a network or an error message", async () => {
   const address = fc.oneof(fc.ipV4(), fc.ipV6(), fc.string(), fc.constantFrom("10.5.0.0", "10.5.0.8", "FD55:0::"));
   const range = fc.tuple(address, fc.constantFrom(0, 16, 29, 32, 64, 129)).map((parts) => parts.join("/"));
   const config = fc.record({ Subnet: range, IPRange: range, Gateway: address }, { requiredKeys: [] });
@@ -56,7 +56,7 @@ test("any address configuration yields either a network or an error message", ()
       assert.ok(isSwarmError(error, "InvalidArgument"), String(error));
     }
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 test("subnets avoid host routes, but part of a wide route can be requested explicitly", () => {

@@ -220,8 +220,8 @@ const anyTable = fc
     }),
   );
 
-test("an incremental update matches a fresh start, and nothing is sent twice", () => {
-  fc.assert(
+test("an incremental update matches a fresh start, and nothing is sent twice", async () => {
+  await fc.assert(
     fc.property(anyTable, anyTable, (one, two) => {
       const [from, to] = [entriesOf(planned(one)), entriesOf(planned(two))];
       const { gone, added } = entryChanges(from, to);
@@ -233,8 +233,8 @@ test("an incremental update matches a fresh start, and nothing is sent twice", (
   );
 });
 
-test("ports are changed in place, and only those whose tasks have changed", () => {
-  fc.assert(
+test("ports are changed in place, and only those whose tasks have changed", async () => {
+  await fc.assert(
     fc.property(anyTable, anyTable, (one, two) => {
       const [from, to] = [planned(one).ports, planned(two).ports];
       assert.deepEqual(portMessages({ from, to: from }), []);

@@ -27,8 +27,8 @@ import { portElements, portMessages } from "../../../../agent/network/bridge/por
 
 const PORT = PortConfig.fromPartial({ publishedPort: 8_080, targetPort: 80 });
 
-test("allocates every address once before reusing any, and never the gateway or broadcast address", () => {
-  fc.assert(
+test("allocates every address once before reusing any, and never the gateway or broadcast address", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 24, max: 29 }), fc.integer({ min: 0, max: 300 }), (prefix, last) => {
       const subnet = parseSubnet(`10.1.2.0/${prefix}`);
       const taken = new Set<string>();
@@ -113,8 +113,8 @@ test("a container's IPv6 address has the offset of its IPv4 one, in a subnet tha
   assert.ok(!CANDIDATES_V6.some((subnet) => isFreeV6(subnet, routesV6Of(line("fd", "08", "wg0"), "tsswarm0"))));
 });
 
-test("an address round-trips through its number", () => {
-  fc.assert(
+test("an address round-trips through its number", async () => {
+  await fc.assert(
     fc.property(fc.ipV4(), (address) => {
       assert.equal(printAddress(toIpRange(address)), address);
     }),

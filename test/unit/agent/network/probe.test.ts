@@ -47,8 +47,8 @@ test("a packet has the requested size including headers, and only its own run ac
   assert.equal(decodeProbe(Buffer.alloc(64), TOKEN), undefined);
 });
 
-test("intermediate sizes are within the range and ascending, and cover all of it if they fit", () => {
-  fc.assert(
+test("intermediate sizes are within the range and ascending, and cover all of it if they fit", async () => {
+  await fc.assert(
     fc.property(
       fc.nat(2_000),
       fc.integer({ min: 1, max: 9_000 }),
@@ -65,7 +65,7 @@ test("intermediate sizes are within the range and ascending, and cover all of it
 
 test("finds the exact size of the largest packet that gets through", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.integer({ min: bytesMin(WHERE.address), max: 65_535 }), async (mtu) => {
+    fc.property(fc.integer({ min: bytesMin(WHERE.address), max: 65_535 }), async (mtu) => {
       assert.equal(await largestPacketSize(way(mtu), WHERE, { rttMs: 1, bytes: 65_535 }), mtu);
     }),
   );

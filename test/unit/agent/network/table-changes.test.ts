@@ -141,8 +141,8 @@ function compare(run: {
   }
 }
 
-test("applying each change gives the same state as seeing only the last table", () => {
-  fc.assert(
+test("applying each change gives the same state as seeing only the last table", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.array(change, { maxLength: 4 }), { maxLength: 30 }), (messages) => {
       const table = new NetworkTableCopy();
       const followed = {

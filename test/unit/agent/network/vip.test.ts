@@ -195,7 +195,7 @@ test("TCP connections to a task that is gone are reset, however they were routed
   assert.deepEqual(deadConnections(known, new Set(["10.60.0.12"])), [dead]);
 });
 
-test("incremental updates match a full rebuild, and leave unchanged entries alone", () => {
+test("incremental updates match a full rebuild, and leave unchanged entries alone", async () => {
   const row = fc.record({
     number: fc.constantFrom(...NUMBERS),
     of: fc.constantFrom("web", "db"),
@@ -204,7 +204,7 @@ test("incremental updates match a full rebuild, and leave unchanged entries alon
   const rows = fc.uniqueArray(row, { selector: ({ number }) => number });
   const services = fc.subarray([service("web", 2), service("db", 3), service("idle", 4)]);
   const table = fc.tuple(rows, services).map(([some, named]) => tableOf(some, named));
-  fc.assert(
+  await fc.assert(
     fc.property(table, table, fc.nat(), (a, b, turn) => {
       const [from, to] = [leadsOf(meanings(a)), leadsOf(meanings(a, b))];
       const changes = [...new Set([...from.keys(), ...to.keys()])].flatMap((address) => {

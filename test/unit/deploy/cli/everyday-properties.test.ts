@@ -31,7 +31,7 @@ test("whatever a task wrote is visible to its successor, and a rejected command 
   };
   for (const sequence of Object.values(EXAMPLES)) await check(sequence, SEED);
   for (const [index, mount] of MOUNT_NAMES.entries())
-    await fc.assert(fc.asyncProperty(sequencesWith(mount), fc.noShrink(fc.nat()), check), {
+    await fc.assert(fc.property(sequencesWith(mount), fc.noShrink(fc.nat()), check), {
       numRuns: RUNS,
       seed: SEED * MOUNT_NAMES.length + index,
       plugins: [fc.unbiased()],

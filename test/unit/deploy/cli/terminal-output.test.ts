@@ -5,6 +5,7 @@ import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import { CapsulesMessage } from "../../../../proto/gen/control.ts";
 import { runCommand } from "../../../support/cli/run-command.ts";
+import { bufferedText } from "../../../support/buffered-text.ts";
 
 const TEXT = "a\x1b]0;title\x07\x1b[8m\x9bb";
 const ESCAPED = String.raw`a\x1b]0;title\x07\x1b[8m\u009bb`;
@@ -15,7 +16,7 @@ async function output(words: readonly string[], isTTY: boolean): Promise<string>
   const capsules = () => Readable.from([CapsulesMessage.fromPartial({ capsules: [{ capsule: CAPSULE }] })]);
   const { code, err } = await runCommand(["capsule", ...words], { stdout, control: { capsules } });
   assert.equal(code, 0, err);
-  return String(stdout.read());
+  return bufferedText(stdout);
 }
 
 for (const line of ["inspect --pretty t1", "inspect --format {{.Err}} t1", "ls --format {{.Name}}"])

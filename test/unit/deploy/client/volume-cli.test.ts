@@ -17,6 +17,7 @@ import { seededRandom } from "../../../../proto/base/random.ts";
 import { InfoResponse, type LocalService, VersionResponse } from "../../../../proto/gen/local.ts";
 import type { Client } from "../../../../proto/rpc/methods.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
+import { bufferedText } from "../../../support/buffered-text.ts";
 
 const dir = await mkdtemp(join(tmpdir(), "tsswarm-volume-cli-"));
 const { signal } = new AbortController();
@@ -67,8 +68,7 @@ async function run(words: readonly string[], input = ""): Promise<Said> {
   const command = new Command("volume");
   addVolume(command, context);
   await command.parseAsync(words, { from: "user" });
-  const text = (stream: PassThrough): string => (stream.read() as Buffer | null)?.toString() ?? "";
-  return { out: text(stdout), err: text(stderr), code };
+  return { out: bufferedText(stdout), err: bufferedText(stderr), code };
 }
 
 test("creates, lists, inspects and removes volumes with docker's output", async () => {

@@ -19,8 +19,8 @@ const { json } = fc.letrec((tie) => ({
   ),
 }));
 
-test("a page that applies every patch has the server's value, and earlier values do not change", () => {
-  fc.assert(
+test("a page that applies every patch has the server's value, and earlier values do not change", async () => {
+  await fc.assert(
     fc.property(fc.array(json, { minLength: 2, maxLength: 5 }), (values) => {
       let [previous, shown]: unknown[] = [];
       for (const value of values) {

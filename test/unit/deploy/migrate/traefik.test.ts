@@ -183,7 +183,7 @@ test("other labels are reported", () => {
   assert.deepEqual(plan(service("web", labels)), [{ service: "web", routes: [], unmatched }]);
 });
 
-test("any labels yield valid routes and single lines", () => {
+test("any labels yield valid routes and single lines", async () => {
   const pieces = [
     HOST,
     "Path(`/x`)",
@@ -202,7 +202,7 @@ test("any labels yield valid routes and single lines", () => {
     ...["port", "scheme"].map((each) => `services.web.loadbalancer.server.${each}`),
   );
   const label = fc.tuple(fc.oneof({ arbitrary: key, weight: 9 }, value), value).map((pair) => pair.join("="));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(label, { maxLength: 6 }), (labels) => {
       plan(service("web", [PORT, "middlewares.m.compress=true", ...router("r", { uses: "m" }), ...labels]));
     }),

@@ -105,7 +105,7 @@ test("the installed programs run under the bundled Node, whether or not npm link
   symlinkSync("/bin/false", join(old, "node"));
   const env = { PATH: `${old}:/usr/bin:/bin` };
   const version = (program: string): string => run(installed(".bin", program), ["--version"], env);
-  assert.throws(() => version("tsswarm"), /Node 24 not found.*--omit=optional/);
+  assert.throws(() => version("tsswarm"), /Node 26 not found.*--omit=optional/);
   symlinkSync(join(ROOT, "node_modules", NODE), installed(NODE));
   assert.ok(!existsSync(installed(".bin/node")));
   for (const program of ["tsswarm", "tsswarmd"]) assert.equal(version(program), `${program} version ${VERSION}\n`);

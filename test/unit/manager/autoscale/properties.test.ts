@@ -25,7 +25,7 @@ const cases = fc.record({
 
 test("an autoscaled service keeps its range and single writers, and ends with a working version or none", async () => {
   await fc.assert(
-    fc.asyncProperty(cases, async ({ kinds, shape: { flags, max } }) => {
+    fc.property(cases, async ({ kinds, shape: { flags, max } }) => {
       const cluster = await ServiceCluster.start();
       const { fake } = cluster;
       const policy = `--autoscale=min=0,max=${max},requests=100,idle=10s,down-delay=3s`;

@@ -18,7 +18,7 @@ function encoded(pieces: readonly Uint8Array[]): Buffer {
 
 test("a backup round-trips with any chunking", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.uint8Array({ maxLength: 2_000 }), { maxLength: 5 }),
       fc.integer({ min: 1, max: 500 }),
       async (pieces, size) => {

@@ -37,7 +37,7 @@ test("a node certificate names its node, role and cluster, and is valid for both
   assert.ok(rootCertificate.ca && certificate.checkIssued(rootCertificate));
   assert.ok(certificate.verify(rootCertificate.publicKey));
   assert.ok(certificate.publicKey.asymmetricKeyDetails?.namedCurve === "prime256v1");
-  assert.ok(!keyPem.includes(certificate.publicKey.export({ format: "pem", type: "spki" }).toString()));
+  assert.ok(!keyPem.includes(certificate.publicKey.export({ format: "pem", type: "spki" })));
   assert.equal(Date.parse(certificate.validFrom), clock.now() - HOUR_MS);
   assert.equal(Date.parse(certificate.validTo), clock.now() + subject.expiryMs);
   assert.equal(issued.notAfterMs, clock.now() + subject.expiryMs);
@@ -98,7 +98,7 @@ test("rejects signing requests that are invalid, modified, too long or of anothe
       /only ECDSA P-256/,
     ],
     [
-      generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey.export({ format: "pem", type: "spki" }).toString(),
+      generateKeyPairSync("ec", { namedCurve: "P-256" }).publicKey.export({ format: "pem", type: "spki" }),
       /invalid certificate signing request/,
     ],
   ];

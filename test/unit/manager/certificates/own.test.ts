@@ -36,7 +36,7 @@ test("PEM is normalized however it was saved", async (t) => {
   const middle = await pair({ names: [], commonName: "middle", isCa: true });
   const leaf = await pair({ names: [HOST] }, middle);
   const stranger = await pair({ names: [], commonName: "stranger" });
-  const key = createPrivateKey(leaf.keyPem).export({ type: "sec1", format: "pem" }).toString();
+  const key = createPrivateKey(leaf.keyPem).export({ type: "sec1", format: "pem" });
   const parts = [(await testRoot()).certPem, key, middle.certPem, stranger.certPem, leaf.certPem];
   const text = parts.map((part) => `Bag Attributes\n  friendlyName: x\n${part}\n`).join("");
   const windows = `\uFEFF${text.replaceAll("\n", " \r\n\r\n")}`;
@@ -52,7 +52,7 @@ test("PEM is normalized however it was saved", async (t) => {
 test("unusable PEM is rejected with its reason", async () => {
   const { certPem, keyPem } = await pair({ names: [HOST] });
   const locked = (type: "pkcs8" | "sec1"): string =>
-    createPrivateKey(keyPem).export({ type, format: "pem", cipher: "aes-128-cbc", passphrase: "x" }).toString();
+    createPrivateKey(keyPem).export({ type, format: "pem", cipher: "aes-128-cbc", passphrase: "x" });
   const weak = generateKeyPairSync("rsa", { modulusLength: 1_024 }).privateKey.export({ type: "pkcs8", format: "pem" });
   const names = Array.from({ length: 500 }, (_, index) => `host-${index}.example.com`);
   const cases: readonly (readonly [string, RegExp])[] = [
@@ -65,7 +65,7 @@ test("unusable PEM is rejected with its reason", async () => {
     [keyPem + certPem + certPem.slice(0, 200), /truncated/],
     [certPem + keyPem.replace("MIG", "AAA"), /key is damaged/],
     [certPem + (await pair({ names: [HOST] })).keyPem, /does not match/],
-    [Object.values(await pair({ names: [HOST] }, undefined, weak.toString())).join(""), /key too small/],
+    [Object.values(await pair({ names: [HOST] }, undefined, weak)).join(""), /key too small/],
     [await both({ names }), /routers accept 14336/],
   ];
   for (const [text, reason] of cases) {

@@ -215,8 +215,8 @@ test("rejects a spec whose total size is too large", () => {
   assert.throws(() => check({ container: { env } }), /the service spec is \d+ bytes/);
 });
 
-test("any name is either accepted or rejected with a clear error", () => {
-  fc.assert(
+test("any name is either accepted or rejected with a clear error", async () => {
+  await fc.assert(
     fc.property(fc.string({ maxLength: 80 }), (name) => {
       try {
         check({ spec: { name } });

@@ -13,7 +13,7 @@ interface Item {
 
 test("the merged stream is ordered and complete, with ties in source order", async () => {
   const batches = fc.array(fc.array(fc.integer({ min: 0, max: 50 }), { maxLength: 5 }), { maxLength: 6 });
-  const property = fc.asyncProperty(fc.array(batches, { maxLength: 5 }), async (given) => {
+  const property = fc.property(fc.array(batches, { maxLength: 5 }), async (given) => {
     const sources = given.map((source, index) => {
       const sorted = source.flat().sort((a, b) => a - b);
       const items = sorted.map((at): Item => ({ at, source: index }));

@@ -188,14 +188,14 @@ test("node reports are limited and validated, and a complete report replaces ear
   await assert.rejects(tell(sources, "n1", { port: 70_000 }), { code: "InvalidArgument" });
 });
 
-test("no two nodes ever wait for each other, whatever they report and request", () => {
+test("no two nodes ever wait for each other, whatever they report and request", async () => {
   const node: fc.Arbitrary<string> = fc.constantFrom("n1", "n2", "n3", "n4", "n5", "n6");
   const step = fc.record({
     node,
     act: fc.constantFrom("find", "find", "find", "fail", "has", "reset", "begin"),
     failed: fc.array(node),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const directory = new ImageDirectory();
       /**

@@ -94,7 +94,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
 );
 
 test("a node that applied every change has the same table as a new subscriber", async () => {
-  const property = fc.asyncProperty(fc.array(fc.tuple(steps, nodeId, taskId), { maxLength: 80 }), async (run) => {
+  const property = fc.property(fc.array(fc.tuple(steps, nodeId, taskId), { maxLength: 80 }), async (run) => {
     const { store } = await prepared();
     for (const id of ["t1", "t2", "t3", "t4", "t5"]) await addTask(store, id, { state: TaskState.NEW, nodeId: "" });
     const catalog = new NetworkCatalog(() => store.view());
@@ -124,7 +124,7 @@ test("a node that applied every change has the same table as a new subscriber", 
 
 test("nodes that share the feed's entries get their own tables, however late they read or connect", async () => {
   const turn = fc.tuple(fc.array(steps, { maxLength: 4 }), nodeId, fc.constantFrom("read", "read", "reconnect"));
-  const property = fc.asyncProperty(fc.array(turn, { maxLength: 25, size: "max" }), async (run) => {
+  const property = fc.property(fc.array(turn, { maxLength: 25, size: "max" }), async (run) => {
     const { clock, store } = await prepared();
     const stop = new AbortController();
     const feed = new NetworkFeed({ store, clock, logger: silentLogger, signal: stop.signal });
@@ -180,7 +180,7 @@ async function resume(feed: NetworkFeed, id: string, table: NetworkTableCopy): P
 test("a node that resumes gets the same table as a new one, from its leader or the next", async (t) => {
   const turn = fc.tuple(fc.array(steps, { maxLength: 6 }), nodeId, fc.boolean());
   let partial = 0;
-  const property = fc.asyncProperty(fc.array(turn, { maxLength: 12, size: "max" }), async (run) => {
+  const property = fc.property(fc.array(turn, { maxLength: 12, size: "max" }), async (run) => {
     const { clock, store } = await prepared();
     for (let index = 0; index < 60; index += 1) await addNode(store, `idle-${index}`);
     const lead = () => new NetworkFeed({ store, clock, logger: silentLogger, signal: t.signal });

@@ -140,7 +140,7 @@ test("a drain puts every task where its plan says, also after another drain", as
     fc.shuffledSubarray(NODES, { minLength: 1, maxLength: 2 }),
     fc.constantFrom([], ["--move-volumes"], ["--force"]),
   );
-  const property = fc.asyncProperty(layout, fc.tuple(drain, drain), async (start, drains) => {
+  const property = fc.property(layout, fc.tuple(drain, drain), async (start, drains) => {
     const cluster = clusterOf({ ...start, shapes: [...start.shapes, { replicas: 2, cpus: 2, traits: ["volume"] }] });
     for (const words of drains) await checkPlan(cluster, ["node", "drain", ...words.flat()], DRAIN_PLAN);
   });
@@ -188,13 +188,13 @@ test("a forced drain places the successor of a task with a static address before
 });
 
 test("a rebalance makes the moves of its dry run", async () => {
-  const property = fc.asyncProperty(layout, (start) =>
+  const property = fc.property(layout, (start) =>
     checkPlan(clusterOf(start), ["service", "rebalance"], { flag: "--dry-run", row: /^(s\S+) +\S+ +(\S+)/gm }),
   );
   await fc.assert(property, RUNS);
 });
 
-test("every replica still runs after overlapping drains, pauses, rebalancing and leader changes", () => {
+test("every replica still runs after overlapping drains, pauses, rebalancing and leader changes", async () => {
   const actions: Readonly<Record<string, (cluster: MoveCluster, id: string) => void>> = {
     drain: (cluster, id) => cluster.setAvailability(id, DRAIN),
     move: (cluster, id) => cluster.drainWithVolumes(id),
@@ -228,7 +228,7 @@ test("every replica still runs after overlapping drains, pauses, rebalancing and
       [],
     );
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
 for (const trait of ["stop-first", "address", "volume"] as const)

@@ -179,7 +179,7 @@ test("a new leader resumes a drain", () => {
   assert.equal(fewest(), 6);
 });
 
-test("under random drains, a start-first service never loses a replica, and a node empties once the others have room", () => {
+test("under random drains, a start-first service never loses a replica, and a node empties once the others have room", async () => {
   const op = fc.record({
     node: fc.constantFrom("n1", "n2", "n3", "n4"),
     availability: fc.constantFrom(ACTIVE, DRAIN),
@@ -207,7 +207,7 @@ test("under random drains, a start-first service never loses a replica, and a no
       assert.equal(left(fake, "n1"), 0, "three nodes have room for two each");
     },
   );
-  fc.assert(property, { numRuns: 150 });
+  await fc.assert(property, { numRuns: 150 });
 });
 
 test("a running replacement moves again even if the task that it replaced has not been stopped yet", async () => {

@@ -112,8 +112,8 @@ const slotTasks = fc
   );
 const boundsOf = fc.record({ tasksMax: fc.nat(8), bytesMax: fc.nat(4_000), ageMaxMs: fc.nat(1_200) });
 
-test("a slot's retained tasks meet every limit, and each pruned task would exceed one", () => {
-  fc.assert(
+test("a slot's retained tasks meet every limit, and each pruned task would exceed one", async () => {
+  await fc.assert(
     fc.property(slotTasks, boundsOf, fc.integer({ min: 1, max: 4 }), fc.nat(2_000), (tasks, bounds, slots, now) => {
       const { forgotten, next } = expiredTasks(tasks, { bounds, slots, now });
       const isMovable = (task: NormalizedTask): boolean =>
@@ -198,8 +198,8 @@ test("a slot's newest task is kept at any age, because it records that the slot 
   );
 });
 
-test("a timetable wakes each key at its time or a little later, and never before", () => {
-  fc.assert(
+test("a timetable wakes each key at its time or a little later, and never before", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.record({ key: fc.string(), at: fc.nat(10_000) }), { maxLength: 40 }), (all) => {
       const table = new TimerBuckets();
       const grainMs = 500;
@@ -287,7 +287,7 @@ test("a node that got a certificate but never registered is removed after ten mi
   assert.deepEqual(there(), ["late", "m1"]);
 });
 
-test("in random runs, only workers that were down long enough are removed", () => {
+test("in random runs, only workers that were down long enough are removed", async () => {
   const ids = ["n1", "n2", "m1"] as const;
   const step = fc.oneof(
     fc.record({
@@ -298,7 +298,7 @@ test("in random runs, only workers that were down long enough are removed", () =
     fc.record({ kind: fc.constant("wait" as const), ms: fc.nat(DAY_MS) }),
     fc.record({ kind: fc.constant("leader" as const) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
       const fake = cluster({ nodePruneAfterMs: DAY_MS });
       fake.addNode("m1");

@@ -45,10 +45,10 @@ test("each further quick failure doubles the delay up to five minutes", () => {
   assert.deepEqual(delays, [5_000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000, 300_000, 300_000]);
 });
 
-test("no delay is shorter than the first, longer than the longest, or moved by jitter by more than a quarter", () => {
+test("no delay is shorter than the first, longer than the longest, or moved by jitter by more than a quarter", async () => {
   const policies = fc.record({ delayMs: fc.nat(600_000), maxDelayMs: fc.nat(600_000) });
   const draws = fc.double({ min: 0, max: 0.999_999, noNaN: true });
-  fc.assert(
+  await fc.assert(
     fc.property(policies, fc.nat(100), draws, (delays, quickFailures, draw) => {
       const policy = RestartPolicy.create(delays);
       const plain = restartDelayMs(policy, { quickFailures, draw: 0 });

@@ -189,7 +189,7 @@ test("a move is not abandoned while its image pull makes progress", () => {
   assert.equal(moved(), undefined, "nothing more came for a minute");
 });
 
-test("a plan terminates, respects its move limit, and never makes the nodes less balanced", () => {
+test("a plan terminates, respects its move limit, and never makes the nodes less balanced", async () => {
   const property = fc.property(
     fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 4 }),
     fc.integer({ min: 2, max: 5 }),
@@ -227,5 +227,5 @@ test("a plan terminates, respects its move limit, and never makes the nodes less
       }
     },
   );
-  fc.assert(property, { numRuns: 25 });
+  await fc.assert(property, { numRuns: 25 });
 });

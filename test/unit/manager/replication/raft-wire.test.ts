@@ -69,8 +69,8 @@ function normal(sent: Message): unknown {
   return plainBytes({ ...sent, entries, context: bytes(sent.context) });
 }
 
-test("every message for peers arrives as it was sent", () => {
-  fc.assert(
+test("every message for peers arrives as it was sent", async () => {
+  await fc.assert(
     fc.property(plain, (sent) => {
       const arrived = overTheWire(sent);
       assert.ok(arrived !== undefined);
@@ -81,8 +81,8 @@ test("every message for peers arrives as it was sent", () => {
   );
 });
 
-test("a snapshot message carries its log position and the membership at that position", () => {
-  fc.assert(
+test("a snapshot message carries its log position and the membership at that position", async () => {
+  await fc.assert(
     fc.property(fc.record(common), membership, place, (fields, members, index) => {
       const snapshot = { index, term: fields.term, conf: members.conf, data: new Uint8Array(0) };
       const arrived = overTheWire(message({ type: "snap", ...fields, snapshot }), members);
@@ -99,7 +99,7 @@ test("the core's messages to its own storage have no wire encoding", () => {
     assert.equal(messageToWire(message({ type, from: 1, to: 2 })), undefined);
 });
 
-test("arbitrary bytes are decoded or rejected, and decoded messages are within limits", () => {
+test("arbitrary bytes are decoded or rejected, and decoded messages are within limits", async () => {
   const wire = (m: Message): Uint8Array => RaftMessage.encode(messageToWire(m) ?? assert.fail()).finish();
   const damaged = fc.tuple(plain, fc.nat(), fc.integer({ min: 0, max: 255 })).map(([m, at, value]) => {
     const bytes = Uint8Array.from(wire(m));
@@ -107,7 +107,7 @@ test("arbitrary bytes are decoded or rejected, and decoded messages are within l
     return bytes;
   });
   let read = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(damaged, fc.uint8Array({ maxLength: 40 })), (bytes) => {
       let decoded: RaftMessage;
       try {

@@ -30,8 +30,8 @@ const entries = fc
   );
 const batch = fc.record({ hard: fc.option(hardState), entries }, { noNullPrototype: true });
 
-test("headers, batches and positions round-trip, and random bytes decode as none of them", () => {
-  fc.assert(
+test("headers, batches and positions round-trip, and random bytes decode as none of them", async () => {
+  await fc.assert(
     fc.property(
       batch,
       hardState,
@@ -63,8 +63,8 @@ test("rejects a batch whose indexes run past the largest safe integer", () => {
   assert.equal(decodeBatch(encodeBatch({ hard: null, entries: [entry, entry] })), undefined);
 });
 
-test("a bit flip or truncation never yields a different valid record", () => {
-  fc.assert(
+test("a bit flip or truncation never yields a different valid record", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(), fc.boolean(), (payload, where, isCut) => {
       const { bytes } = encodeRecord({ type: 2, keyId: 0, sequence: 3, syncedSequence: 2, previousCrc: 99, payload });
       const broken = Buffer.from(bytes);

@@ -388,7 +388,7 @@ test("the log, a snapshot and the store agree after any sequence of writes, comm
     saveAfter: fc.boolean(),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(round, { maxLength: 8 }), async (rounds) => {
+    fc.property(fc.array(round, { maxLength: 8 }), async (rounds) => {
       const { store, proposer } = makeStore();
       let saved: { readonly pieces: Iterable<Uint8Array>; readonly version: number } | undefined;
       for (const { updates, commits, saveAfter } of rounds) {

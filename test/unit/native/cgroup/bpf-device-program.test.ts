@@ -73,8 +73,8 @@ const rule: fc.Arbitrary<SpecDeviceRule> = fc.record(
   { requiredKeys: ["allow"] },
 );
 
-test("the program agrees with evaluating its rules one by one", () => {
-  fc.assert(
+test("the program agrees with evaluating its rules one by one", async () => {
+  await fc.assert(
     fc.property(
       fc.array(rule, { maxLength: 8 }),
       fc.record({

@@ -7,9 +7,9 @@ import { fc } from "../../../support/fast-check.ts";
 
 import { FrameReader, encodeFrame } from "../../../../native/container/frames.ts";
 
-test("reassembles frames however the stream is split", () => {
+test("reassembles frames however the stream is split", async () => {
   const frame = fc.record({ type: fc.integer({ min: 1, max: 12 }), payload: fc.uint8Array({ maxLength: 300 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(frame, { maxLength: 8 }),
       fc.array(fc.integer({ min: 1, max: 50 }), { minLength: 1 }),

@@ -91,7 +91,7 @@ test("the tail of any log is the records of its last lines, with their numbers",
     bytes: fc.constantFrom(0, 7, 16_384),
     rotates: fc.constantFrom(false, false, false, false, false, false, false, true),
   });
-  const property = fc.asyncProperty(fc.array(record, { maxLength: 40, size: "max" }), fc.nat(30), async (log, tail) => {
+  const property = fc.property(fc.array(record, { maxLength: 40, size: "max" }), fc.nat(30), async (log, tail) => {
     const files: string[] = [];
     const lines: number[][] = [];
     const begun = new Map<string, number[]>();

@@ -75,9 +75,9 @@ test("plan record and frame numbers match the shim's headers", () => {
   assert.deepEqual(enumIn("shim/frames.h", "FRAME_"), { ...FRAME });
 });
 
-test("records round-trip, whatever their fields contain", () => {
+test("records round-trip, whatever their fields contain", async () => {
   const field = fc.string({ unit: "binary" }).map((text) => text.replaceAll("\0", ""));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(field, { minLength: 1, maxLength: 4 }), { maxLength: 10 }), (rows) => {
       const writer = new PlanWriter();
       for (const row of rows) writer.add("ENV", ...row);

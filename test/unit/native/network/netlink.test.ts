@@ -46,9 +46,9 @@ test("attributes are padded to four bytes, and their length does not count the p
   );
 });
 
-test("attributes round-trip, whatever they contain", () => {
+test("attributes round-trip, whatever they contain", async () => {
   const attribute = fc.tuple(fc.integer({ min: 1, max: 0x3fff }), fc.uint8Array({ maxLength: 300 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(attribute, { maxLength: 20 }), (attributes) => {
       const decoded = attributeList(encodeAttributes(attributes));
       assert.deepEqual(
@@ -59,8 +59,8 @@ test("attributes round-trip, whatever they contain", () => {
   );
 });
 
-test("parsing invalid bytes does not throw", () => {
-  fc.assert(
+test("parsing invalid bytes does not throw", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       for (const message of decodeMessages(Buffer.from(bytes))) attributeList(message.payload);
     }),

@@ -17,7 +17,7 @@ function received(...messages: readonly Message[]): ReturnType<typeof decodeMess
   return decodeMessages(Buffer.concat(messages.map((each) => encodeMessage(each, 1))));
 }
 
-test("an IPv6 address round-trips through its shortest text form", () => {
+test("an IPv6 address round-trips through its shortest text form", async () => {
   const known = {
     "::": "::",
     "::1": "::1",
@@ -30,7 +30,7 @@ test("an IPv6 address round-trips through its shortest text form", () => {
   };
   for (const [given, shortest] of Object.entries(known)) assert.equal(ipText(ipBytes(given)), shortest);
   const group = fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 0xffff }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(group, { minLength: 8, maxLength: 8 }), (groups) => {
       const text = groups.map((each) => each.toString(16)).join(":");
       const bytes = ipBytes(text);

@@ -99,12 +99,12 @@ function meant(profile: SpecSeccomp, name: string, args: readonly bigint[]): num
   return rule.action === "SCMP_ACT_TRAP" ? 0x00030000 : retErrno(rule.errnoRet ?? 1);
 }
 
-test("a filter agrees with evaluating its profile rule by rule", () => {
+test("a filter agrees with evaluating its profile rule by rule", async () => {
   const args = fc.array(
     number.map((value) => BigInt(value)),
     { minLength: 6, maxLength: 6 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(profileOf, fc.constantFrom(...NAMES), args, (profile, name, given) => {
       assert.equal(ask(profile, { table: X86_64, name, args: given }), meant(profile, name, given));
     }),

@@ -343,7 +343,7 @@ test("rejects an archive as soon as it exceeds a limit", () => {
   assert.match(refusal(sparse, { limits }), /too many regions/);
 });
 
-test("for any input, the reader yields entries or throws SwarmError", () => {
+test("for any input, the reader yields entries or throws SwarmError", async () => {
   const sample = writeTar([
     { path: "dir", type: "5" },
     { path: "file", data: Buffer.from("hello"), pax: { uid: "12", mtime: "1.5", "SCHILY.xattr.user.a": "b" } },
@@ -357,9 +357,9 @@ test("for any input, the reader yields entries or throws SwarmError", () => {
       if (!isSwarmError(error)) throw error;
     }
   };
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 3000 }), survive));
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 3000 }), survive));
   const change = fc.record({ at: fc.nat(sample.length - 1), value: fc.nat(255), reseal: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change, { minLength: 1, maxLength: 12 }), fc.nat(sample.length), (changes, cut) => {
       const archive = Buffer.from(sample);
       for (const { at, value, reseal } of changes) {

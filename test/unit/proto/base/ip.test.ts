@@ -32,7 +32,7 @@ test("an address is in a subnet when its leading bits match", () => {
   assert.ok(!holds("10.0.0.0/8", ""), "a node without an address is in no subnet");
 });
 
-test("accepts the same addresses as the platform", () => {
+test("accepts the same addresses as the platform", async () => {
   const part = fc.oneof(
     fc.nat(300).map(String),
     fc.integer({ min: 0, max: 70_000 }).map((n) => n.toString(16)),
@@ -44,7 +44,7 @@ test("accepts the same addresses as the platform", () => {
     fc.array(part, { maxLength: 9 }).map((parts) => parts.join(":")),
     fc.array(part, { maxLength: 5 }).map((parts) => parts.join(".")),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => {
       // Some parsers treat a leading zero as octal and others reject it. This one treats it as decimal.
       fc.pre(!/(^|\.)0\d/.test(text));

@@ -79,8 +79,8 @@ test("the error for an invalid duration lists the valid forms", () => {
   refuses(parseDuration, ["99999999999999999h"], /duration/);
 });
 
-test("a printed duration is read back as the same number", () => {
-  fc.assert(
+test("a printed duration is read back as the same number", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 10 ** 12 }), (ms) => {
       assert.equal(parseDuration(printDuration(ms)), ms);
     }),
@@ -113,7 +113,7 @@ test("durations are described as in Docker's tables", () => {
   for (const [ms, text] of cases) assert.equal(humanDuration(ms), text);
 });
 
-test("CPUs are read exactly and printed as written", () => {
+test("CPUs are read exactly and printed as written", async () => {
   assert.equal(parseCpus("0.5"), 500_000_000);
   assert.equal(parseCpus("2"), 2_000_000_000);
   assert.equal(parseCpus(".25"), 250_000_000);
@@ -121,7 +121,7 @@ test("CPUs are read exactly and printed as written", () => {
   assert.equal(parseCpus("0.000000001"), 1);
   assert.equal(printCpus(1_500_000_000), "1.5");
   refuses(parseCpus, ["", ".", "-1", "1e2", "a", "0.0000000001", "1,5"], /such as 0.5 or 2/);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 10 ** 15 }), (nano) => {
       assert.equal(parseCpus((nano / 1e9).toFixed(9)), nano);
     }),

@@ -72,9 +72,9 @@ test("rejects the names that Docker rejects, with its messages", () => {
   }
 });
 
-test("any text is either rejected with InvalidArgument or round-trips through its short form", () => {
+test("any text is either rejected with InvalidArgument or round-trips through its short form", async () => {
   const texts = fc.oneof(fc.string({ maxLength: 60 }), fc.stringMatching(/^[a-z0-9./:@_-]{1,40}$/));
-  fc.assert(
+  await fc.assert(
     fc.property(texts, (text) => {
       try {
         const reference = parseImageReference(text);

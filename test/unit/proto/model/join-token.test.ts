@@ -9,8 +9,8 @@ import { formatJoinToken, newJoinToken, parseJoinToken } from "../../../../proto
 
 const hex = fc.uint8Array({ minLength: 32, maxLength: 32 }).map((bytes) => Buffer.from(bytes).toString("hex"));
 
-test("a token keeps its digest and its secret", () => {
-  fc.assert(
+test("a token keeps its digest and its secret", async () => {
+  await fc.assert(
     fc.property(hex, fc.nat(), (digest, seed) => {
       const text = newJoinToken(`sha256:${digest}`, seededRandom(seed));
       assert.match(text, /^SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}$/);

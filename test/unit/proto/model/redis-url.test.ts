@@ -37,7 +37,7 @@ test("explains why a URL is invalid", () => {
     assert.throws(() => parseRedisUrl(text), { code: "InvalidArgument", message });
 });
 
-test("any escaped credentials round-trip", () => {
+test("any escaped credentials round-trip", async () => {
   const word = fc.string({ unit: fc.integer({ min: 0, max: 255 }).map((code) => String.fromCodePoint(code)) });
   const check = fc.property(word, word, word, (username, password, other) => {
     const [user = "", first = "", second = ""] = [username, password, other].map(encodeURIComponent);
@@ -45,10 +45,10 @@ test("any escaped credentials round-trip", () => {
     assert.partialDeepStrictEqual(url, { username, password, sentinel: { password: other } });
     assert.equal(redisAddress(url), "rediss+sentinel://a:26379,[::1]:2/m/3");
   });
-  fc.assert(check, RUNS);
+  await fc.assert(check, RUNS);
 });
 
-test("an unescaped password appears in no address and no error", () => {
+test("an unescaped password appears in no address and no error", async () => {
   const password = fc.string({ unit: fc.constantFrom("hush", "hush", ..."@:/?&,%#=[]1".split("")) });
   const check = fc.property(password, (word) => {
     for (const text of [`redis://u:${word}@a`, `redis+sentinel://:${word}@a/m?sentinelPassword=${word}`]) {
@@ -60,5 +60,5 @@ test("an unescaped password appears in no address and no error", () => {
       }
     }
   });
-  fc.assert(check, RUNS);
+  await fc.assert(check, RUNS);
 });

@@ -89,7 +89,7 @@ test("without a previous spec, every specified field is new", () => {
   ]);
 });
 
-test("two specs have no difference exactly when they are the same", () => {
+test("two specs have no difference exactly when they are the same", async () => {
   const container = fc.record({
     image: fc.constantFrom("web:1", "web:2"),
     env: fc.array(fc.constantFrom("A=1", "A=2", "B=1", "B"), { maxLength: 3 }),
@@ -99,7 +99,7 @@ test("two specs have no difference exactly when they are the same", () => {
     readOnly: fc.boolean(),
   });
   const bytes = (of: ServiceSpec): string => JSON.stringify(of, (_, value: unknown) => sorted(value));
-  fc.assert(
+  await fc.assert(
     fc.property(container, container, (a, b) => {
       const [before, after] = [spec({}, a), spec({}, b)];
       assert.equal(specDifferences(before, after).length === 0, bytes(before) === bytes(after));

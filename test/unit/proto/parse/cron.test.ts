@@ -139,8 +139,8 @@ function matches(cron: Cron, local: number): boolean {
   );
 }
 
-test("a schedule for every hour fires at exactly the matching minutes", () => {
-  fc.assert(
+test("a schedule for every hour fires at exactly the matching minutes", async () => {
+  await fc.assert(
     fc.property(field(0, 59), days, fc.constantFrom(...ZONES), time, (minute, date, zone, after) => {
       const cron = parseCron(`${minute} * ${date.join(" ")}`);
       const offset = zoneOffset(zone);
@@ -158,8 +158,8 @@ test("a schedule for every hour fires at exactly the matching minutes", () => {
   );
 });
 
-test("a schedule with specific hours fires once per wall clock time, and on time if the clock does not change", () => {
-  fc.assert(
+test("a schedule with specific hours fires once per wall clock time, and on time if the clock does not change", async () => {
+  await fc.assert(
     fc.property(field(0, 59), fc.integer({ min: 0, max: 23 }), days, fc.constantFrom(...ZONES), time, (...given) => {
       const [minute, hour, date, zone, from] = given;
       const cron = parseCron(`${minute} ${hour} ${date.join(" ")}`);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { createServer as createHttp2Server } from "node:http2";
+import { type ServerHttp2Stream, createServer as createHttp2Server } from "node:http2";
 import { type Server, type Socket, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -220,7 +220,7 @@ test("a direct request answers pings, and decodes every printable character", { 
   const f = new Fixture(t, "direct");
   // The server uses the Huffman code only if that is shorter.
   const value = `${"a".repeat(300)}${PRINTABLE}`;
-  const server = createHttp2Server().on("stream", (stream, { echo }) =>
+  const server = createHttp2Server().on("stream", (stream: ServerHttp2Stream, { echo }) =>
     stream.session?.ping(() => stream.respond({ echo }, { endStream: true })),
   );
   await f.listen(server);

@@ -16,7 +16,7 @@ import { DetachKeys } from "../../../../../deploy/docker/json/detach-keys.ts";
 
 test("frames reach their streams however the connection splits them", async () => {
   const frames = fc.array(fc.tuple(fc.constantFrom(1, 2), fc.string()));
-  const property = fc.asyncProperty(frames, fc.integer({ min: 1, max: 30 }), async (all, size) => {
+  const property = fc.property(frames, fc.integer({ min: 1, max: 30 }), async (all, size) => {
     const bytes = Buffer.from(all.flatMap(([to, data]) => [to, 0, 0, 0, 0, 0, 0, data.length, ...Buffer.from(data)]));
     const pieces = Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) =>
       bytes.subarray(at * size, (at + 1) * size),

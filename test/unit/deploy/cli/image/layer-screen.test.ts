@@ -7,6 +7,7 @@ import type { Context } from "../../../../../deploy/cli/context.ts";
 import { LayerScreen } from "../../../../../deploy/cli/image/layer-screen.ts";
 import { ImageProgress } from "../../../../../proto/gen/local.ts";
 import { Terminal } from "../../../../support/cli/terminal.ts";
+import { bufferedText } from "../../../../support/buffered-text.ts";
 
 let now = 0;
 const screenOn = (stdout: object): LayerScreen =>
@@ -77,5 +78,5 @@ test("a file gets each new status once, without progress numbers", () => {
     step("a", "Pushed"),
   ];
   [...steps, line("1: digest: \x1b[2J")].forEach((each) => screen.show(each));
-  assert.equal(String(file.read()), "a: Preparing\na: Pushed\n1: digest: \\x1b[2J\n");
+  assert.equal(bufferedText(file), "a: Preparing\na: Pushed\n1: digest: \\x1b[2J\n");
 });

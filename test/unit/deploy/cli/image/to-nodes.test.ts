@@ -9,6 +9,7 @@ import { pushToNodes } from "../../../../../deploy/cli/image/to-nodes.ts";
 import { type ControlService, SendImageMessage } from "../../../../../proto/gen/control.ts";
 import { Image, type LocalService } from "../../../../../proto/gen/local.ts";
 import type { Client } from "../../../../../proto/rpc/methods.ts";
+import { bufferedText } from "../../../../support/buffered-text.ts";
 
 const SAID: readonly SendImageMessage[] = [
   { nodeId: "1", nodeName: "w1", doneBytes: 5_000_000, totalBytes: 60_000_000 },
@@ -50,7 +51,7 @@ async function push(options: {
     exit: (given) => (code = given),
   };
   await pushToNodes(context, "app:1", { nodes: ["w1", "w2"], quiet });
-  return { stdout: String(stdout.read() ?? ""), stderr: String(stderr.read() ?? ""), code };
+  return { stdout: bufferedText(stdout), stderr: bufferedText(stderr), code };
 }
 
 test("prints each node's result, and the exit status shows whether all have the image", async () => {

@@ -16,6 +16,7 @@ import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Node, NodeDescription, NodeStatus } from "../../../../../proto/gen/objects.ts";
 import { TunnelSupport } from "../../../../../proto/gen/tunnel.ts";
 import { NodeRole, NodeSpec } from "../../../../../proto/gen/specs.ts";
+import { bufferedText } from "../../../../support/buffered-text.ts";
 
 /**
  * A manager group, given as whether each member is reachable, with this node first. `leads`: whether it has a leader.
@@ -94,7 +95,7 @@ function command(
     stderr: output,
     exit: (code: number) => codes.push(code),
   } as unknown as Context;
-  return { context, asked, codes, said: () => String(output.read() ?? "") };
+  return { context, asked, codes, said: () => bufferedText(output) };
 }
 
 test("promote and demote change roles with Docker's output, and continue past a rejected node", async () => {
@@ -176,7 +177,7 @@ test("writes a backup file only when complete, readable only by its owner, and o
 test("writes a backup to a pipe, but not to a terminal", async () => {
   const output = new PassThrough();
   await pipeBackup(output, pieces(["one ", "two"]));
-  assert.equal(String(output.read()), "one two");
+  assert.equal(bufferedText(output), "one two");
   const terminal = Object.assign(new PassThrough(), { isTTY: true });
   await assert.rejects(pipeBackup(terminal, pieces(["one"])), {
     code: "InvalidArgument",

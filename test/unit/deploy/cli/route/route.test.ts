@@ -17,6 +17,7 @@ import { parseRoute } from "../../../../../proto/model/routes/text.ts";
 import { showProgress } from "../../../../../deploy/cli/service/progress.ts";
 import { untilServed } from "../../../../../deploy/client/operations/route/wait.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
+import { bufferedText } from "../../../../support/buffered-text.ts";
 
 interface Scene {
   readonly certificate?: Partial<CertificateStatus>;
@@ -75,7 +76,7 @@ async function wait(stepMs: number, ...scenes: readonly (Scene | SwarmError)[]):
     clock: { monotonicMs: () => nowMs, sleep: () => Promise.resolve((nowMs += stepMs)) },
   } as unknown as Context;
   await showProgress(context, {}, (on) => untilServed(context, { serviceIds: ["s1"] }, on));
-  return String(output.read());
+  return bufferedText(output);
 }
 
 test("route ls has a row for each host, and warns about what is wrong", async () => {

@@ -165,13 +165,13 @@ test("does not wait for a scheduled job, and prints its next run", () => {
   assert.equal(outcome(withMode(scheduled), []).kind, "waiting", "no manager has read the schedule yet");
 });
 
-test("a job is reported complete exactly when enough slots have a successful task of the run", () => {
+test("a job is reported complete exactly when enough slots have a successful task of the run", async () => {
   const { COMPLETE, FAILED, RUNNING, STARTING } = TaskState;
   const states = fc.constantFrom<TaskState>(COMPLETE, FAILED, RUNNING, STARTING);
   const tasksOf = fc.array(
     fc.record({ slot: fc.integer({ min: 1, max: 4 }), state: states, run: fc.integer({ min: 1, max: 2 }) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(tasksOf, fc.integer({ min: 0, max: 5 }), (facts, total) => {
       const tasks = facts.map(({ slot, state, run }) => task(state, { slot, jobIteration: run }));
       const done = new Set(facts.filter(({ state, run }) => run === 2 && state === COMPLETE).map(({ slot }) => slot));

@@ -253,7 +253,7 @@ test("messages parse the same however they are split, and have a size limit", as
     const bytes = all.flatMap((data) => [0, 0, 0, 0, data.length + 2, 10, data.length, ...data]);
     assert.deepEqual(await read(bytes.map((_, at) => Buffer.from(bytes.slice(at * size, (at + 1) * size)))), all);
   };
-  await fc.assert(fc.asyncProperty(fc.array(fc.array(fc.nat(255))), fc.integer({ min: 1, max: 40 }), same));
+  await fc.assert(fc.property(fc.array(fc.array(fc.nat(255))), fc.integer({ min: 1, max: 40 }), same));
   await assert.rejects(read([Buffer.from([0, 255, 0, 0, 0])]), /larger than 16 MiB/);
   await assert.rejects(read([Buffer.from([0, 0, 0, 0, 9, 1])]), /middle of a message/);
 });

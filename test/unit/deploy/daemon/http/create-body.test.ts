@@ -111,7 +111,7 @@ test("rejects or warns about unsupported fields by name", () => {
     assert.throws(() => read(host), { code: "InvalidArgument", message });
 });
 
-test("any value of any field is either rejected with a message, or can be stored and shown", () => {
+test("any value of any field is either rejected with a message, or can be stored and shown", async () => {
   const { config, requested } = read(HOST);
   const keys = [
     ...Object.keys(hostConfigJson(config, requested)),
@@ -138,7 +138,7 @@ test("any value of any field is either rejected with a message, or can be stored
       if (!isSwarmError(error, "InvalidArgument")) throw error;
     }
   });
-  fc.assert(property, { numRuns: 2_000 });
+  await fc.assert(property, { numRuns: 2_000 });
 });
 
 test("an endpoint copied from inspect keeps its MAC address only if a user chose it", () => {

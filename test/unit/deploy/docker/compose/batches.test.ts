@@ -53,14 +53,14 @@ function outcome(text: string, batchLexemes: number): readonly unknown[] {
   return [...valid, broken?.errors[0]?.message, broken?.errors[0]?.pos[0]];
 }
 
-test("batches of any size give the same nodes or the same first error", () => {
+test("batches of any size give the same nodes or the same first error", async () => {
   assert.equal(outcome(SAMPLE, 1).length, 4, "both documents of the sample are valid");
   const edit = fc.tuple(fc.noBias(fc.nat(SAMPLE.length)), fc.nat(2), fc.constantFrom(...INSERTS));
   const same = fc.property(fc.array(edit, { maxLength: 3 }), fc.integer({ min: 1, max: 30 }), (edits, batch) => {
     const text = edits.reduce((old, [at, cut, added]) => old.slice(0, at) + added + old.slice(at + cut), SAMPLE);
     assert.deepEqual(outcome(text, batch), outcome(text, Infinity), text);
   });
-  fc.assert(same, { numRuns });
+  await fc.assert(same, { numRuns });
 });
 
 test("the documents of a long file hold only its last items, also after errors", () => {
@@ -89,7 +89,7 @@ test("a tag directive applies to all of a long document", () => {
   assert.deepEqual(outcome(text, 1), outcome(text, Infinity));
 });
 
-test("values are written as the yaml package writes them", () => {
+test("values are written as the yaml package writes them", async () => {
   const unit = fc.constantFrom(...INSERTS, "a", "y", "1", "---", "<<", "\u0001", "k".repeat(1_024));
   const word = fc.constantFrom(..."y N Yes no ON off true False null e1 E-1 e a-b a.b".split(" "));
   const text = fc.oneof(fc.string({ unit, maxLength: 4 }), word);
@@ -105,7 +105,7 @@ test("values are written as the yaml package writes them", () => {
     ),
     map: fc.array(fc.tuple(fc.oneof(text, quoted), tie("value")), { maxLength: 3 }).map((entries) => new Map(entries)),
   }));
-  fc.assert(
+  await fc.assert(
     fc.property(map, (value) => assert.equal(blockYaml(value), stringify(value, OPTIONS))),
     { numRuns },
   );

@@ -31,7 +31,7 @@ function storageOf(mounts: readonly ServiceMount[], path: string): string | unde
   return type === "volume" ? join(source, volume?.subpath ?? "", relative(target, path)) : undefined;
 }
 
-test("all services find a written directory in one place, which no edit changes", () => {
+test("all services find a written directory in one place, which no edit changes", async () => {
   const property = fc.property(fc.array(edit, { minLength: 2, maxLength: 5 }), (edits) => {
     const existing = new Set<string>();
     const stored = new Map<string, string>();
@@ -64,10 +64,10 @@ test("all services find a written directory in one place, which no edit changes"
     }
     assert.equal(new Set(stored.values()).size, stored.size);
   });
-  fc.assert(property, { numRuns: 150 });
+  await fc.assert(property, { numRuns: 150 });
 });
 
-test("a volume's key is a valid name, and gives back its directory", () => {
+test("a volume's key is a valid name, and gives back its directory", async () => {
   const unit = fc.constantFrom("a", "_", "x", "2e", "_x2e_", ".", "-", " ", "é", "😀", "{{");
   const name = fc.string({ unit, minLength: 1, maxLength: 4 }).filter((each) => !/^\.\.?$/.test(each));
   const paths = fc.tuple(fc.constantFrom(".", "..", "../.."), fc.array(name, { maxLength: 3 }));
@@ -76,6 +76,6 @@ test("a volume's key is a valid name, and gives back its directory", () => {
     assert.ok(isVolumeName(directoryKey(path)));
     assert.equal(directoryOfKey(directoryKey(path)), path);
   });
-  fc.assert(property, { numRuns: 1_000 });
+  await fc.assert(property, { numRuns: 1_000 });
   for (const key of ["data", "dir", "dir.", "dir.a..b", "dir._x61_"]) assert.equal(directoryOfKey(key), undefined);
 });

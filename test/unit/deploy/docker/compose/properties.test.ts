@@ -32,37 +32,37 @@ function endsWell(text: string): void {
   }
 }
 
-test("a variable's value reaches the container unchanged, also through stack config", () => {
+test("a variable's value reaches the container unchanged, also through stack config", async () => {
   const property = fc.property(tricky, (value) => {
     const printed = printProject(projectOf(`name: a\n${web("environment: {A: $V}")}`, { env: { V: value } }));
     assert.deepEqual(specOf(printed).task.container.env, [`A=${value}`]);
   });
-  fc.assert(property, { ...RUNS, examples: [["0X1F"], ["0o17"], ["1_0e1"], ["-0o7"], [" \n"]] });
+  await fc.assert(property, { ...RUNS, examples: [["0X1F"], ["0o17"], ["1_0e1"], ["-0o7"], [" \n"]] });
 });
 
-test("quoted words are split into those words", () => {
+test("quoted words are split into those words", async () => {
   const property = fc.property(fc.array(tricky), fc.constantFrom("stack", "compose"), (words, dialect) => {
     assert.deepEqual(splitWords(words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(" "), dialect), words);
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test("a printed duration is the same duration", () => {
-  fc.assert(
+test("a printed duration is the same duration", async () => {
+  await fc.assert(
     fc.property(fc.nat({ max: 1e14 }), (ns) => durationNs(printNs(ns), "compose") === ns),
     RUNS,
   );
 });
 
-test("any value under any key of a service gives a stack or an error with a location", () => {
+test("any value under any key of a service gives a stack or an error with a location", async () => {
   const value = fc.oneof(tricky, fc.array(tricky), fc.dictionary(tricky, tricky), fc.jsonValue({ maxDepth: 2 }));
   const property = fc.property(fc.constantFrom(...SERVICE_KEYS), value, (key, each) =>
     endsWell(web(`${key}: ${JSON.stringify(each)}`)),
   );
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test("any typo in a file gives a stack or an error with a location", () => {
+test("any typo in a file gives a stack or an error with a location", async () => {
   const file = web(
     'command: sh -c "a ${B:-c}"',
     "ports: ['80-81:80-81/udp']",
@@ -74,5 +74,5 @@ test("any typo in a file gives a stack or an error with a location", () => {
   const property = fc.property(fc.nat(file.length), fc.nat(3), tricky, (at, lost, typed) =>
     endsWell(file.slice(0, at) + typed + file.slice(at + lost)),
   );
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });

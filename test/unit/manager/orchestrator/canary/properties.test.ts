@@ -76,7 +76,7 @@ function checkShare(cluster: CanaryCluster, share: number): void {
 
 test("a traffic canary keeps to its share, keeps the baseline and single writers, and ends with one version", async () => {
   await fc.assert(
-    fc.asyncProperty(cases, async ({ condition, count, isPerSlot, order, release, share, steps }) => {
+    fc.property(cases, async ({ condition, count, isPerSlot, order, release, share, steps }) => {
       const cluster = new CanaryCluster();
       const { fake } = cluster;
       const storage = isPerSlot

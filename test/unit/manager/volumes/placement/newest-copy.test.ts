@@ -248,7 +248,7 @@ const history = fc.record({
 });
 
 test("in random histories, the newest copy wins after a state restore, and no write elsewhere goes unreported", async () => {
-  const property = fc.asyncProperty(history, async ({ changes, late, mount, order }) => {
+  const property = fc.property(history, async ({ changes, late, mount, order }) => {
     const later = running(mount);
     for (const { down, to } of changes) {
       for (const id of NODES) later.bringBack(id);
