@@ -11,6 +11,7 @@ import { VERSION } from "../../deploy/version.ts";
 import { ROOT } from "../support/source-tree.ts";
 import { RPM_BASE, standInRpm } from "../support/stand-in-rpm.ts";
 import { type Format, buildPackage, programsOf } from "./support/builds.ts";
+import { copyNode } from "./support/maintenance.ts";
 import { bootMachines } from "./support/pair.ts";
 
 const FORMATS = ["rpm", "deb", "archive"] as const;
@@ -56,7 +57,7 @@ const { machines } = await bootMachines("debian-12-packages", 1, async ([only], 
   const entryPoints = [join(ROOT, "deploy/daemon/maintenance/installer.ts")];
   buildSync({ entryPoints, bundle: true, platform: "node", format: "esm", outfile: join(dir, "installer.mjs") });
   await only?.editDisk(`cp ${dir}/[12].* ${dir}/installer.mjs root; cp ${standInRpm(dir, RPM_BASE)} root/base.rpm
-    cp ${process.execPath} root/node; mkdir -p var/lib/tsswarm etc/rpm
+    ${copyNode("root/node")}; mkdir -p var/lib/tsswarm etc/rpm
     echo '%_dbpath /var/lib/rpm' > etc/rpm/macros; touch etc/cloud/cloud-init.disabled`);
 });
 const machine = machines[0] ?? assert.fail();

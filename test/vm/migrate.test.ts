@@ -7,7 +7,7 @@ import { demoImage } from "../../deploy/lab/demo-image.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { buildPackage } from "./support/builds.ts";
 import { PATIENCE_MS } from "./support/machine.ts";
-import { COPY_NODE, LINK_NODE, patchWith } from "./support/maintenance.ts";
+import { LINK_NODE, copyNode, patchWith } from "./support/maintenance.ts";
 import { IN_SWARM, bootMachines } from "./support/pair.ts";
 import { isRunning, tasksOn } from "./support/tasks.ts";
 import { Traffic } from "./support/traffic.ts";
@@ -47,7 +47,7 @@ const { net, machines } = await bootMachines("debian-12-docker", 1, async ([only
   const deb = buildPackage(dir, { format: "deb", revision: 1, patch: patchWith(LINK_NODE) });
   // Docker starts many short processes. At fixed addresses, QEMU translates their code only once.
   await only?.editDisk(`echo kernel.randomize_va_space=0 > etc/sysctl.d/emulation.conf
-    ${COPY_NODE}; cp ${deb} ${demoImage()} root; chroot . dpkg -i /root/1.deb`);
+    ${copyNode()}; cp ${deb} ${demoImage()} root; chroot . dpkg -i /root/1.deb`);
 });
 const machine = machines[0] ?? assert.fail();
 let urls: readonly string[] = [];

@@ -2,7 +2,7 @@
 # A DNS job for zones at Cloudflare. See ../README.md.
 services:
   update:
-    image: node:24-alpine
+    image: node:26-alpine
     init: true
     entrypoint: [node, /update.mjs]
     configs: [{ source: script, target: /update.mjs }]

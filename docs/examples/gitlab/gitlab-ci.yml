@@ -2,7 +2,7 @@
 # .gitlab-ci.yml; docs/guide/ci.md lists the settings that it needs.
 .tsswarm: &tsswarm
   stage: deploy
-  image: node:24
+  image: node:26
   timeout: 45m
   before_script:
     - npm install --global "${TSSWARM_CLIENT_URL:?}"

@@ -6,7 +6,7 @@ import { demoImage } from "../../../deploy/lab/demo-image.ts";
 import { eventually } from "../../cluster/support/timeouts.ts";
 import { buildPackage } from "../../vm/support/builds.ts";
 import { type Machine, PATIENCE_MS } from "../../vm/support/machine.ts";
-import { COPY_NODE, LINK_NODE, patchWith } from "../../vm/support/maintenance.ts";
+import { LINK_NODE, copyNode, patchWith } from "../../vm/support/maintenance.ts";
 import type { Wire } from "../../vm/support/network.ts";
 import { IN_SWARM, startMachines } from "../../vm/support/pair.ts";
 import { DEMO } from "../../vm/support/web-service.ts";
@@ -73,7 +73,7 @@ async function prepare(machines: readonly Machine[], dir: string): Promise<void>
   const deb = buildPackage(dir, { format: "deb", revision: 1, patch: patchWith(LINK_NODE) });
   // Docker starts many short processes. At fixed addresses, QEMU translates their code only once.
   const script = `echo kernel.randomize_va_space=0 > etc/sysctl.d/emulation.conf
-    ${COPY_NODE}; cp ${deb} ${demoImage()} root; chroot . dpkg -i /root/1.deb
+    ${copyNode()}; cp ${deb} ${demoImage()} root; chroot . dpkg -i /root/1.deb
     programs="$(command -v nginx) $(command -v iperf3)"
     mkdir opt/tools; cp $programs $(ldd $programs | grep -o '/[^ ]* (' | tr -d '(' | sort -u) opt/tools
     echo '${NGINX_CONFIG}' > opt/tools/nginx.conf`;

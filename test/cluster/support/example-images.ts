@@ -56,7 +56,7 @@ export function prometheusStandIn(): StandIn {
   return { archive, changes };
 }
 
-/** For node:24, which also has Git and coreutils. */
+/** For node:26, which also has Git and coreutils. */
 export function nodeStandIn(): StandIn {
   const archive = tarOf([
     ...programFiles("/", ["usr/bin/git", "usr/bin/env", "usr/bin/timeout", process.execPath.slice(1)]),

@@ -29,6 +29,7 @@ export class Link extends Agent {
     };
   }
 
+  // Node rejects a socket with unread bytes, such as TLS session tickets, so nothing may wait between the two steps.
   override createConnection(_options: unknown, done?: (error: Error | null, stream: Duplex) => void): undefined {
     this.dial().then(
       (stream) => done?.(null, stream),

@@ -109,6 +109,9 @@ export function upgradeProblem(origins: Origins, { headers, url }: IncomingMessa
   const origin = origins.ofHost(headers.host);
   if (origin === undefined) return WRONG_HOST;
   if (url !== SOCKET_PATH) return { status: 404, message: `the WebSocket is at ${SOCKET_PATH}` };
+  // Node would read and discard a body, which the WebSocket's limits do not count.
+  if (headers["transfer-encoding"] !== undefined || Number(headers["content-length"] ?? 0) !== 0)
+    return { status: 400, message: "a WebSocket handshake has no body" };
   if (headers.origin === origin) return undefined;
   return { status: 403, message: `only the dashboard's own page may connect: the Origin header must be ${origin}` };
 }

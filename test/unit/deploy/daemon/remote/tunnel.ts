@@ -8,7 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { TestContext } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { type RpcChannel, unixChannel } from "../../../../../proto/rpc/channel.ts";
+
+type WithHandle = Socket & { readonly _handle?: { hasPendingRead(): boolean } | null };
 
 export interface Reply {
   readonly status: number;
@@ -16,7 +19,9 @@ export interface Reply {
 }
 
 /** Sends one request on the socket, which stays open for further use. */
-export function send(socket: Socket, target: string, upgrade?: string): Promise<Reply> {
+export async function send(socket: Socket, target: string, upgrade?: string): Promise<Reply> {
+  // Node's client rejects a socket with unread bytes, even if they are TLS session tickets.
+  while ((socket as WithHandle)._handle?.hasPendingRead() === true) await setImmediate();
   const [method, path] = target.split(" ");
   const headers = upgrade === undefined ? { Connection: "keep-alive" } : { Connection: "Upgrade", Upgrade: upgrade };
   return new Promise((resolve, reject) => {

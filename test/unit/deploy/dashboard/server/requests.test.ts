@@ -80,6 +80,18 @@ test("a WebSocket needs an allowed Host, and the Origin of exactly that host and
   }
 });
 
+test("a WebSocket handshake with a body is rejected, because the body would bypass the limits", async (t) => {
+  const { url } = await openTestServer(t);
+  for (const [body, status] of [
+    [{ "content-length": "0" }, 101],
+    [{ "content-length": "99999999" }, 400],
+    [{ "transfer-encoding": "chunked" }, 400],
+  ] as const) {
+    const response = await send(url, { path: "/socket", headers: { ...UPGRADE, origin: url.origin, ...body } });
+    assert.equal(response.statusCode, status, JSON.stringify(body));
+  }
+});
+
 test("the allowed hosts are the configured ones and loopback", () => {
   const origins = new Origins("https:", ["https://m1.example", "https://[fd00::1]:7443"]);
   for (const host of ["m1.example", "[fd00::1]:7443", "localhost:9", "127.0.0.2:9", "[::1]:9"])
