@@ -267,6 +267,9 @@ test("a viewer's actions are disabled, with the reason", async () => {
   await viewer.getByRole("button", { name: "Scale", disabled: true }).press("Enter");
   assert.match(await viewer.locator(":popover-open").innerText(), /requires the deployer or admin role.*a viewer/);
   assert.equal(await viewer.getByRole("dialog").count(), 0);
+  // axe takes a popover for the background of the text that it hides, so the two are checked apart.
+  await checkPage(viewer, ".denial:popover-open");
+  await viewer.keyboard.press("Escape");
   await checkPage(viewer);
   await viewer.close();
 });

@@ -100,7 +100,9 @@ export async function openPage(browser: Browser, link: string, options: BrowserC
   return page;
 }
 
-const SERIOUS = `axe.run().then(({ violations }) => violations
+const seriousIn = (
+  selector: string | undefined,
+): string => `axe.run(${selector === undefined ? "document" : JSON.stringify(selector)}).then(({ violations }) => violations
   .filter(({ impact }) => impact === "serious" || impact === "critical")
   .map(({ id, nodes }) => id + ": " + nodes[0].html + " " + nodes[0].failureSummary))`;
 
@@ -120,15 +122,15 @@ async function saveScreenshots(page: Page): Promise<void> {
 }
 
 /** Checks the current page in the light theme on a desktop, and in the dark theme on a phone. */
-export async function checkPage(page: Page): Promise<void> {
+export async function checkPage(page: Page, selector?: string): Promise<void> {
   const desktop = page.viewportSize() ?? PHONE;
   if ((await page.evaluate("typeof axe")) === "undefined") await page.evaluate(AXE);
   await page.emulateMedia({ colorScheme: "light", reducedMotion: "reduce" });
-  assert.deepEqual(await page.evaluate(SERIOUS), []);
+  assert.deepEqual(await page.evaluate(seriousIn(selector)), []);
   await saveScreenshots(page);
   await page.emulateMedia({ colorScheme: "dark" });
   await page.setViewportSize(PHONE);
-  assert.deepEqual(await page.evaluate(SERIOUS), []);
+  assert.deepEqual(await page.evaluate(seriousIn(selector)), []);
   assert.equal(await page.evaluate("document.documentElement.scrollWidth"), PHONE.width, "the page scrolls sideways");
   await page.emulateMedia({ colorScheme: "light" });
   await page.setViewportSize(desktop);
