@@ -29,7 +29,8 @@ export class Link extends Agent {
     };
   }
 
-  // Node rejects a socket with unread bytes, such as TLS session tickets, so nothing may wait between the two steps.
+  // Node rejects a socket with unread bytes, so `dial` must resolve right after the TLS handshake, before session
+  // tickets can arrive.
   override createConnection(_options: unknown, done?: (error: Error | null, stream: Duplex) => void): undefined {
     this.dial().then(
       (stream) => done?.(null, stream),
