@@ -15,6 +15,7 @@ import type { ContainerImage, ContainerDeps } from "./deps.ts";
 import { DISCARD_LOG } from "./logs/logs.ts";
 import { type ContainerRecord, writeRecord } from "./record.ts";
 import type { ContainerRequest } from "./request.ts";
+import { checkSharedBinds } from "./shared-binds.ts";
 import { withVolumes } from "./volumes.ts";
 
 const SIGTERM = 15;
@@ -71,6 +72,7 @@ export async function createContainer(options: CreateContainerOptions, signal: A
   const fence = await deps.leases?.admit({ mounts: spec.mounts, hasOwnCgroup }, signal);
   if (fence !== undefined) await note({ fence });
   const mounts = withLayers(await withDockerPaths(held.spec.mounts, deps), { dir, image });
+  await checkSharedBinds(mounts);
   const cgroupParent = fence ?? held.options.cgroupParent;
   const request = { ...held, options: { ...held.options, cgroupParent }, spec: { ...held.spec, mounts } };
   const runtimeSpec = await prepareContainer({ ...options, request }, reservation);

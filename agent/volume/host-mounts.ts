@@ -14,6 +14,8 @@ export interface HostMount {
   readonly source: string;
   /** Those of the file system, separated by commas. */
   readonly options: string;
+  /** Whether mounts below it propagate to and from its peers. */
+  readonly isShared: boolean;
 }
 
 /** Each comes after the one that it is mounted on. */
@@ -55,6 +57,8 @@ function parseLine(line: string): readonly { id: string; parent: string; mount: 
     .split(" ")
     .map((field) => field.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(parseInt(octal, 8))));
   const [id = "", parent = "", device = "", root = "", dir = ""] = fields;
-  const [type = "", source = "", options = ""] = fields.slice(fields.indexOf("-", 6) + 1);
-  return dir.startsWith("/") ? [{ id, parent, mount: { dir, type, device, root, source, options } }] : [];
+  const separator = fields.indexOf("-", 6);
+  const isShared = fields.slice(6, separator).some((tag) => tag.startsWith("shared:"));
+  const [type = "", source = "", options = ""] = fields.slice(separator + 1);
+  return dir.startsWith("/") ? [{ id, parent, mount: { dir, type, device, root, source, options, isShared } }] : [];
 }

@@ -66,6 +66,19 @@ test("a bind that contains the daemon's state follows the host's mounts, unless 
   );
 });
 
+test("a shared bind is rejected unless the container's mounts can reach the host", async () => {
+  const disk = join(media, "private");
+  mountTmpfs(disk);
+  execFileSync("mount", ["--make-private", disk]);
+  symlinkSync(disk, join(media, "link"));
+  for (const source of [disk, join(media, "link"), join(disk, "new")])
+    await assert.rejects(outputOf("true", { source, target: "/m", bindPropagation: "rshared", bindCreateSrc: true }), {
+      message: new RegExp(`cannot be rshared.*run "mount --make-rshared ${disk}"`),
+    });
+  execFileSync("mount", ["--make-rshared", disk]);
+  assert.equal(await outputOf("echo ran", { source: disk, target: "/m", bindPropagation: "rshared" }), "ran");
+});
+
 test("a read-only bind includes the mounts below it, unless they are to stay writable", async () => {
   mountTmpfs(join(media, "below"));
   const script = "touch /top/x; touch /top/below/x && echo written";
