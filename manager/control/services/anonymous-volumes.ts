@@ -1,14 +1,15 @@
-// Checks a service's setting for anonymous volumes, and that added replicas do not silently get empty ones.
+// Checks a service's setting for anonymous volumes, and that no successor or added replica silently gets an empty one.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { shortList } from "../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
-import type { ImageVolumes } from "../../../proto/gen/specs.ts";
+import { type ImageVolumes, Mount_Type } from "../../../proto/gen/specs.ts";
 import { anonymousPaths } from "../../../proto/model/image/volumes.ts";
 import { isMigrated } from "../../../proto/model/migrated.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { isKeepable, isSlotsOwnVolume } from "../../../proto/model/volume/anonymous.ts";
+import { isPlugin } from "../../../proto/model/volume/drivers.ts";
 import { isSingleReplica } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { keepsAnonymousVolumes } from "../../volumes/anonymous.ts";
@@ -16,7 +17,7 @@ import { fieldError } from "../validate/fields.ts";
 
 const PATHS_SHOWN_MAX = 3;
 
-/** Throws InvalidArgument for an unknown setting, and FailedPrecondition if scaling would split the data. */
+/** Throws InvalidArgument for an unknown setting, and FailedPrecondition if a task would start without the data. */
 export function checkAnonymousVolumes(
   view: ReadTx,
   spec: NormalizedServiceSpec,
@@ -25,6 +26,10 @@ export function checkAnonymousVolumes(
   const { anonymousVolumes: setting, name } = spec;
   if (setting !== undefined && setting !== "keep" && setting !== "discard")
     throw fieldError("anonymous_volumes", `it must be "keep" or "discard", not ${JSON.stringify(setting)}`);
+  // Until the upgrade is finished, the setting that the errors ask for cannot be stored.
+  if (!isMigrated(view, 5)) return;
+  // Several replicas have discarded their volumes all along, so scaling them down loses nothing new.
+  if (before === undefined || setting === "keep" || keepsAnonymousVolumes(before)) checkKeepable(spec);
   if (setting !== undefined || before === undefined || !isSingleReplica(before) || isSingleReplica(spec)) return;
   // A mount without a source gets its name once the task has started, which may be happening now.
   const pathsOf = ({ task }: NormalizedServiceSpec): readonly string[] =>
@@ -34,12 +39,27 @@ export function checkAnonymousVolumes(
       )
       .map(({ target }) => target);
   const paths = pathsOf(spec).filter((path) => pathsOf(before).includes(path));
-  // Until the upgrade is finished, the setting that this asks for cannot be stored.
-  if (paths.length === 0 || isGlobal(spec) || !isMigrated(view, 5)) return;
+  if (paths.length === 0 || isGlobal(spec)) return;
   throw preconditionError(
     `service ${name} keeps data in ${shortList(paths, PATHS_SHOWN_MAX)}, which added replicas would start without: ` +
       `run "tsswarm service update --anonymous-volumes keep ${name}" to give each replica its own, or use "discard" ` +
       "if the data is disposable (in a stack file, x-tsswarm.anonymous_volumes)",
+  );
+}
+
+/** A volume with a `device` is exempt, because it either is a tmpfs or finds its data there again. */
+function checkKeepable(spec: NormalizedServiceSpec): void {
+  const lost = spec.task.container.mounts.find(
+    (mount) =>
+      mount.type === Mount_Type.VOLUME &&
+      mount.source === "" &&
+      !isKeepable(mount) &&
+      (isPlugin(mount.volumeDriver) || !("device" in mount.volumeOptions)),
+  );
+  if (lost === undefined || !keepsAnonymousVolumes(spec)) return;
+  throw preconditionError(
+    `service ${spec.name}: the anonymous volume at ${lost.target} would be deleted with each task, because only a plain ` +
+      'one at a fixed path can be kept: give the mount a source, or add "--anonymous-volumes discard" if the data is disposable',
   );
 }
 
