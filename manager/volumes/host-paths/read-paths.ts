@@ -1,5 +1,5 @@
-// Keeps a task that only reads a host path on the nodes that have files there. Any other node would create an empty
-// directory, as Compose asks it to. If no node has files, the task may run anywhere.
+// Keeps a task that reads a host path, or is the first to write to it, on the nodes that have files there. Any other node
+// would create an empty directory, as Compose asks it to. If no node has files, the task may run anywhere.
 
 import { cached } from "../../../proto/base/cached.ts";
 import type { UnixMs } from "../../../proto/base/clock.ts";
@@ -20,7 +20,7 @@ import {
 import { isGlobal } from "../../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { isTemplate } from "../../../proto/model/task/template.ts";
-import { dataSourceOf, declaredMount, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { dataSourceOf, declaredMount, isSingleReplica, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import { type Filter, isAvailable } from "../../placement/filters.ts";
 import { activeDeploymentSteps, liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -42,8 +42,9 @@ function readPathsOf(
   mounts: readonly Mount[] = spec.task.container.mounts,
 ): readonly string[] {
   return mounts
-    .filter(({ bindCreateSrc, readOnly, type }) => readOnly && bindCreateSrc && type === Mount_Type.BIND)
+    .filter(({ bindCreateSrc, type }) => bindCreateSrc && type === Mount_Type.BIND)
     .map((mount) => declaredMount(spec, mount))
+    .filter(({ readOnly, volumeSingleCopy }) => readOnly || volumeSingleCopy === true || isSingleReplica(spec))
     .filter((mount) => storageKindOf(mount) === "host" && mount.volumePerNode !== true && !isTemplate(mount.source))
     .flatMap((mount) => (isGlobal(spec) ? [] : dataSourceOf(mount)));
 }
@@ -106,8 +107,7 @@ export function readPathFilters(
 ): readonly Filter[] {
   return paths.flatMap((path) => {
     const holders = allowedNodes(tx, spec).filter((node) => hasFiles(node, path) === true);
-    // A reader follows the home of a path that a service writes to, even while that is empty.
-    if (holders.length === 0 || tx.volumes.byName(path).some(isHome)) return [];
+    if (holders.length === 0 || followsRecords(tx, spec, path)) return [];
     const rejection = {
       message: `host path ${path} has files only on ${shortList(holders.map(nodeName).sort(), NODES_NAMED_MAX)}`,
       remedy: "copy them to this node, or add the mount option per-node to start without them",
@@ -125,7 +125,7 @@ export function pathReportsDueAt(tx: ReadTx, task: NormalizedTask): UnixMs {
   const service = task.spec.container.mounts.length === 0 ? undefined : tx.services.get(task.serviceId);
   if (service === undefined || isGlobal(service.spec) || !isMigrated(tx, LEVEL)) return 0;
   const silent = [service, ...upcomingServices(tx, service)].flatMap(({ spec }) => {
-    const paths = readPathsOf(spec);
+    const paths = readPathsOf(spec).filter((path) => !followsRecords(tx, spec, path));
     const nodes = paths.length === 0 ? [] : allowedNodes(tx, spec);
     return (nodes.length > 1 ? nodes : [])
       .filter((node) => isAvailable(node) && levelOfVersion(node.description.engineVersion) >= LEVEL)
@@ -134,6 +134,15 @@ export function pathReportsDueAt(tx: ReadTx, task: NormalizedTask): UnixMs {
   // The nodes were asked when the service changed, so one that never reports does not delay every restart and failover.
   const askedAtMs = Math.min(task.meta.createdAtMs, service.meta.updatedAtMs);
   return silent.reduce((at, { meta }) => Math.max(at, meta.createdAtMs + REPORT_MS, askedAtMs + REPORT_MS), 0);
+}
+
+/**
+ * A reader follows the home of a path that a service writes to, even while that is empty. A writer follows any record,
+ * because the files that a node has may be those of a home that was given up.
+ */
+function followsRecords(tx: ReadTx, { task }: NormalizedServiceSpec, path: string): boolean {
+  const isWriter = task.container.mounts.some((mount) => !mount.readOnly && dataSourceOf(mount) === path);
+  return tx.volumes.byName(path).some((copy) => isWriter || isHome(copy));
 }
 
 /** Undefined if the node has not reported the path. */

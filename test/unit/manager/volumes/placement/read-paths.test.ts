@@ -1,17 +1,18 @@
-// A task that only reads a host path, which a node would create, runs on a node that has files there.
+// A task that reads a host path, or is the first to write to it, which a node would create, runs on a node that has files there.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reportHostPaths } from "../../../../../manager/dispatcher/host-path-reports.ts";
 import { whyCannotTakeOver } from "../../../../../manager/volumes/placement/rule.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
-import { Mount, Mount_Type } from "../../../../../proto/gen/specs.ts";
+import { Mount, Mount_Type, VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { HostStorage } from "../../../../../proto/gen/volumes.ts";
 import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
 import { hasEnded } from "../../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { NodeStatus_State } from "../../../../../proto/gen/objects.ts";
+import { runCommand } from "../../../../support/cli/run-command.ts";
 import { StackCluster } from "../../../../support/clusters/stack-cluster.ts";
 import { local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
@@ -78,6 +79,21 @@ test("tasks run anywhere if no node has files, no node reports, or the mount is 
     [ON_N3, MEDIA, { mode: { $case: "global", value: {} } }],
   ] as const)
     assert.deepEqual(nodesOf(await deployed(found, specOf("web", [mount], options))), ["n1", "n2", "n3"]);
+});
+
+test("the first writer starts on the node with the files, and leaves them once that home is given up", async () => {
+  const writable = { ...MEDIA, readOnly: false };
+  const cluster = await deployed(ON_N3, specOf("web", [writable], { onVolumeUnavailable: VolumePolicy.WAIT }));
+  assert.deepEqual(nodesOf(cluster), ["n3"]);
+  cluster.fake.setState("n3", NodeStatus_State.DOWN);
+  assert.deepEqual(nodesOf(cluster), ["n3"]);
+  const forgotten = await runCommand(["volume", "forget", "--force", "/srv/m"], { control: cluster.client });
+  assert.equal(forgotten.code, 0, forgotten.err);
+  assert.match(nodesOf(cluster).join(), /^n[12]$/);
+
+  const together = await deployed(ON_N3, specOf("web", [{ ...writable, volumeSingleCopy: true }], { replicas: 3 }));
+  assert.deepEqual(nodesOf(together), ["n3"]);
+  assert.deepEqual(nodesOf(await deployed(ON_N3, specOf("web", [writable], { replicas: 3 }))), ["n1", "n2", "n3"]);
 });
 
 test("a volume starts where a later service that shares it has its files, and cannot move away from them", async () => {
