@@ -27,6 +27,8 @@ export interface CommandSetup {
   readonly control?: Partial<Client<typeof ControlService>>;
   /** Handles Docker API requests. If unset, the API is unavailable. */
   readonly engine?: ScriptedApi;
+  /** The daemon is on another host. */
+  readonly isRemote?: boolean;
   readonly input?: string;
   readonly env?: Readonly<Record<string, string>>;
   /** Times the waits. By default they sleep in real time, and measure with `now` if that is a function. */
@@ -56,6 +58,7 @@ export async function runCommand(words: readonly string[], stage: CommandSetup =
         ? Promise.reject(new Error("nothing is asked of a manager"))
         : Promise.resolve(stage.control as Client<typeof ControlService>),
     http: () => Promise.resolve(new HttpTransport(api?.path ?? "/dev/null", signal)),
+    ...(stage.isRemote === true && { socketPath: () => Promise.resolve(undefined) }),
     signal,
   });
   const context: Context = {

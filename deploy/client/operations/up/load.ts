@@ -17,6 +17,7 @@ import { deployedServices } from "../stack/deployed.ts";
 import { loadStack, readProject } from "../stack/load.ts";
 import type { PrepareRequest } from "../stack/prepare.ts";
 import { storedSourceOf } from "../stack/stored-source.ts";
+import { checkAbsoluteBinds } from "./absolute-binds.ts";
 import { type ScannedBinds, scanBinds, withPerNodeSeeds } from "./binds.ts";
 import { localPaths } from "./local-paths.ts";
 
@@ -41,6 +42,8 @@ export async function loadForUp(
   const model = build ? withChosenBuilds(written, existsSync) : project.model;
   const deployed = await deployedServices(client, stack);
   if (request.prune !== true) noteOrphans(written, deployed);
+  // A pasted file has no project on this host.
+  if (request.files !== undefined && (await client.isRemote())) checkAbsoluteBinds(written, deployed);
   const local = localPaths(project.reading.directory, project.paths, client.signal);
   const scanned = await scanBinds(client, { ...written, model, local }, { deployed, keep, replace });
   const scope = { ...written, model: scanned?.model ?? model };

@@ -24,6 +24,7 @@ export class BoundProject {
   /** The entries of each uploaded archive, by digest. */
   readonly uploads: Map<string, readonly string[]> = new Map();
   dir: string;
+  isRemote = false;
   env: Readonly<Record<string, string>> = {};
   /** Undefined if the image cannot be looked up. */
   imageVolumes: ImageVolumes | undefined = { paths: [] };
@@ -99,6 +100,7 @@ export class BoundProject {
     const { cluster, imageVolumes: volumes, uploads } = this;
     return runCommand(words, {
       env: { DOCKER_CONFIG: "/nonexistent", HOME: "/home/ann", PWD: this.dir, ...this.env },
+      isRemote: this.isRemote,
       local: {
         resolveImage: () => Promise.resolve({ digest: this.digest, platforms: [], warning: "", volumes }),
         async *storeFiles(messages) {
