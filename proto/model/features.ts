@@ -69,8 +69,13 @@ export const FEATURES: readonly Feature[] = [
     fields: ["Service.spreadVolumes"],
     otherwise: "store",
   },
-  // If an older manager drops them, a schedule that returns with a lower retention only needs no confirmation.
-  { level: 5, what: "the backup schedules that ended", fields: ["BackupState.endedSchedules"], otherwise: "store" },
+  // An older manager that drops them applies a schedule's retention to all of its backups in any case.
+  {
+    level: 5,
+    what: "the history of backup schedules",
+    fields: ["BackupState.endedSchedules", "BackupState.schedules.sinceMs?"],
+    otherwise: "store",
+  },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

@@ -1,6 +1,7 @@
 // Registers the subcommands of `tsswarm service`.
 
 import { type Command, Option } from "commander";
+import { hasReason } from "../../../proto/base/errors.ts";
 import type { Filter } from "../../../proto/gen/control.ts";
 import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
 import { canarySummary } from "../../../proto/model/routes/canary-text.ts";
@@ -11,7 +12,9 @@ import { nodeRef } from "../../client/operations/node/ref.ts";
 import { clusterSettings } from "../../client/queries/cluster-settings.ts";
 import { networkNameResolver } from "../../client/queries/network-names.ts";
 import { prettyService } from "../../client/describe/service/pretty.ts";
+import type { Confirmable } from "../../client/operations/confirm-losses.ts";
 import { removeService } from "../../client/operations/service/control.ts";
+import { confirmUnless } from "../confirm.ts";
 import { type Context, inform, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
 import { FORMAT_HELP, collect, filterOption, filtersOf } from "../options.ts";
@@ -199,11 +202,23 @@ export function addService(command: Command, context: Context, words?: readonly 
     .command("rm")
     .alias("remove")
     .description("Remove one or more services")
+    .option("-y, --yes", "Do not ask before ending the backups or replicas of data in use")
     .argument("<service...>")
-    .action((refs: readonly string[]) =>
-      forEachRef(context, refs, async (ref) => {
-        await removeService(context, { ref }, ({ message }) => warn(context, message));
-        print(context, ref);
-      }),
-    );
+    .action((refs: readonly string[], { yes }: { yes?: boolean }) => removeServices(context, refs, yes));
+}
+
+/** Those that need a confirmation go last, because the other users of their data may be among the rest. */
+async function removeServices(context: Context, refs: readonly string[], yes: boolean | undefined): Promise<void> {
+  const remove = async (ref: string, confirm?: Confirmable["confirm"]): Promise<void> => {
+    await removeService(context, { ref, confirm }, ({ message }) => warn(context, message));
+    print(context, ref);
+  };
+  const deferred: string[] = [];
+  await forEachRef(context, refs, (ref) =>
+    remove(ref).catch((error: unknown) => {
+      if (!hasReason(error, "protection-ends")) throw error;
+      deferred.push(ref);
+    }),
+  );
+  await forEachRef(context, deferred, (ref) => remove(ref, confirmUnless(context, yes)));
 }

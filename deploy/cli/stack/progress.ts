@@ -10,6 +10,7 @@ import { progressLines } from "../../client/operations/stack/report.ts";
 import { cancelDeploy, removeStack, type StackRemoval } from "../../client/operations/stack/stop.ts";
 import { type StackEvent, waitForStack } from "../../client/operations/stack/wait.ts";
 import type { StackSource } from "../../client/operations/stack/load.ts";
+import { confirmUnless } from "../confirm.ts";
 import { type Context, inform, print, warn } from "../context.ts";
 import { forEachRef } from "../refs.ts";
 import { showProgress } from "../service/progress.ts";
@@ -39,18 +40,21 @@ export async function showDeployment(
 export async function remove(
   context: Context,
   names: readonly string[],
-  { detach, expire }: Omit<StackRemoval, "name">,
+  { detach, expire, yes }: Pick<StackRemoval, "detach" | "expire"> & { readonly yes?: boolean },
 ): Promise<void> {
   // An unknown context is not an error of one stack.
   await context.control();
   await forEachRef(context, names, (name) =>
-    showDeployment(context, (on) => removeStack(context, { name, detach, expire }, on)),
+    showDeployment(context, (on) =>
+      removeStack(context, { name, detach, expire, confirm: confirmUnless(context, yes) }, on),
+    ),
   );
 }
 
 export async function removeWithVolumes(
   context: Context,
   project: StackSource & { readonly name: string },
+  yes: boolean | undefined,
 ): Promise<void> {
   const { projectVolumes } = await import("../../client/operations/up/volumes.ts");
   const { name: stack } = project;
@@ -58,7 +62,7 @@ export async function removeWithVolumes(
   await projectVolumes(context, project);
   const control = await context.control();
   await showDeployment(context, async (on) => {
-    await removeStack(context, { name: stack, detach: false }, on);
+    await removeStack(context, { name: stack, detach: false, confirm: confirmUnless(context, yes) }, on);
     const { deleted = [], kept = [] } = await projectVolumes(context, project);
     await forEachRef(context, deleted, async (name) => {
       await control.removeStackVolume({ name, stack }, { signal: context.signal });

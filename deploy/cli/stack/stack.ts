@@ -53,8 +53,9 @@ export function addStack(command: Command, context: Context): void {
     .aliases(["remove", "down"])
     .description("Remove one or more stacks")
     .option("-d, --detach", "Do not wait for stack removal")
+    .option("-y, --yes", "Do not ask before ending the backups or replicas of data in use")
     .argument("<stack...>")
-    .action(async (stacks: readonly string[], options: { detach?: boolean }) =>
+    .action(async (stacks: readonly string[], options: { detach?: boolean; yes?: boolean }) =>
       (await import("./progress.ts")).remove(context, stacks, options),
     );
 
@@ -62,8 +63,9 @@ export function addStack(command: Command, context: Context): void {
     .command("expire")
     .description("Remove stacks that have an expiry now, with their volumes and images")
     .option("-d, --detach", "Do not wait for stack removal")
+    .option("-y, --yes", "Do not ask before ending the backups or replicas of data in use")
     .argument("<stack...>")
-    .action(async (stacks: readonly string[], options: { detach?: boolean }) =>
+    .action(async (stacks: readonly string[], options: { detach?: boolean; yes?: boolean }) =>
       (await import("./progress.ts")).remove(context, stacks, { ...options, expire: true }),
     );
 

@@ -48,13 +48,14 @@ export function addUp(command: Command, context: Context): void {
 export function addDown(command: Command, context: Context): void {
   addFileOptions(addProjectOptions(command), [])
     .option("-d, --detach", "Do not wait for stack removal")
+    .option("-y, --yes", "Do not ask before ending the backups or replicas of data in use")
     .addOption(new Option("-v, --volumes", "Also delete the file's named and anonymous volumes").conflicts("detach"))
     .addOption(new Option("--remove-orphans", "Remove all of the stack's services, which is the default").hideHelp())
-    .action(async (flags: ProjectFlags & { readonly volumes?: boolean }) => {
+    .action(async (flags: ProjectFlags & { readonly volumes?: boolean; readonly yes?: boolean }) => {
       // An unset variable in a script must not select the default project.
       if (flags.projectName === "") throw invalid("the project name is empty: pass the stack's name with -p");
       const { remove, removeWithVolumes } = await import("./progress.ts");
-      if (flags.volumes === true) return removeWithVolumes(context, await projectOf(context, flags));
+      if (flags.volumes === true) return removeWithVolumes(context, await projectOf(context, flags), flags.yes);
       const name = flags.projectName ?? (await projectOf(context, flags)).name;
       await remove(context, [name], flags);
     });

@@ -8,6 +8,9 @@ export interface Confirmable {
   readonly confirm?: ((question: string) => Promise<void>) | undefined;
 }
 
+/** For taking back a creation, which ends only the protection that the creation added. */
+export const UNDOING: Confirmable = { confirm: () => Promise.resolve() };
+
 export async function confirmingLosses<T>(
   { confirm }: Confirmable,
   send: (confirmedLosses: string | undefined) => Promise<T>,

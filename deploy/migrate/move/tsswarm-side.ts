@@ -10,6 +10,7 @@ import { isJob } from "../../../proto/model/service/mode.ts";
 import { TaskState, isServing, isTerminal } from "../../../proto/model/task/state.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { readSnapshot, retry } from "../../client/follow.ts";
+import { UNDOING, confirmingLosses } from "../../client/operations/confirm-losses.ts";
 import { specCall } from "../../client/operations/service/images.ts";
 import { sendStack } from "../../client/operations/stack/send.ts";
 import { followDeployment, watchSteps } from "../../client/operations/stack/wait.ts";
@@ -33,7 +34,9 @@ async function stop(move: Move, _migration: Migration, services: readonly MovedS
   });
   const existing = (await readServices(client)).filter(({ spec }) => services.some(({ name }) => name === spec.name));
   await all(existing, ({ id }) =>
-    retry(client, () => control.removeService({ ref: id, hidesWarning: true }, client)).catch(unlessCode("NotFound")),
+    confirmingLosses(UNDOING, (confirmedLosses) =>
+      retry(client, () => control.removeService({ ref: id, confirmedLosses }, client)),
+    ).catch(unlessCode("NotFound")),
   );
   await untilGone(move, services);
 }

@@ -97,13 +97,7 @@ function dismissAlerts(
     if (states.length === 0)
       throw notFound(`${backupSubject(request)} has no alert about a new series or an ended schedule`);
     for (const state of states)
-      tx.backupStates.update({
-        ...state,
-        earlier: undefined,
-        endedAtMs: 0,
-        endedSilently: undefined,
-        isNeglected: false,
-      });
+      tx.backupStates.update({ ...state, earlier: undefined, endedAtMs: 0, isNeglected: false });
     return {};
   });
 }

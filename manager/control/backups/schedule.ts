@@ -27,8 +27,6 @@ import { fieldError } from "../validate/fields.ts";
 import { findDestination } from "./find.ts";
 
 const SCHEDULES_MAX = 500;
-/** The removal of a service with very many volumes must still fit in one transaction. */
-const MARKS_MAX = 100;
 
 export function setSchedule(
   tx: WriteTx,
@@ -119,13 +117,6 @@ export function rollbackWarnings(service: NormalizedService): readonly WarningTe
   if (!isAutomatic || isRollback(status)) return [];
   const change = { before: backupSchedulesOf(spec), after: backupSchedulesOf(workingSpecOf(service) ?? spec) };
   return scheduleWarnings(change).map((text) => reworded(text, (each) => `if this update is rolled back, ${each}`));
-}
-
-/** Makes the end of the service's schedules raise alerts, in place of a warning. */
-export function markSilentRemoval(tx: WriteTx, service: string): void {
-  for (const state of tx.backupStates.all())
-    if (state.services.includes(service) && tx.fits(MARKS_MAX, [state]))
-      tx.backupStates.update({ ...state, endedSilently: true });
 }
 
 export function removalWarnings(spec: NormalizedServiceSpec): readonly WarningText[] {

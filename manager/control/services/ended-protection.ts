@@ -1,5 +1,5 @@
-// Finds the data whose backups or replicas a deploy, update or rollback would end while the data stays in use, and the
-// backups that a lower retention would remove. That hardly shows in a file or a flag: backups and replicas belong to a
+// Finds the data whose backups or replicas a deploy, update, rollback or removal would end while the data stays in use, and
+// the backups that a lower retention would remove. That hardly shows in a file or a flag: backups and replicas belong to a
 // volume's name, which changes when a volume or a bound directory is renamed.
 
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
@@ -35,7 +35,8 @@ const isReplicated: Protection = (view, specs, volume) => {
   const writers = writersOf(specs, volume);
   // Only a home is replicated.
   if (writers.length > 0 && !writers.some((writer) => hasHome(writer, volume))) return false;
-  const requested = mountsOf(specs, volume).flatMap((mount) => sizedOptionsOf(mount)?.replicas ?? []);
+  // A reader has no home, so its options do not count.
+  const requested = mountsOf(writers, volume).flatMap((mount) => sizedOptionsOf(mount)?.replicas ?? []);
   // Without options, a volume keeps the number that it was created with.
   const own = view.volumes.byName(inFirstSlot(volume)).map(({ disk }) => disk?.replicas ?? 0);
   return (requested.length > 0 ? requested : own).some((replicas) => replicas > 1);
@@ -63,6 +64,22 @@ export function endedByUpdate(view: ReadTx, { before: old, spec }: Change): read
   const isOurs = ({ name }: Spec): boolean => name === spec.name;
   const before = specsIn(view);
   return lossesOf(view, isOurs, { before, after: before.map((each) => (isOurs(each) ? spec : each)) });
+}
+
+/** The same for the removal of one service. */
+export function endedByRemoval(view: ReadTx, spec: Spec): readonly string[] {
+  if (dataMountsOf(spec.task.container.mounts).length === 0) return [];
+  return lossesWithout(view, ({ name }) => name === spec.name);
+}
+
+/** The same for the removal or expiry of a stack. */
+export function endedByStackRemoval(view: ReadTx, stack: string): readonly string[] {
+  return lossesWithout(view, ({ labels }) => labels[STACK_LABEL] === stack);
+}
+
+function lossesWithout(view: ReadTx, isOurs: (spec: Spec) => boolean): readonly string[] {
+  const before = specsIn(view);
+  return lossesOf(view, isOurs, { before, after: before.filter((each) => !isOurs(each)) });
 }
 
 function specsIn(view: ReadTx): readonly Spec[] {

@@ -29,7 +29,8 @@ import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
-import { markSilentRemoval, removalWarnings } from "../backups/schedule.ts";
+import { removalWarnings } from "../backups/schedule.ts";
+import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { resolve } from "../resolve.ts";
 import { compareText } from "../text.ts";
 import type { RollbackDeps } from "./image.ts";
@@ -38,6 +39,7 @@ import { aliasWarnings } from "./alias-warnings.ts";
 import { checkNotRenamed, renameWarnings } from "./second-writer.ts";
 import { checkServiceData } from "./check-data.ts";
 import { serviceWithCounts } from "./counts.ts";
+import { endedByRemoval } from "./ended-protection.ts";
 import { checkedScaling } from "./autoscale.ts";
 import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 import { resolveReferences } from "./references.ts";
@@ -149,12 +151,13 @@ export function findService(view: ReadTx, ref: string): NormalizedService {
 /** Marks the service for removal. The object is deleted after its tasks have shut down. */
 export async function removeService(
   { store }: ServiceDeps,
-  { hidesWarning, ref }: RefRequest,
+  { confirmedLosses: confirmed, ref }: RefRequest,
 ): Promise<RemoveResponse> {
   const { id, spec } = findService(store.view(), ref);
   await store.update((tx) => {
-    tx.services.update({ ...findService(tx, id), pendingDelete: true });
-    if (hidesWarning === true) markSilentRemoval(tx, spec.name);
+    const service = findService(tx, id);
+    checkLossesConfirmed(endedByRemoval(tx, service.spec), { command: "service rm", confirmed });
+    tx.services.update({ ...service, pendingDelete: true });
   });
   const warnings = [
     ...removalWarnings(spec),

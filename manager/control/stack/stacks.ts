@@ -32,7 +32,8 @@ import { checkPlannedData } from "./plan-data.ts";
 import { withPreviewNames } from "../ownership/preview-names.ts";
 import { checkedCredentials } from "../services/credentials.ts";
 import { checkConfirmed, dataChanges, dataRecordOf, summaryOf } from "../services/data-changes.ts";
-import { endedProtection } from "../services/ended-protection.ts";
+import { checkLossesConfirmed } from "../confirm-losses.ts";
+import { endedByStackRemoval, endedProtection } from "../services/ended-protection.ts";
 import type { ServiceDeps } from "../services/services.ts";
 import { checkName } from "../validate/names.ts";
 import { checkNumber, checkText } from "../validate/fields.ts";
@@ -168,6 +169,8 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
   if (deploymentOf(store.view(), info) === undefined)
     await submitDeployment(store, (tx) => {
       if (request.expire === true) expireNow(tx, info);
+      const command = request.expire === true ? "stack expire" : "stack rm";
+      checkLossesConfirmed(endedByStackRemoval(tx, stack), { command, confirmed: request.confirmedLosses });
       const keepsData = !hasExpired(expiryOf(tx, stack));
       const members = membersOf(tx, stack);
       const other = deploymentOf(tx, { stack, requestId: "" });

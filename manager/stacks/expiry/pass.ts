@@ -4,6 +4,7 @@
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import { ExpiryState, type NormalizedExpiry, hasExpired } from "../../../proto/model/service/expiry.ts";
 import { hasEnded } from "../../../proto/model/service/stack.ts";
+import { endedByStackRemoval } from "../../control/services/ended-protection.ts";
 import { expiryOf, putExpiry } from "../../control/stack/expiry.ts";
 import { type NewId, type Pass, visit } from "../../pass.ts";
 import type { StoreEvent } from "../../store/events.ts";
@@ -85,6 +86,11 @@ export class ExpiryPass implements Pass {
     const expiresAtMs = Math.ceil(now + remainingMs);
     const hasDrifted = Math.abs(expiresAtMs - expiry.expiresAtMs) > DRIFT_MS_MAX;
     if (remainingMs > 0 && !hasDrifted && expiry.remainingMs - remainingMs < checkpointMs) return;
+    // Nobody is there to confirm that data in use loses its backups or replicas.
+    if (remainingMs === 0 && endedByStackRemoval(tx, stack).length > 0) {
+      write(run, () => tx.expirations.update({ ...expiry, lifetimeMs: 0 }));
+      return;
+    }
     const state = remainingMs > 0 ? ExpiryState.COUNTING : ExpiryState.EXPIRED;
     write(run, () => tx.expirations.update({ ...expiry, state, expiresAtMs, remainingMs: Math.ceil(remainingMs) }));
   }

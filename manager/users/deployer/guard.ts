@@ -85,13 +85,6 @@ function checkEvent(review: Review, event: StoreEvent): void {
       else requireService(serviceId);
       break;
     }
-    case "backupState": {
-      // Removing a service marks the states of its schedules.
-      const rest = { endedSilently: true, meta: undefined };
-      if (isRemoved || !equalValues({ ...event.old, ...rest }, { ...event.object, meta: undefined }))
-        review.adminOnly("changing a backupState");
-      break;
-    }
     case "cluster": {
       // The first use of a feature raises the format level.
       const rest = { needsLevel: 0, meta: undefined };

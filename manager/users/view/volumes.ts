@@ -69,7 +69,6 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
       "stack",
       "runs",
       "failures",
-      "endedSilently",
     ] as const),
     ...(["origin", "needsListing", "legacyScheduleIds", "endedAtMs", "isNeglected", "isErrorPrivate"] as const),
   ],
@@ -80,7 +79,9 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
     missingImages: each(maskOf<MissingImage>()(["digest", "name", "backupId"], {})),
     warnings: () => [],
     keep: maskOf<BackupRetention>()(KEEP_RULES, {}),
-    schedules: each(maskOf<ScheduleState>()(["id", "service", "stack", "dueAtMs"], { schedule: backupSchedule })),
+    schedules: each(
+      maskOf<ScheduleState>()(["id", "service", "stack", "dueAtMs", "sinceMs"], { schedule: backupSchedule }),
+    ),
     endedSchedules: () => [],
     run: maskOf<BackupPurpose>()(["origin", "scheduleIds"], {}),
     earlier: maskOf<EarlierSeries>()(["origin", "snapshotId", "createdAtMs"], {}),

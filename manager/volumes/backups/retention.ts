@@ -1,6 +1,6 @@
 // Chooses the backups that retention removes. Pure.
 // Invariant: a backup expires only if it holds the volume's current data, and every schedule that it was made for still
-// exists and has enough newer backups of its own.
+// exists, has been on record since before it, and has enough newer backups of its own.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { BackupRepository, BackupSchedule } from "../../../proto/gen/backup-specs.ts";
@@ -53,7 +53,8 @@ export function expiredBackups(backups: readonly StoredBackup[], scope: Retentio
   );
   return series.filter((backup) => {
     const ids = parseSeriesTag(backup.series).scheduleIds;
-    return !kept.has(backup) && ids.length > 0 && ids.every((id) => schedules.some((each) => each.id === id));
+    const counting = schedules.filter(({ sinceMs = 0 }) => backup.createdAtMs >= sinceMs);
+    return !kept.has(backup) && ids.length > 0 && ids.every((id) => counting.some((each) => each.id === id));
   });
 }
 

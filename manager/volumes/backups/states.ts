@@ -41,13 +41,12 @@ export function syncStates(
       // A schedule that another one replaces, even for another destination, leaves no gap.
       const hasLost = growth < 0 && countOf(own) < countOf(schedulesIn(state));
       const endedAtMs = hasLost ? now : growth > 0 ? 0 : state.endedAtMs;
-      const endedSilently = endedAtMs === 0 ? undefined : state.endedSilently;
       const copies = tx.volumes.byName(volume);
       // Without a home, the volume belongs to standalone containers, which managers cannot see.
-      const mayBeUsed = copies.some(isHome) ? endedSilently === true : copies.some(({ stale }) => !stale);
+      const mayBeUsed = !copies.some(isHome) && copies.some(({ stale }) => !stale);
       const isNeglected = endedAtMs !== 0 && (volume === "" || mayBeUsed || isMounted(volume));
       const destinationId = tx.backupDestinations.byName(state.destinationName)[0]?.id ?? "";
-      const next = { ...withSchedules(state, own, now), destinationId, endedAtMs, endedSilently, isNeglected };
+      const next = { ...withSchedules(state, own, now), destinationId, endedAtMs, isNeglected };
       if (equalValues(next, state)) continue;
       if (!tx.fits(limit, [next])) return false;
       tx.backupStates[added.includes(state) ? "create" : "update"](next);
@@ -63,9 +62,12 @@ function withSchedules(
 ): NormalizedBackupState {
   // Changing a schedule does not excuse a backup that is already due.
   const owed = state.schedules.find(({ dueAtMs, id }) => dueAtMs <= now && !owned.some((each) => each.id === id));
+  // Any other may have existed with a higher retention, and nobody was asked about lowering it.
+  const known = [...state.schedules, ...state.endedSchedules];
   const schedules = owned.map((each) => ({
     ...each,
     dueAtMs: (state.schedules.find(({ id }) => id === each.id) ?? owed)?.dueAtMs ?? nextBackupAtMs(each.schedule, now),
+    sinceMs: (known.find(({ id }) => id === each.id) ?? { sinceMs: now }).sinceMs,
   }));
   return {
     ...withDueTimes(state, schedules),

@@ -53,9 +53,7 @@ export function backupSeriesLeft(state: BackupState | undefined): Finding {
 
 export function backupScheduleEnded(state: BackupState | undefined): Finding {
   if (state?.isNeglected !== true) return "well";
-  const how =
-    state.endedSilently === true ? " when a Docker client removed its service" : ", but it may still be in use";
-  const reason = `a backup schedule of ${backupSubject(state)} ended${how}: add one, or ${dismissal(state)}`;
+  const reason = `a backup schedule of ${backupSubject(state)} ended, but it may still be in use: add one, or ${dismissal(state)}`;
   return { objectName: backupName(state), occurrence: String(state.endedAtMs), reason };
 }
 

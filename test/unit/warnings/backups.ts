@@ -28,7 +28,7 @@ export const BACKUPS: WarningTable = {
   requested: {
     "backup-of-stale-copy": "The user named the node whose copy is backed up.",
     "schedule-ends":
-      "The user removed the schedule or its service, its backups are kept, and a deploy, update or rollback asks first if the data stays in use.",
+      "The user removed the schedule or its service, its backups are kept, and a deploy, update, rollback or removal asks first if the data stays in use.",
     "recovery-plan": "The user confirms the plan before the recovery begins.",
   },
   leak: {

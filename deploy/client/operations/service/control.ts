@@ -7,6 +7,7 @@ import {
 } from "../../../../proto/gen/control.ts";
 import { type NormalizedService, normalizeService } from "../../../../proto/model/objects.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { type Confirmable, confirmingLosses } from "../confirm-losses.ts";
 import type { ChangeRequest, ServiceProgress } from "./change.ts";
 import { convergeService } from "./converge.ts";
 
@@ -44,9 +45,12 @@ export async function rebalanceServices(
 /** The tasks stop in the background. */
 export async function removeService(
   client: OperationClient,
-  { ref }: Pick<ChangeRequest, "ref">,
+  { confirm, ref }: Confirmable & Pick<ChangeRequest, "ref">,
   onProgress: OnProgress,
 ): Promise<void> {
-  const { warning } = await (await client.control()).removeService({ ref }, { signal: client.signal });
+  const control = await client.control();
+  const { warning } = await confirmingLosses({ confirm }, (confirmedLosses) =>
+    control.removeService({ ref, confirmedLosses }, { signal: client.signal }),
+  );
   if (warning !== undefined) onProgress({ kind: "warning", message: warning });
 }

@@ -8,6 +8,7 @@ import { workingSpecOf } from "../../../../proto/model/service/working-spec.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { retryOnConflict } from "../../retry-conflict.ts";
+import { UNDOING, confirmingLosses } from "../confirm-losses.ts";
 import { reportOutput } from "../task/last-output.ts";
 import type { Setback } from "./converge.ts";
 
@@ -70,7 +71,8 @@ async function undo(client: OperationClient, { before, service: { id, revision }
   const call = { signal: client.signal };
   const current = normalizeService(await control.getService({ ref: id }, call));
   if (current.revision !== revision) return false;
-  if (before === undefined) await control.removeService({ ref: id, hidesWarning: true }, call);
+  if (before === undefined)
+    await confirmingLosses(UNDOING, (confirmedLosses) => control.removeService({ ref: id, confirmedLosses }, call));
   else {
     const workingSpec = isUpdateHeld(before.updateStatus) ? workingSpecOf(before) : undefined;
     const earlier = { previousSpec: before.previousSpec, workingSpec };

@@ -7,11 +7,12 @@ import { newId } from "../../../../proto/model/ids.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { scheduleWarnings } from "../../../../proto/model/volume/schedule-warnings.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
+import { type Confirmable, confirmingLosses } from "../confirm-losses.ts";
 import { deployedSchedules } from "./deployed.ts";
 import { retry } from "../../follow.ts";
 import { type StackEvent, type StackTarget, deploymentError, followDeployment, watchSteps } from "./wait.ts";
 
-export interface StackRemoval extends StackTarget {
+export interface StackRemoval extends StackTarget, Confirmable {
   /** Also deletes the volumes and images. The stack must have an expiry. */
   readonly expire?: boolean | undefined;
 }
@@ -19,14 +20,18 @@ export interface StackRemoval extends StackTarget {
 /** A missing stack causes only a warning. */
 export async function removeStack(
   client: OperationClient,
-  { name, detach, expire }: StackRemoval,
+  { name, confirm, detach, expire }: StackRemoval,
   onProgress: OnProgress<StackEvent>,
 ): Promise<void> {
   const control = await client.control();
   const requestId = newId(systemRandom);
   const before = await deployedSchedules(client, name);
   try {
-    await retry(client, () => control.removeStack({ stack: name, requestId, expire }, { signal: client.signal }));
+    await confirmingLosses({ confirm }, (confirmedLosses) =>
+      retry(client, () =>
+        control.removeStack({ stack: name, requestId, expire, confirmedLosses }, { signal: client.signal }),
+      ),
+    );
   } catch (error) {
     if (!isSwarmError(error, "NotFound")) throw error;
     onProgress({ kind: "warning", message: asWarning("nothing-to-do", `Nothing found in stack: ${name}`) });

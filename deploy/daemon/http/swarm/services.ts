@@ -54,8 +54,7 @@ export const SERVICE_ROUTES: Routes = {
     ["", "none"].includes(request.query.string("rollback")) ? update(request, backend) : rollBack(request, backend),
   ),
   "DELETE /services/{ref}": mutationRoute(async (request, { control }) => {
-    // Docker's clients print nothing from this response.
-    await control.removeService({ ref: request.ref, hidesWarning: true }, request);
+    await control.removeService({ ref: request.ref }, request);
     return empty(200);
   }),
 };

@@ -1,4 +1,4 @@
-// A deploy, update or rollback asks before it ends the backups or replicas of data that stays in use, or keeps fewer backups.
+// A command asks before it ends the backups or replicas of data that stays in use, or keeps fewer backups.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -6,6 +6,7 @@ import { syncStates } from "../../../../../manager/volumes/backups/states.ts";
 import { VolumeSupport } from "../../../../../proto/gen/objects.ts";
 import { BackupSchedule } from "../../../../../proto/gen/backup-specs.ts";
 import { BackupDestination } from "../../../../../proto/gen/backups.ts";
+import { expiryStatusOf } from "../../../../../proto/model/service/expiry.ts";
 import { withMeta } from "../../../../../proto/model/service/stack.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
@@ -15,6 +16,7 @@ const BACKUP = "{x-tsswarm: {backup: {destination: offsite, schedule: '0 3 * * *
 const keeping = (last: number, name = "shop_db"): string =>
   `db: {name: '${name}', x-tsswarm: {backup: {destination: offsite, schedule: '0 3 * * *', keep: {last: ${last}}}}}`;
 const REPLICAS = "{driver_opts: {size: 1g, replicas: '2'}}";
+const READER = "service create -d --no-resolve-image --name other --mount src=shop_db,dst=/db,ro db:1";
 
 async function deployed(t: TestContext, mount: string, volumes: string): Promise<BoundProject> {
   const project = new BoundProject(t, {});
@@ -54,6 +56,8 @@ async function assertCommandAsks(project: BoundProject, line: string, question: 
   assert.match(err, /add --yes/);
   assert.deepEqual([code, fake.view.services.all()], [1, before]);
   assert.match(await assertRuns(project, `${line} --yes`), question);
+  // A pass removes a stack's services.
+  if (fake.view.deployments.all().some(({ isRemoval }) => isRemoval)) fake.run();
   assert.notDeepEqual(fake.view.services.all(), before);
 }
 
@@ -78,6 +82,39 @@ for (const [noun, settings] of [
   });
 
   const ended = new RegExp(`volume shop_db is still in use, but its ${noun} end`);
+
+  test(`a removal asks before it ends the ${noun} of a volume that another service uses`, async (t) => {
+    for (const line of ["service rm shop_db", "stack rm -d shop", "down -d -p shop"]) {
+      const project = await deployed(t, "db:/db", `db: ${settings}`);
+      await assertRuns(project, READER);
+      const { client } = project.cluster;
+      await assert.rejects(client.removeService({ ref: "shop_db" }, LOCAL), /use "tsswarm service rm --yes"/);
+      await assert.rejects(client.removeStack({ stack: "shop", requestId: "" }, LOCAL), /"tsswarm stack rm --yes"/);
+      await assertCommandAsks(project, line, ended);
+    }
+  });
+
+  test(`pruning the only writer asks about the ${noun}, and removing all users does not`, async (t) => {
+    for (const line of ["", "stack rm -d shop", "service rm shop_db shop_report"]) {
+      const project = await deployed(t, "db:/db", `db: ${settings}`);
+      project.edit({ db: ["db:/db"], report: ["db:/db:ro"] }, `volumes: {db: ${settings}}`);
+      await project.up();
+      project.edit({ report: ["db:/db:ro"] }, `volumes: {db: ${noun === "backups" ? "{}" : settings}}`);
+      if (line === "") await assertAsks(project, ended, "--remove-orphans");
+      else assert.doesNotMatch(await assertRuns(project, line), /still in use/);
+    }
+  });
+
+  test(`an expiry pauses instead of ending the ${noun} of a volume that another service uses`, async (t) => {
+    const project = await deployed(t, "db:/db", `db: ${settings}`);
+    const { cluster } = project;
+    assert.equal((await project.stackDeploy("--expires", "1m", "--force-expiry", "--yes")).code, 0);
+    await assertRuns(project, READER);
+    const endMs = cluster.fake.nowMs + 70_000;
+    cluster.until(() => cluster.fake.nowMs > endMs);
+    assert.deepEqual(cluster.fake.view.expirations.all().map(expiryStatusOf), ["paused"]);
+    await assertCommandAsks(project, "stack expire -d shop", ended);
+  });
 
   test(`an update asks before it replaces a volume with ${noun}, but not for other mounts`, async (t) => {
     const project = await deployed(t, "db:/db", `db: ${settings}`);
@@ -154,7 +191,7 @@ test("removing a mount ends its backups without a question only if no other serv
   const project = await deployed(t, "db:/db", `db: ${BACKUP}`);
   const line = "service update -d shop_db --mount-rm /db";
   assert.doesNotMatch(await assertRuns(project, `${line} --plan`), /still in use/);
-  await assertRuns(project, "service create -d --no-resolve-image --name other --mount src=shop_db,dst=/db,ro db:1");
+  await assertRuns(project, READER);
   await assertCommandAsks(project, line, /volume shop_db is still in use, but its backups end/);
 });
 

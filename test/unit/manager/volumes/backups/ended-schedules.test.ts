@@ -1,9 +1,10 @@
-// The warnings of rollbacks that end a backup schedule, and the alert that replaces a warning for Docker's clients.
+// The warnings of rollbacks that end a backup schedule, and the alert about data that lost one.
 
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import type { DaemonClient } from "../../../../../deploy/client/client.ts";
+import { confirmingLosses } from "../../../../../deploy/client/operations/confirm-losses.ts";
 import { serveAction } from "../../../../../deploy/dashboard/server/actions/serve.ts";
 import { createControl } from "../../../../../manager/control/create-control.ts";
 import { deployerControl } from "../../../../../manager/users/deployer/control.ts";
@@ -96,22 +97,24 @@ test("a service's rollback asks first, and warns in the dashboard's plan and whe
   assert.match(await stderrOf(cluster, "service rollback -d --yes shop_db"), ENDS);
 });
 
-test("a removal whose warning nobody sees alerts until someone decides about the volume", async (t) => {
-  for (const decision of ["--dismiss-alerts", "--schedule @daily", "remove"]) {
+test("a confirmed removal alerts until someone decides about the volume", async (t) => {
+  for (const decision of ["--dismiss-alerts", "--schedule @daily"]) {
     const cluster = await database(t, [schedule("@daily", {})]);
+    cluster.start("report", [{ ...local("data"), readOnly: true }]);
     await cluster.ok("backup data");
-    await createControl(cluster.deps).removeService({ ref: "db", hidesWarning: true }, LOCAL);
+    await confirmingLosses({ confirm: () => Promise.resolve() }, (confirmedLosses) =>
+      createControl(cluster.deps).removeService({ ref: "db", confirmedLosses }, LOCAL),
+    );
     cluster.newLeader();
     await cluster.pass(60_000);
-    assert.match(JSON.stringify(backupScheduleEnded(cluster.state("data"))), /Docker client removed its service/);
-    if (decision === "remove") removeVolume(cluster, "data");
-    else await cluster.ok(`backup data ${decision}`);
+    assert.match(JSON.stringify(backupScheduleEnded(cluster.state("data"))), /may still be in use/);
+    await cluster.ok(`backup data ${decision}`);
     await cluster.pass();
     assert.equal(backupScheduleEnded(cluster.state("data")), "well");
   }
 });
 
-test("a deployer's Docker client can remove a service that has a schedule", async (t) => {
+test("a deployer removes a service with a schedule without a question or an alert if its data is not in use", async (t) => {
   const cluster = await BackupCluster.open(t);
   const backups = { schedules: [schedule("@daily", {})] };
   cluster.start("db", [local("data")], { backups, labels: { [STACK_LABEL]: "shop" } });
@@ -120,9 +123,9 @@ test("a deployer's Docker client can remove a service that has a schedule", asyn
     User.fromPartial({ id: "u1", spec: { name: "ci", role: UserRole.DEPLOYER, stacks: ["shop"] } }),
   );
   cluster.commit((tx) => tx.users.create(user));
-  await deployerControl(cluster.deps, user).removeService({ ref: "db", hidesWarning: true }, LOCAL);
+  await deployerControl(cluster.deps, user).removeService({ ref: "db" }, LOCAL);
   await cluster.pass(60_000);
-  assert.match(JSON.stringify(backupScheduleEnded(cluster.state("data"))), /Docker client removed its service/);
+  assert.deepEqual([cluster.state("data").schedules, backupScheduleEnded(cluster.state("data"))], [[], "well"]);
 });
 
 test("a volume of standalone containers alerts from the end of its schedule until it is removed", async (t) => {

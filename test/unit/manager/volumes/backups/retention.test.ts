@@ -158,6 +158,22 @@ test("an admin's schedule that returns after a break keeps fewer backups only on
   assert.deepEqual([hoursOf(cluster), cluster.state("data").endedSchedules.length], [[6], 1]);
 });
 
+test("a schedule that returns without a record of its retention leaves its earlier backups", async (t) => {
+  const cluster = await database(t, [schedule("@hourly", { last: 5 })]);
+  await passHours(cluster, 3);
+  await reschedule(cluster, []);
+  // As if it had ended under 0.4.0.
+  cluster.commit((tx) => tx.backupStates.update({ ...cluster.state("data"), endedSchedules: [] }));
+  await passHours(cluster, 1);
+  await reschedule(cluster, [HOURLY]);
+  await passHours(cluster, 2);
+  assert.deepEqual(hoursOf(cluster), [1, 2, 3, 6]);
+  await reschedule(cluster, []);
+  await reschedule(cluster, [HOURLY]);
+  await passHours(cluster, 1);
+  assert.deepEqual(hoursOf(cluster), [1, 2, 3, 7]);
+});
+
 test("an automatic rollback to an older version keeps as many backups as before the failed update", async (t) => {
   const service = (await database(t, [HOURLY])).service("db");
   const longer = { ...service.spec, backups: { schedules: [schedule("@hourly", { last: 9 })] } };
