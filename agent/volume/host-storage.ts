@@ -7,7 +7,7 @@ import { hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { shellWord } from "../../proto/base/shell.ts";
 import type { TaskVolumes } from "../../proto/gen/objects.ts";
 import { type HostPathReport, HostStorage } from "../../proto/gen/volumes.ts";
-import { isFileServerType } from "../../proto/model/volume/host-path.ts";
+import { isFileServerType, isUnmounted } from "../../proto/model/volume/host-path.ts";
 import { fileExportOf } from "./file-export.ts";
 import { type HostMount, type HostMounts, mountAt, pathInMount, readHostMounts } from "./host-mounts.ts";
 
@@ -26,10 +26,15 @@ export async function examineHostPath(path: string, mounts: HostMounts): Promise
     if (found.isSocket) return { storage: HostStorage.SOCKET };
     const mount = mountBelowRoot(found.path, mounts);
     if (mount?.type === "autofs") return undefined;
-    if (mount === undefined || !isFileServerType(mount.type)) return { storage: HostStorage.LOCAL };
-    return { storage: HostStorage.FILE_SERVER, fileExport: fileExportOf(mount, pathInMount(found.path, mount)) };
+    const mountPoint = mount?.dir ?? "/";
+    if (mount === undefined || !isFileServerType(mount.type)) return { storage: HostStorage.LOCAL, mountPoint };
+    const fileExport = fileExportOf(mount, pathInMount(found.path, mount));
+    return { storage: HostStorage.FILE_SERVER, fileExport, mountPoint };
   } catch (error) {
-    return hasErrno(error, "ENOENT") || hasErrno(error, "ENOTDIR") ? { storage: HostStorage.ABSENT } : undefined;
+    if (!hasErrno(error, "ENOENT") && !hasErrno(error, "ENOTDIR")) return undefined;
+    // The error names the first part that is absent, with the links before it resolved.
+    const absent = (error as NodeJS.ErrnoException).path ?? path;
+    return { storage: HostStorage.ABSENT, mountPoint: mountAt(absent, mounts)?.dir ?? "/" };
   }
 }
 
@@ -90,15 +95,22 @@ function mountBelowRoot(path: string, mounts: HostMounts): HostMount | undefined
   return mount?.dir === "/" ? undefined : mount;
 }
 
-export type ExpectedPaths = Pick<TaskVolumes, "requiredPaths" | "servedPaths">;
+export type ExpectedPaths = Pick<TaskVolumes, "pathMounts" | "requiredPaths" | "servedPaths">;
 
 /** Throws FailedPrecondition if a task would start without its data, as when a disk was not mounted at boot. */
 export async function checkHostPaths(
-  { requiredPaths, servedPaths }: ExpectedPaths,
+  { pathMounts, requiredPaths, servedPaths }: ExpectedPaths,
   readMounts: () => Promise<HostMounts> = readHostMounts,
 ): Promise<void> {
-  if (requiredPaths.length + servedPaths.length === 0) return;
+  if (pathMounts.length + requiredPaths.length + servedPaths.length === 0) return;
   const mounts = await readMounts();
+  for (const expected of pathMounts) {
+    const { mountPoint, path } = expected;
+    if (isUnmounted(expected, (await examineHostPath(path, mounts))?.mountPoint ?? mountPoint))
+      throw preconditionError(
+        `host path ${path} has its files on ${mountPoint}, which is not mounted on this node: mount it, or start without them with "tsswarm volume forget ${shellWord(path)}"`,
+      );
+  }
   for (const path of requiredPaths)
     if ((await hostStorageOf(path, mounts)) === HostStorage.ABSENT)
       throw preconditionError(

@@ -3,9 +3,12 @@
 import { invalid } from "../../proto/base/errors.ts";
 import type { ReportHostPathsRequest, ReportHostPathsResponse } from "../../proto/gen/volumes.ts";
 import { HOST_PATH_HOMES } from "../../proto/model/features.ts";
+import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { HOST_PATHS_MAX, checkedHostPath } from "../../proto/model/volume/host-path.ts";
 import type { Store } from "../store/store.ts";
+import type { ReadTx } from "../store/tx.ts";
 import { limitedExport } from "../volumes/host-paths/exports.ts";
+import { allUsedPaths, withPathMounts } from "../volumes/host-paths/path-mounts.ts";
 import { allReadPaths, withReadPaths } from "../volumes/host-paths/read-paths.ts";
 import { pathChanges, pathsToExamine, storePathChanges } from "../volumes/host-paths/reports.ts";
 
@@ -20,13 +23,23 @@ export async function reportHostPaths(
   const exports = new Map(paths.map(({ fileExport, path }) => [checkedHostPath(path), limitedExport(fileExport)]));
   const nodeId = sessionNode();
   if (!store.supports(HOST_PATH_HOMES)) return { paths: [] };
-  if (pathChanges(store.view(), nodeId, found, exports).length > 0)
-    await store.update((tx) => storePathChanges(tx, pathChanges(tx, sessionNode(), found, exports)));
-  if (withReadPaths(store.view(), nodeId, paths) !== undefined)
+  const changedNode = (view: ReadTx, id: string): NormalizedNode | undefined => {
+    const stored = view.nodes.get(id);
+    const node = stored && withReadPaths(view, withPathMounts(stored, requestedPaths(view, id), paths), paths);
+    return node === stored ? undefined : node;
+  };
+  // The node comes first, because the records depend on which of its paths are unmounted.
+  if (changedNode(store.view(), nodeId) !== undefined)
     await store.update((tx) => {
-      const node = withReadPaths(tx, sessionNode(), paths);
+      const node = changedNode(tx, sessionNode());
       if (node !== undefined && tx.allows(HOST_PATH_HOMES)) tx.nodes.update(node);
     });
-  const requested = new Set([...pathsToExamine(store.view(), nodeId), ...allReadPaths(store.view())]);
-  return { paths: [...requested].slice(0, HOST_PATHS_MAX) };
+  if (pathChanges(store.view(), nodeId, found, exports).length > 0)
+    await store.update((tx) => storePathChanges(tx, pathChanges(tx, sessionNode(), found, exports)));
+  return { paths: requestedPaths(store.view(), nodeId) };
+}
+
+function requestedPaths(view: ReadTx, nodeId: string): readonly string[] {
+  const paths = new Set([...pathsToExamine(view, nodeId), ...allReadPaths(view), ...allUsedPaths(view)]);
+  return [...paths].slice(0, HOST_PATHS_MAX);
 }

@@ -14,13 +14,14 @@ import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { dataTitle, isHostPath } from "../../proto/model/volume/host-path.ts";
 import { HostStorage } from "../../proto/gen/volumes.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
+import { expectedData } from "./absent-data.ts";
 import { isAdmitted } from "./admission.ts";
-import { copyOn, hostOf, withHome } from "./copies.ts";
+import { copyOn, hostOf, isHome, withHome } from "./copies.ts";
 import { conflictText } from "./epochs/conflicts.ts";
 import { nodesOf, waitsForVolumes } from "./obstacle.ts";
 import { unusedData } from "./per-node.ts";
 import { ownHomeOf, requirementsOf, storedHomeOf } from "./requirements.ts";
-import { type VolumeUse, usesOf, writablePathsOf } from "./uses.ts";
+import { type VolumeUse, usesOf } from "./uses.ts";
 
 export interface VolumeAssignment {
   readonly volumes: TaskVolumes | undefined;
@@ -53,16 +54,19 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
           uses.flatMap((use) => warningOf(tx, placed, use) ?? []),
           "; ",
         );
-  const names = required.map(({ name }) => name);
-  const paths = writablePathsOf(task, service.spec).filter(() => waitsForVolumes(tx, service));
+  const expected = expectedData(tx, service, task);
+  const homes = expected.map((name) => copyOn(tx, node, name)).filter((copy) => copy.hasData && isHome(copy));
+  const names = [...new Set([...required, ...homes].map(({ name }) => name))];
+  const paths = expected.filter(isHostPath);
   const volumes = {
     required: names.filter((name) => !isHostPath(name)),
     requiredPaths: paths.filter((path) => names.includes(path) && !copyOn(tx, node, path).shared),
     servedPaths: paths.filter((path) => copyOn(tx, node, path).hostStorage === HostStorage.FILE_SERVER),
+    pathMounts: node.pathMounts.filter(({ path }) => paths.includes(path)),
     warning,
     movesHome: moved.length > 0,
   };
-  const checks = volumes.required.length + volumes.requiredPaths.length + volumes.servedPaths.length;
+  const checks = [volumes.required, volumes.requiredPaths, volumes.servedPaths, volumes.pathMounts].flat().length;
   return {
     volumes: checks > 0 || warning !== "" || volumes.movesHome ? volumes : undefined,
     // The others become homes when the task has started.

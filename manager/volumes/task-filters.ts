@@ -4,6 +4,7 @@ import type { Obstacle } from "../../proto/model/volume/wait.ts";
 import { type Filter, type PlacementRequest, filtersFor } from "../placement/filters.ts";
 import type { LoadBook } from "../placement/load-book.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { absentDataFilters } from "./absent-data.ts";
 import { failoverRoomFilter } from "./failover/room.ts";
 import { type VolumeFilter, volumeFilter } from "./filter.ts";
 import { readPathFiltersOfTask } from "./host-paths/read-paths.ts";
@@ -21,7 +22,7 @@ export interface TaskFilters {
 export function taskFilters(tx: ReadTx, book: LoadBook, request: PlacementRequest): TaskFilters {
   const { task } = request;
   const following = followingFilters(tx, task);
-  const ofPaths = readPathFiltersOfTask(tx, task, following.length > 0);
+  const ofPaths = [...absentDataFilters(tx, task), ...readPathFiltersOfTask(tx, task, following.length > 0)];
   const general = [...filtersFor(request), ...following, ...ofPaths].concat(failoverRoomFilter(tx, task) ?? []);
   const ofVolumes = volumeFilter({ tx, book, task, filters: general });
   const obstacle = (): Obstacle | undefined =>

@@ -23,7 +23,9 @@ export const HOST_PATH_HOMES: Feature = {
     "Volume.driver?",
     "Task.volumes.requiredPaths",
     "Task.volumes.servedPaths",
+    "Task.volumes.pathMounts",
     "Node.readPaths?",
+    "Node.pathMounts",
   ],
   otherwise: "leave out at first",
 };

@@ -4,8 +4,8 @@ import { invalid, notFound, preconditionError } from "../../../proto/base/errors
 import { asWarning } from "../../../proto/base/warning.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import type { ForgetVolumeRequest, VolumeHomeResponse } from "../../../proto/gen/volumes.ts";
-import { isDown } from "../../../proto/model/node.ts";
-import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import { isDown, nodeName } from "../../../proto/model/node.ts";
+import type { NormalizedNode, NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
@@ -15,10 +15,11 @@ import { matchRef } from "../../../proto/model/ref.ts";
 import { checkedHostPath, dataTitle, isHostPath } from "../../../proto/model/volume/host-path.ts";
 import { HOST_PATH_HOMES } from "../../../proto/model/features.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { isHome, putCopies, withoutHome } from "../../volumes/copies.ts";
+import { copyOn, isHome, putCopies, withoutHome } from "../../volumes/copies.ts";
 import { whyBlocked } from "../../volumes/epochs/blocked.ts";
 import { checkNoOperation } from "../../volumes/epochs/busy.ts";
 import { removedExportsOf } from "../../volumes/host-paths/exports.ts";
+import { forgetMount, servicesUsing, unmountedAt } from "../../volumes/host-paths/path-mounts.ts";
 import { nodesOf } from "../../volumes/obstacle.ts";
 import { restores } from "../../volumes/remedies/options.ts";
 import { adviceText, remediesFor, whyLost } from "../../volumes/remedies/remedies.ts";
@@ -39,6 +40,11 @@ export function forgetVolume(tx: WriteTx, request: ForgetVolumeRequest): VolumeH
     if (!dryRun) for (const { id } of exports) tx.volumes.remove(id);
     return { nodeId: exports[0].nodeId, hostname: exports[0].hostname, services: [], warnings: [] };
   }
+  const bare = nodeWithoutDisk(tx, name, nodeRef);
+  if (bare !== undefined) {
+    if (!dryRun) forgetMount(tx, { nodeId: bare.id, path: name });
+    return { nodeId: bare.id, hostname: nodeName(bare), services: servicesUsing(tx, name), warnings: [] };
+  }
   const found = findHome(tx, name, nodeRef);
   checkNoOperation(tx, name, ["activation"]);
   const home = awaitsActivation(found) ? { ...found, activation: undefined } : found;
@@ -52,6 +58,7 @@ export function forgetVolume(tx: WriteTx, request: ForgetVolumeRequest): VolumeH
   const alternatives = alternativesOf(tx, found);
   if (!dryRun) {
     putCopies(tx, withoutHome(tx, home));
+    forgetMount(tx, { nodeId, path: name });
     // Without a record, the home would be derived again from the tasks that ran on it. The node's next complete report
     // removes the placeholder.
     const placeholder = { ...home, homeOf: [], stale: true, hasData: false, missing: false, reported: false };
@@ -73,6 +80,20 @@ export function forgetVolume(tx: WriteTx, request: ForgetVolumeRequest): VolumeH
     alternatives,
     warnings: [...(isGone ? [] : [kept]), ...(replicas.length > 0 ? [spare] : [])],
   };
+}
+
+/** The node that no longer mounts the disk of a path, unless the path is a home or a writer's file server there. */
+function nodeWithoutDisk(tx: ReadTx, path: string, nodeRef: string): NormalizedNode | undefined {
+  const nodes = tx.nodes
+    .all()
+    .filter((node) => unmountedAt(node, path) !== undefined)
+    .filter((node) => !isHome(copyOn(tx, node, path)) && !copyOn(tx, node, path).missing);
+  if (nodeRef !== "") return nodes.find((node) => node.id === nodeRef || isNodeNamed(node, nodeRef));
+  const homes = nodes.length === 0 ? [] : tx.volumes.byName(path).filter(isHome);
+  const hostnames = [...nodes.map(nodeName), ...homes.map(({ hostname }) => hostname)].sort();
+  if (hostnames.length > 1)
+    throw invalid(`${dataTitle(path)} has had files on ${hostnames.join(", ")}: choose one with --node`);
+  return nodes[0];
 }
 
 /** What would keep the data, or some of it. */

@@ -11,6 +11,7 @@ import { isOnDownNode } from "../../store/lookups.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, isHome, putCopies, withHome } from "../../volumes/copies.ts";
+import { forgetMount } from "../../volumes/host-paths/path-mounts.ts";
 import { nodesOf } from "../../volumes/obstacle.ts";
 import { writablePathsOf } from "../../volumes/uses.ts";
 import { mayRun } from "../../volumes/writers.ts";
@@ -75,6 +76,7 @@ export function recordPath(tx: WriteTx, { name, nodeRef, serviceRef }: UseVolume
     tx,
     records.map((each) => (each.shared ? { ...each, homeOf: [] } : each)),
   );
+  forgetMount(tx, { nodeId: node.id, path: name });
   return { nodeId: node.id, hostname: nodeName(node), services, warnings: [] };
 }
 

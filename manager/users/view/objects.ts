@@ -107,6 +107,7 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
     hostOrder: () => undefined,
     host: () => undefined,
     readPaths: () => undefined,
+    pathMounts: () => [],
     description: nodeDescription,
     certificate: maskOf<NodeCertificate>()(["keyHashes", "issuerDigest", "rootDigests"], {}),
     status: maskOf<Objects.NodeStatus>()(["state", "message", "addr", "downAtMs", "hostAnswers", "locked"], {

@@ -74,7 +74,9 @@ export const task: Mask<Objects.Task> = maskOf<Objects.Task>()(
     generic: genericResources,
     networks: each(maskOf<Objects.NetworkAttachment>()(["networkId", "addresses"], {})),
     kept: maskOf<Objects.KeptTask>()(["createdAtMs"], { service: () => undefined, networks: () => [] }),
-    volumes: maskOf<Objects.TaskVolumes>()(["required", "requiredPaths", "servedPaths", "warning", "movesHome"], {}),
+    volumes: maskOf<Objects.TaskVolumes>()(["required", "requiredPaths", "servedPaths", "warning", "movesHome"], {
+      pathMounts: () => [],
+    }),
     defaultLog: logConfig,
     routeTargets: maskOf<Objects.RouteTargets>()([], { targets: routeTargets }),
   },

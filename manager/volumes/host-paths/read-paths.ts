@@ -1,5 +1,6 @@
 // Keeps a task that reads a host path, or is the first to write to it, on the nodes that have files there. Any other node
-// would create an empty directory, as Compose asks it to. If no node has files, the task may run anywhere.
+// would create an empty directory, as Compose asks it to, or has only the mount point of their disk. If no node has
+// files, the task may run anywhere.
 
 import { cached } from "../../../proto/base/cached.ts";
 import type { UnixMs } from "../../../proto/base/clock.ts";
@@ -28,6 +29,7 @@ import { isHome } from "../copies.ts";
 import { upcomingServices } from "../links/group.ts";
 import { requirementsOf } from "../requirements.ts";
 import { hasStarted } from "../uses.ts";
+import { unmountedAt } from "./path-mounts.ts";
 
 const LEVEL = 5;
 /** Two rounds of reports. A node that has not reported by then cannot examine the path, and is not excluded. */
@@ -42,11 +44,18 @@ function readPathsOf(
   mounts: readonly Mount[] = spec.task.container.mounts,
 ): readonly string[] {
   return mounts
-    .filter(({ bindCreateSrc, type }) => bindCreateSrc && type === Mount_Type.BIND)
+    .filter(({ bindCreateSrc, readOnly, type }) => (bindCreateSrc || readOnly) && type === Mount_Type.BIND)
     .map((mount) => declaredMount(spec, mount))
     .filter(({ readOnly, volumeSingleCopy }) => readOnly || volumeSingleCopy === true || isSingleReplica(spec))
     .filter((mount) => storageKindOf(mount) === "host" && mount.volumePerNode !== true && !isTemplate(mount.source))
     .flatMap((mount) => (isGlobal(spec) ? [] : dataSourceOf(mount)));
+}
+
+function createdPathsOf(spec: NormalizedServiceSpec): readonly string[] {
+  return readPathsOf(
+    spec,
+    spec.task.container.mounts.filter(({ bindCreateSrc }) => bindCreateSrc),
+  );
 }
 
 /** Includes those of deploys in progress, because an earlier service may choose the node for a later one. */
@@ -58,23 +67,20 @@ export function allReadPaths(view: ReadTx): readonly string[] {
   return specs.flatMap((spec) => cached(pathsOfSpecs, spec, () => readPathsOf(normalizeServiceSpec(spec))));
 }
 
-/** Returns undefined if the report changes nothing. What it leaves out stays as it was. */
-export function withReadPaths(
-  view: ReadTx,
-  nodeId: string,
-  reports: readonly HostPathReport[],
-): NormalizedNode | undefined {
-  const node = view.nodes.get(nodeId);
-  if (node === undefined || reports.length === 0) return undefined;
+/** Returns `node` itself if the report changes nothing. What it leaves out, or finds unmounted, stays as it was. */
+export function withReadPaths(view: ReadTx, node: NormalizedNode, reports: readonly HostPathReport[]): NormalizedNode {
+  if (reports.length === 0) return node;
   const reported = new Map(
-    reports.map((each) => [each.path, each.storage !== HostStorage.ABSENT && each.empty !== true]),
+    reports
+      .filter(({ path }) => unmountedAt(node, path) === undefined)
+      .map((each) => [each.path, each.storage !== HostStorage.ABSENT && each.empty !== true]),
   );
   const paths = [...new Set(allReadPaths(view))].sort();
   const having = (has: boolean): readonly string[] =>
     paths.filter((path) => (reported.get(path) ?? hasFiles(node, path)) === has);
   const found: ReadPaths = { withFiles: having(true), withoutFiles: having(false) };
   const readPaths = found.withFiles.length + found.withoutFiles.length === 0 ? undefined : found;
-  return equalValues(readPaths, node.readPaths) ? undefined : { ...node, readPaths };
+  return equalValues(readPaths, node.readPaths) ? node : { ...node, readPaths };
 }
 
 /**
@@ -108,6 +114,9 @@ export function readPathFilters(
   return paths.flatMap((path) => {
     const holders = allowedNodes(tx, spec).filter((node) => hasFiles(node, path) === true);
     if (holders.length === 0 || followsRecords(tx, spec, path)) return [];
+    // A directory that someone created may be meant to be empty, unless another node mounts a file system for it.
+    const isOnMount = holders.some(({ pathMounts }) => pathMounts.some((each) => each.path === path));
+    if (!isOnMount && !createdPathsOf(spec).includes(path)) return [];
     const rejection = {
       message: `host path ${path} has files only on ${shortList(holders.map(nodeName).sort(), NODES_NAMED_MAX)}`,
       remedy: "copy them to this node, or add the mount option per-node to start without them",
@@ -125,7 +134,7 @@ export function pathReportsDueAt(tx: ReadTx, task: NormalizedTask): UnixMs {
   const service = task.spec.container.mounts.length === 0 ? undefined : tx.services.get(task.serviceId);
   if (service === undefined || isGlobal(service.spec) || !isMigrated(tx, LEVEL)) return 0;
   const silent = [service, ...upcomingServices(tx, service)].flatMap(({ spec }) => {
-    const paths = readPathsOf(spec).filter((path) => !followsRecords(tx, spec, path));
+    const paths = createdPathsOf(spec).filter((path) => !followsRecords(tx, spec, path));
     const nodes = paths.length === 0 ? [] : allowedNodes(tx, spec);
     return (nodes.length > 1 ? nodes : [])
       .filter((node) => isAvailable(node) && levelOfVersion(node.description.engineVersion) >= LEVEL)

@@ -13,6 +13,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { copyOn, isHome, putCopies } from "../copies.ts";
 import { nextTaskOf, writablePathsOf } from "../uses.ts";
 import { isSameExport } from "./exports.ts";
+import { unmountedAt } from "./path-mounts.ts";
 
 /** Leaves room in a transaction for the cluster. The next report brings the rest. */
 const CHANGES_MAX = 190;
@@ -43,7 +44,10 @@ export function pathChanges(
   return [...found].flatMap(([path, storage]) => {
     const before = copyOn(view, node, path);
     const stored = view.volumes.get(before.id);
-    const after = withFinding(before, storage, exports.get(path));
+    const isUnmounted = unmountedAt(node, path) !== undefined;
+    // The files of any other copy are still on its disk, so its record must stay.
+    if (isUnmounted && !isHome(before) && !before.shared) return [];
+    const after = withFinding(before, isUnmounted ? HostStorage.ABSENT : storage, exports.get(path));
     const copy = isWorthKeeping(view, after, written.has(path)) ? after : undefined;
     return equalValues(copy, stored) ? [] : { id: before.id, copy };
   });

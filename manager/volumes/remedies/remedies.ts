@@ -13,6 +13,7 @@ import { dataTitle, isHostPath, isOnHost } from "../../../proto/model/volume/hos
 import type { ReadTx } from "../../store/tx.ts";
 import { hostOf, isHome, isHomeInUse } from "../copies.ts";
 import { awaitsOperation, relativesOf, isOutdated, whyBlocked } from "../epochs/blocked.ts";
+import { unmountedAt } from "../host-paths/path-mounts.ts";
 import { hasLeft, rejoinedCopyOf } from "../rejoined.ts";
 import { hasReplicas, servicesOn } from "../replicas/desired.ts";
 import {
@@ -147,6 +148,8 @@ function waiting(tx: ReadTx, copy: NormalizedVolumeCopy): readonly Remedy[] {
   if (hasLeft(tx, copy)) return wait(`join ${host} again if it still has the data`);
   if (tx.nodes.get(copy.nodeId)?.status.locked === true) return wait(unlockAdvice(host));
   if (isDown(tx.nodes.get(copy.nodeId))) return wait(`bring ${host} back`);
+  const disk = copy.shared ? undefined : unmountedAt(tx.nodes.get(copy.nodeId), copy.name);
+  if (disk !== undefined) return wait(`mount ${disk.mountPoint} on ${host}`);
   if (copy.missing) return wait(copy.shared ? `mount its file server on ${host}` : "put its directory back");
   if (awaitsActivation(copy)) return wait(`fix that on ${host}`);
   const isBehind = diskStateOf(copy) !== VolumeDisk_State.ACTIVE || isOutdated(tx, copy);

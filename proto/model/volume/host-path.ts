@@ -2,7 +2,8 @@
 // user can copy it. The record of a host path is named by that path, which no volume's name can be.
 
 import { invalid } from "../../base/errors.ts";
-import { cleanPath } from "../../base/path.ts";
+import { cleanPath, isWithin } from "../../base/path.ts";
+import type { PathMount } from "../../gen/objects.ts";
 import type { VolumeCopy } from "../../gen/volumes.ts";
 
 /** Per report of a node. Any further path counts as local. */
@@ -38,6 +39,11 @@ export function hasLocalDevice(options: Readonly<Record<string, string>>): boole
 /** Whether the cluster cannot move, replicate or back up the copy, although it may be a home. */
 export function isOnHost({ hostStorage }: Pick<VolumeCopy, "hostStorage">): boolean {
   return hostStorage !== undefined;
+}
+
+/** Whether a path that is now on the mount at `current` shows what is beneath its earlier mount point. */
+export function isUnmounted({ mountPoint }: PathMount, current: string): boolean {
+  return mountPoint !== current && isWithin(mountPoint, current);
 }
 
 /** "volume data" or "host path /srv/db" */

@@ -69,14 +69,33 @@ test("a socket is recognized whatever its name", async (t) => {
 test("a task does not start on a missing directory, or on the mount point of an absent file server", async (t) => {
   const dir = await directory(t);
   const none = (): Promise<[]> => Promise.resolve([]);
-  await checkHostPaths({ requiredPaths: [dir], servedPaths: [] }, none);
+  await checkHostPaths({ pathMounts: [], requiredPaths: [dir], servedPaths: [] }, none);
   await assert.rejects(
-    checkHostPaths({ requiredPaths: [`${dir}/db`], servedPaths: [] }, none),
+    checkHostPaths({ pathMounts: [], requiredPaths: [`${dir}/db`], servedPaths: [] }, none),
     /db holds the task's data/,
   );
-  await assert.rejects(checkHostPaths({ requiredPaths: [], servedPaths: [dir] }, none), /has not mounted there/);
+  await assert.rejects(
+    checkHostPaths({ pathMounts: [], requiredPaths: [], servedPaths: [dir] }, none),
+    /has not mounted there/,
+  );
   const mounts = parseHostMounts(`30 1 0:9 / ${dir} rw - cifs //nas/db rw`);
-  await checkHostPaths({ requiredPaths: [], servedPaths: [dir] }, () => Promise.resolve(mounts));
+  await checkHostPaths({ pathMounts: [], requiredPaths: [], servedPaths: [dir] }, () => Promise.resolve(mounts));
+});
+
+test("a task does not start beneath the mount point that had its path", async (t) => {
+  const dir = await directory(t);
+  await mkdir(join(dir, "disk"));
+  await symlink("disk/absent", join(dir, "link"));
+  const [outer, disk] = [`30 1 8:1 / ${dir} rw - ext4 /dev/sda rw`, `31 30 8:2 / ${dir}/disk rw - ext4 /dev/sdb rw`];
+  for (const name of ["disk", "disk/absent/deep", "link"]) {
+    const pathMounts = [{ path: join(dir, name), mountPoint: join(dir, "disk"), unmounted: false }];
+    const check = (...lines: string[]): Promise<void> =>
+      checkHostPaths({ pathMounts, requiredPaths: [], servedPaths: [] }, () =>
+        Promise.resolve(parseHostMounts(lines.join("\n"))),
+      );
+    await check(outer, disk);
+    for (const lines of [[outer], []]) await assert.rejects(check(...lines), /disk, which is not mounted on this node/);
+  }
 });
 
 test("the parents of mounts, not their order, say which are hidden", async () => {

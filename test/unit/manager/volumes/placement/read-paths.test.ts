@@ -27,6 +27,8 @@ const FINDINGS = {
   files: { storage: HostStorage.LOCAL },
   empty: { storage: HostStorage.LOCAL, empty: true },
   absent: { storage: HostStorage.ABSENT },
+  disk: { storage: HostStorage.LOCAL, mountPoint: "/srv/m" },
+  bare: { storage: HostStorage.LOCAL, mountPoint: "/", empty: true },
 };
 
 type Found = Readonly<Record<string, keyof typeof FINDINGS>>;
@@ -71,10 +73,24 @@ test("tasks start on the node with the files, wait for it, and follow a copy of 
   assert.deepEqual(nodesOf(cluster), ["n2"]);
 });
 
+test("a task whose disk is unmounted waits for it, and does not move to another node's empty directory", async () => {
+  for (const bindCreateSrc of [true, false]) {
+    const web = specOf("web", [{ ...MEDIA, bindCreateSrc }]);
+    const cluster = await deployed({ n1: "disk", n2: "bare", n3: "bare" }, web);
+    assert.deepEqual(nodesOf(cluster), ["n1"]);
+    await report(cluster, { n1: "bare" });
+    for (const task of cluster.fake.running(cluster.service("web").id)) cluster.fake.report(task, TaskState.FAILED);
+    assert.deepEqual(nodesOf(cluster), []);
+    await report(cluster, { n1: "disk" });
+    assert.deepEqual(nodesOf(cluster), ["n1"]);
+  }
+});
+
 test("tasks run anywhere if no node has files, no node reports, or the mount is per-node or global", async () => {
   for (const [found, mount, options] of [
     [{ n1: "absent", n2: "empty", n3: "absent" }, MEDIA, { replicas: 3 }],
     [{}, MEDIA, { replicas: 3 }],
+    [{ n1: "empty", n2: "empty", n3: "files" }, { ...MEDIA, bindCreateSrc: false }, { replicas: 3 }],
     [ON_N3, { ...MEDIA, volumePerNode: true }, { replicas: 3 }],
     [ON_N3, MEDIA, { mode: { $case: "global", value: {} } }],
   ] as const)
