@@ -1,7 +1,7 @@
 // Finds data that two services would both write to, although one of them expects to be its only writer.
 
 import type { Mount } from "../../proto/gen/specs.ts";
-import type { NormalizedService, NormalizedServiceSpec } from "../../proto/model/objects.ts";
+import type { NormalizedNode, NormalizedService, NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { peakReplicas } from "../../proto/model/service/autoscale.ts";
 import { isJob } from "../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
@@ -10,6 +10,7 @@ import { isShareable } from "../../proto/model/volume/sharing.ts";
 import { dataMountsOf, exclusiveMounts, isOnFileServer, isPerSlot } from "../../proto/model/volume/storage.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { affectsPlacement } from "./uses.ts";
 import { keysOf } from "./writers.ts";
 
 /** Maximum slots for which a spec's templates are expanded. */
@@ -81,5 +82,16 @@ function collide(tx: ReadTx, pair: readonly Write[]): boolean {
   if (outer !== "" && !`${inner}/`.startsWith(`${outer}/`)) return false;
   if (pair.some(({ key, mount }) => isOnFileServer(mount) || tx.volumes.byName(key).some(({ shared }) => shared)))
     return true;
-  return tx.nodes.all().some((node) => pair.every(({ spec }) => meetsPlacement(node, spec.task.placement)));
+  const homes = pair.flatMap((write) => homeNodeOf(tx, write) ?? []);
+  return tx.nodes
+    .all()
+    .filter((node) => homes.every(({ id }) => id === node.id))
+    .some((node) => pair.every(({ spec }) => meetsPlacement(node, spec.task.placement)));
+}
+
+/** A home that the constraints exclude says nothing about where the task will run. */
+function homeNodeOf(tx: ReadTx, { key, mount, spec }: Write): NormalizedNode | undefined {
+  if (!affectsPlacement(spec, mount)) return undefined;
+  const node = tx.nodes.get(tx.volumes.byName(key).find(({ homeOf }) => homeOf.includes(spec.name))?.nodeId ?? "");
+  return node !== undefined && meetsPlacement(node, spec.task.placement) ? node : undefined;
 }

@@ -10,7 +10,7 @@ import { isPerNode } from "../../../proto/model/volume/storage.ts";
 import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { VolumeNames } from "../../volumes/names.ts";
-import { type Write, overlapsOf } from "../../volumes/shared-data.ts";
+import { type Overlap, type Write, overlapsOf } from "../../volumes/shared-data.ts";
 import { removedSpecs } from "../services/data-changes.ts";
 import { looksRenamed } from "../services/second-writer.ts";
 import { isRestoredAside } from "../stack/expiry.ts";
@@ -70,12 +70,19 @@ function formerWriter(view: ReadTx, { key, spec }: Write): string | undefined {
   );
 }
 
-/** Naming a path declares its use. But a second instance of the same service on it is a copy of the file. */
+/** A file cannot show that another stack uses its path, so only multi-writer declares that they share it. */
 function checkPath({ view }: Neighbors, write: Write, all: readonly Write[]): void {
   const theirs = all.filter(({ mount, spec }) => !mount.readOnly && !isJob(spec));
-  const twin = isJob(write.spec) ? undefined : overlapsOf(view, { ours: [write], theirs }).find(looksRenamed);
-  if (twin !== undefined)
+  const [found] = isJob(write.spec) ? [] : overlapsOf(view, { ours: [write], theirs }).filter(mayBeOnOneServer);
+  if (found !== undefined)
     throw preconditionError(
-      `service ${write.spec.name}: ${ownerTitle(twin.theirs.spec)} writes to ${write.key} with service ${twin.theirs.spec.name}, and two writers can corrupt the data: choose another path, or list the mount under x-tsswarm.shared_volumes if this is safe`,
+      `service ${write.spec.name}: ${ownerTitle(found.theirs.spec)} writes to ${write.key} with service ${found.theirs.spec.name}, and two writers can corrupt the data: choose another path, or list the mount under x-tsswarm.shared_volumes if this is safe`,
     );
+}
+
+/** Servers often have exports of the same name. One server may have several addresses, so a likely copy still counts. */
+function mayBeOnOneServer(overlap: Overlap): boolean {
+  const addressOf = ({ mount }: Write): string | undefined =>
+    /(?:^|,)addr=([^,]+)/.exec(mount.volumeOptions["o"] ?? "")?.[1];
+  return addressOf(overlap.ours) === addressOf(overlap.theirs) || looksRenamed(overlap);
 }

@@ -7,14 +7,14 @@ import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { checkSomeoneConverts } from "../validate/volume-options.ts";
 import { checkVolumeReplicas } from "../validate/volume-replicas.ts";
-import { checkOnlyServer } from "./second-writer.ts";
+import { checkOnlyWriter } from "./only-writer.ts";
 import type { ServiceStates } from "./service-states.ts";
 import { checkNotApart } from "./services-apart.ts";
 
 /** `listed` are the services of the same file. Throws FailedPrecondition. */
 export function checkData(states: ServiceStates, listed: readonly string[] = []): void {
   if (states.after.service.spec.task.container.mounts.length === 0) return;
-  checkOnlyServer(states, listed);
+  checkOnlyWriter(states, listed);
   checkNotApart(states);
   checkVolumeReplicas(states);
   checkSomeoneConverts(states);

@@ -14,8 +14,6 @@ import { declaredMounts } from "../../../proto/model/volume/anonymous.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type Overlap, type Write, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
 import { deployedServices } from "../../store/lookups.ts";
-import { storedHomeOf } from "../../volumes/requirements.ts";
-import type { ServiceStates } from "./service-states.ts";
 
 interface Change {
   readonly before?: NormalizedServiceSpec;
@@ -36,14 +34,26 @@ export function looksRenamed({ ours, theirs }: Overlap): boolean {
   return ours.mount.type !== Mount_Type.BIND || isSameDatabase({ ours, theirs });
 }
 
-function isTwin({ ours, theirs }: Overlap): boolean {
+/** Whether both run one program on the same files, as far as their specs show. */
+export function isSameProgram({ ours, theirs }: Overlap): boolean {
   const { env, mounts } = ours.spec.task.container;
   // Equal templates can give each service its own directory.
   const paths = env.filter((each) => each.includes(ours.mount.target));
   const inside = mounts.filter(({ target }) => isWithin(target, ours.mount.target));
   const fields = [...paths, ...inside.map(({ source }) => source)].flatMap((text) => templateFieldsOf(text));
   if (fields.some((field) => /^(Service|Task\.(ID|Name))/.test(field))) return false;
-  return repositoryOf(ours) === repositoryOf(theirs) && equalValues(settingsOf(ours), settingsOf(theirs));
+  return equalValues(programOf(ours), programOf(theirs));
+}
+
+function programOf(write: Write): unknown {
+  const { args, command, env } = write.spec.task.container;
+  const { target, volumeSubpath } = write.mount;
+  const paths = env.filter((each) => each.includes(target)).sort();
+  return [repositoryOf(write), command, args, cleanPath(target), volumeSubpath, paths];
+}
+
+function isTwin(overlap: Overlap): boolean {
+  return isSameProgram(overlap) && equalValues(settingsOf(overlap.ours), settingsOf(overlap.theirs));
 }
 
 function repositoryOf({ spec }: Write): string | undefined {
@@ -66,33 +76,13 @@ export function checkNotRenamed(view: ReadTx, spec: NormalizedServiceSpec): void
     );
 }
 
-/**
- * No declaration of sharing but multi-writer lets a second database server onto a data directory, whoever runs the
- * first. `listed` are the services of the same file. Throws FailedPrecondition.
- */
-export function checkOnlyServer({ after: { service, view }, before }: ServiceStates, listed: readonly string[]): void {
-  const added = without(writesOf(service.spec), writesOf(before.service?.spec));
-  for (const write of added.filter((each) => databaseDirectoryOf(each) !== undefined)) {
-    const home = storedHomeOf(view, service, write.key);
-    const theirs = deployedServices(view)
-      .filter(({ spec }) => spec.name !== service.spec.name && !listed.includes(spec.name))
-      .filter((other) => home === undefined || (storedHomeOf(view, other, write.key) ?? home) === home)
-      .flatMap(({ spec }) => writesOf(spec));
-    const found = overlapsOf(view, { ours: [write], theirs }).find(isSameDatabase);
-    if (found !== undefined)
-      throw preconditionError(
-        `${secondWriterText(found)}: both are database servers, so remove ${found.theirs.spec.name} or scale it to 0 first, or mount other data; if this is safe, add the mount option multi-writer (in a stack file, x-tsswarm.shared_volumes)`,
-      );
-  }
-}
-
 function settingsOf(write: Write): unknown {
   const { endpoint, task } = write.spec;
-  const { args, command, configs, env, hostname, mounts, secrets } = task.container;
+  const { configs, env, hostname, mounts, secrets } = task.container;
   const lists = [configs, env, declaredMounts(mounts), secrets].map((list) =>
     list.map((each) => JSON.stringify(each)).sort(),
   );
-  return [command, args, hostname, lists, endpoint.ports, task.placement.constraints];
+  return [hostname, lists, endpoint.ports, task.placement.constraints];
 }
 
 export function renameWarnings(view: ReadTx, change: Change): readonly WarningText[] {
@@ -115,7 +105,7 @@ function overlapsInStack(view: ReadTx, { before, spec }: Change): readonly Overl
 /**
  * Recognizes the common database servers, of which no two can share a data directory, whatever their other settings.
  */
-function isSameDatabase({ ours, theirs }: Overlap): boolean {
+export function isSameDatabase({ ours, theirs }: Overlap): boolean {
   if (ours.mount.volumeSubpath !== theirs.mount.volumeSubpath) return false;
   const directory = databaseDirectoryOf(ours);
   if (directory === undefined || directory !== databaseDirectoryOf(theirs)) return false;

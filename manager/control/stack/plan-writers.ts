@@ -4,7 +4,7 @@
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
-import { STACK_LABEL, UP_LABEL } from "../../../proto/model/service/stack.ts";
+import { UP_LABEL } from "../../../proto/model/service/stack.ts";
 import { dataTitle } from "../../../proto/model/volume/host-path.ts";
 import { type Write, currentWrites, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
 import { looksRenamed, secondWriterText } from "../services/second-writer.ts";
@@ -18,7 +18,7 @@ export function addedWrites({ before, spec }: ServiceChange): readonly Write[] {
 
 /**
  * `theirs` are the writes of the services outside the file that stay. Throws FailedPrecondition if the file does not
- * show that it joins one. It does with an external volume, and ownership/volumes.ts has the rules for other stacks.
+ * list one of its own stack that it joins. services/only-writer.ts and ownership/volumes.ts have the rules for the rest.
  */
 export function checkOtherWriters(draft: Draft, change: ServiceChange, theirs: readonly Write[]): void {
   const added = overlapsOf(draft.real, { ours: addedWrites(change), theirs });
@@ -28,13 +28,6 @@ export function checkOtherWriters(draft: Draft, change: ServiceChange, theirs: r
   if (left !== undefined)
     throw preconditionError(
       `${secondWriterText(left)}: it is not in the file, so deploy with ${prune} or run "tsswarm service rm ${left.theirs.spec.name}" first; to run both, deploy them together or ${declare}`,
-    );
-  const replaced = added.find(
-    (overlap) => !(STACK_LABEL in overlap.theirs.spec.labels) && !isVolume(overlap.ours) && looksRenamed(overlap),
-  );
-  if (replaced !== undefined)
-    throw preconditionError(
-      `${secondWriterText(replaced)}: run "tsswarm service rm ${replaced.theirs.spec.name}" first, or to run both, ${declare}`,
     );
   const other = overlapsOf(draft.real, { ours: writesOf(change.spec), theirs }).find(
     (overlap) => isVolume(overlap.ours) || belongsTo(overlap.theirs.spec, draft.stack) || looksRenamed(overlap),

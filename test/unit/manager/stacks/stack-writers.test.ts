@@ -170,7 +170,7 @@ test("a stack that repeats a service outside any stack on a host path is rejecte
   const cluster = await deployed(service("web"));
   await cluster.control.createService(alone(service("db", bind)), LOCAL);
   await assert.rejects(cluster.send(stack(service("database", bind))), /db also writes .*"tsswarm service rm db"/);
-  await cluster.send(stack(service("files", bind, { image: "browser:1" })));
+  await cluster.send(stack(service("files", { ...bind, readOnly: true }, { image: "browser:1" })));
 });
 
 test("a second database server is rejected outside stacks, on an external volume, and in an update", async () => {

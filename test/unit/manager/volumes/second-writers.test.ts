@@ -1,0 +1,105 @@
+// A service does not become the second writer of another's data by mistake, whatever program it runs.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type ContainerSpec, Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
+import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
+import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { STACK_LABEL, hasEnded } from "../../../../proto/model/service/stack.ts";
+import { LOCAL, refusal } from "../../../support/clusters/network-control.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
+import { local, specOf } from "../../../support/clusters/volume-cluster.ts";
+
+const VOLUME = local("data");
+const PATH = Mount.create({ type: Mount_Type.BIND, source: "/srv/data", target: "/data" });
+const WORKER = { args: ["worker"] };
+const rejected = refusal("FailedPrecondition", /two writers can corrupt the data.*(multi-writer|shared_volumes)/);
+
+function app(name: string, mount: Mount, more: Partial<ContainerSpec> = {}, replicas = 1): NormalizedServiceSpec {
+  const [stack = "", rest] = name.split("_");
+  const spec = specOf(name, [mount], { replicas, labels: rest === undefined ? {} : { [STACK_LABEL]: stack } });
+  return { ...spec, task: { ...spec.task, container: { ...spec.task.container, image: "good:1", ...more } } };
+}
+
+class Cluster extends StackCluster {
+  /** Deploys the service in its stack, if it has one. */
+  async add(...specs: readonly [NormalizedServiceSpec, ...NormalizedServiceSpec[]]): Promise<void> {
+    const name = specs[0].labels[STACK_LABEL];
+    const services = specs.map((spec) => ({ ...StackService.create(), spec }));
+    if (name === undefined) await this.control.createService({ spec: specs[0] }, LOCAL);
+    else await this.send({ ...StackSpec.create({ name }), services });
+    this.until(() => this.fake.view.deployments.all().every(hasEnded));
+    this.fake.settle();
+  }
+
+  async change(spec: NormalizedServiceSpec): Promise<void> {
+    const { id, meta } = this.service(spec.name);
+    await this.control.updateService({ id, version: meta.version, spec }, LOCAL);
+    this.fake.settle();
+  }
+}
+
+async function running(spec: NormalizedServiceSpec): Promise<Cluster> {
+  const cluster = new Cluster();
+  await cluster.add(spec);
+  return cluster;
+}
+
+test("a second service with the same program on the same data is rejected, also when it is scaled up", async () => {
+  for (const mount of [VOLUME, PATH]) {
+    const cluster = await running(app("wiki", mount));
+    await assert.rejects(cluster.add(app("copy", mount, { image: "good:2", env: ["TZ=UTC"] })), rejected);
+    await assert.rejects(cluster.add(app("shop_wiki", mount)), rejected);
+    await cluster.add(app("copy", mount, {}, 0));
+    await assert.rejects(cluster.change(app("copy", mount)), rejected);
+    await cluster.change(app("copy", { ...mount, volumeShared: true }));
+  }
+});
+
+test("another program, another directory and another node are no second writer", async () => {
+  const cluster = await running(app("wiki", PATH));
+  await cluster.add(app("worker", PATH, WORKER));
+  await cluster.add(app("own", PATH, { env: ["DIR=/data/own"] }));
+  await cluster.add(app("reader", { ...PATH, readOnly: true }));
+  const peer = app("peer", PATH);
+  const home = cluster.fake.running(cluster.service("wiki").id)[0]?.nodeId;
+  const placement = { ...peer.task.placement, constraints: [`node.id!=${home}`] };
+  await cluster.add({ ...peer, task: { ...peer.task, placement } });
+});
+
+test("only its own file or multi-writer lets another program write to a stack's data", async () => {
+  const own = { ...VOLUME, volumeLabels: { [STACK_LABEL]: "shop" } };
+  for (const [mount, named] of [
+    [own, VOLUME],
+    [PATH, PATH],
+  ] as const) {
+    const cluster = await running(app("shop_app", mount));
+    await cluster.add(app("shop_app", mount), app("shop_worker", mount, WORKER));
+    const other = { image: "other:1" };
+    for (const replicas of [0, 1]) await assert.rejects(cluster.add(app("tool", named, other, replicas)), rejected);
+    await cluster.add(app("tool", { ...named, volumeShared: true }, other));
+  }
+  for (const first of ["shop_app", "app"]) {
+    const cluster = await running(app(first, PATH));
+    await assert.rejects(cluster.add(app("blog_files", PATH, { image: "other:1" })), rejected);
+    await cluster.add(app("blog_files", { ...PATH, volumeShared: true }, { image: "other:1" }));
+  }
+});
+
+test("an external volume can be shared with another program", async () => {
+  await (await running(app("shop_app", VOLUME))).add(app("tool", VOLUME, WORKER));
+  await (await running(app("tool", VOLUME, WORKER))).add(app("shop_app", VOLUME));
+});
+
+test("services that already share data can be updated, and stopped and started", async () => {
+  for (const [name, more] of [
+    ["copy", {}],
+    ["blog_files", WORKER],
+  ] as const) {
+    const cluster = await running(app("wiki", PATH));
+    cluster.fake.createService(name, app(name, PATH, more));
+    cluster.fake.settle();
+    await cluster.change(app(name, PATH, { ...more, image: "good:2" }));
+    if (more === WORKER) for (const replicas of [0, 1]) await cluster.change(app("wiki", PATH, {}, replicas));
+  }
+});
