@@ -2,7 +2,6 @@
 // would create an empty local one instead. Read-only.
 
 import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
-import { isGlobal } from "../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { isHostPath } from "../../proto/model/volume/host-path.ts";
@@ -19,7 +18,7 @@ export function externalCopiesFor(
   name: string,
 ): readonly NormalizedVolumeCopy[] {
   const found = tx.volumes.byName(name).filter(({ driver, fileExport }) => (driver ?? fileExport) !== undefined);
-  if (found.length === 0 || isHostPath(name) || isGlobal(service.spec)) return [];
+  if (found.length === 0 || isHostPath(name)) return [];
   const mounts = mountsNamed(service, task, name);
   if (
     mounts.some(

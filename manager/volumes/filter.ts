@@ -19,6 +19,7 @@ import { copyId, hostOf } from "./copies.ts";
 import { awaitedReports } from "./epochs/conflicts.ts";
 import { blockedNodes, blockedRequirement } from "./epochs/filter.ts";
 import { mayBeNewest } from "./epochs/unconfirmed.ts";
+import { unreachedVolume } from "./global-external.ts";
 import { linkedSlots, upcomingServices } from "./links/group.ts";
 import { narrowed, nodeIdsOf, onOneOf, towards } from "./links/preferences.ts";
 import { claimsRoom, withRoom } from "./links/room.ts";
@@ -77,6 +78,8 @@ export function volumeFilter(requested: Omit<FilterContext, "service">): VolumeF
   if (writer !== undefined) return nowhere(waitingFor(writer));
   const restoring = awaitedRestore(tx, task);
   if (restoring !== undefined) return nowhere({ reason: restoring });
+  const unreached = unreachedVolume(tx, service, task);
+  if (unreached !== undefined) return nowhere(unreached);
   const unreported = awaitedReports(tx);
   if (unreported !== undefined && (usesOf(service, task).length > 0 || awaitedData(tx, service, task).length > 0))
     return nowhere({ reason: unreported });

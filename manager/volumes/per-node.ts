@@ -76,6 +76,8 @@ export function awaitedData(tx: ReadTx, service: NormalizedService, task: Volume
 
 /** Replicas stay off the nodes that lack their file server or plugin, except those where they have written before. */
 function servedData(tx: ReadTx, service: NormalizedService, task: VolumeTask): readonly Requirement[] {
+  // A global task cannot go to another node, so global-external.ts decides for it.
+  if (isGlobal(service.spec)) return [];
   const volumes = task.spec.container.mounts.flatMap(({ source, type }) => (type === Mount_Type.VOLUME ? source : []));
   return [...writablePathsOf(task, service.spec), ...new Set(volumes)].flatMap((name) => {
     const served = isHostPath(name)

@@ -1,10 +1,14 @@
 // Checks a change against the other services that mount the same data. A deploy calls this once all its steps are
 // simulated, because its services change together.
 
+import { preconditionError } from "../../../proto/base/errors.ts";
 import { Service } from "../../../proto/gen/objects.ts";
 import { type NormalizedService, normalizeService } from "../../../proto/model/objects.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
+import { isAvailable } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { whyUnreached } from "../../volumes/global-external.ts";
 import { checkSomeoneConverts } from "../validate/volume-options.ts";
 import { checkVolumeReplicas } from "../validate/volume-replicas.ts";
 import { checkOnlyWriter } from "./only-writer.ts";
@@ -16,8 +20,20 @@ export function checkData(states: ServiceStates, listed: readonly string[] = [])
   if (states.after.service.spec.task.container.mounts.length === 0) return;
   checkOnlyWriter(states, listed);
   checkNotApart(states);
+  checkVolumesReached(states);
   checkVolumeReplicas(states);
   checkSomeoneConverts(states);
+}
+
+/** Only a new mount is checked. On a node that a service gets later, its task waits for the volume. */
+function checkVolumesReached({ after: { service, view }, before }: ServiceStates): void {
+  const { container, placement } = service.spec.task;
+  const had = before.service?.spec.task.container.mounts.map(({ source }) => source) ?? [];
+  const nodes = view.nodes.all().filter((node) => isAvailable(node) && meetsPlacement(node, placement));
+  for (const mount of container.mounts.filter(({ source }) => !had.includes(source))) {
+    const reason = whyUnreached(view, { service, mount }, nodes);
+    if (reason !== undefined) throw preconditionError(reason);
+  }
 }
 
 /** The same for a service that is written on its own. */

@@ -19,6 +19,7 @@ import { allowedStack } from "./allow.ts";
 import { consentedBuilds } from "./build-consent.ts";
 import { deployedServices } from "./deployed.ts";
 import type { ExpiryOptions } from "./expiry.ts";
+import { externalVolumesOf, missingVolumes } from "./external-volumes.ts";
 import { hasFiles } from "./has-files.ts";
 import { type StackSource, loadStack, readProject } from "./load.ts";
 import { storedSourceOf } from "./stored-source.ts";
@@ -59,7 +60,13 @@ export async function prepareStack(
   onProgress: OnProgress<ImageKept>,
 ): Promise<PreparedStack> {
   const project = readProject(request, onProgress);
-  const current = relativeBinds(project.model.services).length > 0 ? await deployedServices(client, request.name) : [];
+  const { services } = project.model;
+  const mounted = Object.values(services).flatMap(({ volumes = [] }) => volumes.map(({ source }) => source));
+  const external = externalVolumesOf(project.model).filter(({ key }) => mounted.includes(key));
+  const current =
+    relativeBinds(services).length + external.length > 0 ? await deployedServices(client, request.name) : [];
+  for (const { at, message } of await missingVolumes(client, external, current))
+    project.reading.losses.add(at, { setting: "external", message });
   const model = withRequiredSources(project.model, { deployed: current, hasFiles });
   const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress, { ...project, model });
   const { keptImages } = loaded;

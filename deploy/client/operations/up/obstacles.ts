@@ -2,13 +2,11 @@
 
 import { equalValues } from "../../../../proto/base/equal.ts";
 import type { DeployOptions } from "../../../../proto/gen/stacks.ts";
-import { isTemplate } from "../../../../proto/model/task/template.ts";
-import { collectPages } from "../../../../proto/rpc/pages.ts";
-import { locationOf } from "../../../docker/compose/location.ts";
-import { type StackScope, fullName } from "../../../docker/compose/stack/scope.ts";
+import type { StackScope } from "../../../docker/compose/stack/scope.ts";
 import { locateObstacle, withoutObstacles } from "../../../docker/compose/up/obstacles.ts";
 import type { OperationClient } from "../../operation.ts";
 import type { ExpiryOptions } from "../stack/expiry.ts";
+import { externalVolumesOf, missingVolumes } from "../stack/external-volumes.ts";
 import type { PreparedStack } from "../stack/prepare.ts";
 import { sendStack } from "../stack/send.ts";
 import type { LoadedProject } from "./load.ts";
@@ -44,21 +42,7 @@ export async function addPlanObstacles(
   }
 }
 
-/** A node would create such a volume empty, and the application would start without its data. */
 export async function addMissingVolumes(client: OperationClient, { deployed, scope }: LoadedProject): Promise<void> {
-  const mounted = deployed.flatMap(({ spec }) => spec.task.container.mounts).map(({ source }) => source);
-  const needed = Object.entries(scope.model.volumes ?? {})
-    .filter(([, { external }]) => external === true)
-    .map(([key, volume]) => ({ name: fullName(scope, key, volume), at: locationOf(volume, "external") }))
-    .filter(({ name }) => !mounted.includes(name) && !isTemplate(name));
-  if (needed.length === 0) return;
-  const control = await client.control();
-  const { volumes } = await collectPages(
-    control.listClusterVolumes({ filters: [], sizes: false }, { signal: client.signal }),
-  );
-  for (const { at, name } of needed.filter((each) => !volumes.some((volume) => volume.name === each.name)))
-    scope.obstacles.add(
-      at,
-      `volume "${name}" is declared as external, but no available node has it: create it with "tsswarm volume create ${name}"`,
-    );
+  for (const { at, message } of await missingVolumes(client, externalVolumesOf(scope.model), deployed))
+    scope.obstacles.add(at, message);
 }

@@ -75,7 +75,7 @@ test("tasks start on the node with the files, wait for it, and follow a copy of 
 
 test("a task whose disk is unmounted waits for it, and does not move to another node's empty directory", async () => {
   for (const bindCreateSrc of [true, false]) {
-    const web = specOf("web", [{ ...MEDIA, bindCreateSrc }]);
+    const web = { ...specOf("web", [{ ...MEDIA, bindCreateSrc }]), onVolumeUnavailable: VolumePolicy.WAIT };
     const cluster = await deployed({ n1: "disk", n2: "bare", n3: "bare" }, web);
     assert.deepEqual(nodesOf(cluster), ["n1"]);
     await report(cluster, { n1: "bare" });
