@@ -171,7 +171,8 @@ export class Operators {
   }
 
   #withImage(spec: NormalizedServiceSpec, kind: string): NormalizedServiceSpec {
-    const container = { ...spec.task.container, image: `${kind}:${this.#random.int(1, 1_000)}` };
+    // Services may share a volume only if their commands differ.
+    const container = { ...spec.task.container, args: [spec.name], image: `${kind}:${this.#random.int(1, 1_000)}` };
     return {
       ...spec,
       task: { ...spec.task, container, restart: { ...spec.task.restart, delayMs: 1_000, maxDelayMs: 4_000 } },

@@ -16,16 +16,16 @@ const MOUNT_AND_RUN = 'mount --bind "$1" "$2" && shift 2 && exec "$@"';
 /** Lab nodes share a disk, so each worker restarts in a mount namespace with its own directory at `dirs.local`. */
 export async function separateDisks(lab: TestLab): Promise<void> {
   mkdirSync(`${lab.scratch}/local`);
-  await Promise.all(
-    WORKERS.map(async (name) => {
-      const [node, own] = [nodeOf(lab.lab, name), `${lab.scratch}/disk-${name}`];
-      for (const dir of ["host", "device"]) mkdirSync(`${own}/${dir}`, { recursive: true });
-      const launcher = ["unshare", "--mount", "sh", "-c", MOUNT_AND_RUN, "sh", own, `${lab.scratch}/local`];
-      await lab.stop(name);
-      await startDaemon(lab.lab, node, [...launcher, `${BIN_DIR}/tsswarmd`]);
-      await untilUp(lab.lab, node, bound());
-    }),
-  );
+  await Promise.all(WORKERS.map((name) => restartWithDisk(lab, name)));
+}
+
+export async function restartWithDisk(lab: TestLab, name: string): Promise<void> {
+  const [node, own] = [nodeOf(lab.lab, name), `${lab.scratch}/disk-${name}`];
+  for (const dir of ["host", "device"]) mkdirSync(`${own}/${dir}`, { recursive: true });
+  const launcher = ["unshare", "--mount", "sh", "-c", MOUNT_AND_RUN, "sh", own, `${lab.scratch}/local`];
+  await lab.stop(name);
+  await startDaemon(lab.lab, node, [...launcher, `${BIN_DIR}/tsswarmd`]);
+  await untilUp(lab.lab, node, bound());
 }
 
 export class LabTestbed implements Testbed {

@@ -44,7 +44,9 @@ export async function createRecovering(store: Store, world: BackupWorld, service
       constraints: [source === LOST_VOLUME ? "node.labels.spare==yes" : "node.labels.fit!=no"],
       backups: { schedules: [scheduleOf({ volume: source, cron: "* * * * *" })] },
     });
-    const task = { ...spec.task, restart: { ...spec.task.restart, delayMs: 1_000, maxDelayMs: 4_000 } };
+    // Services may share a volume only if their commands differ.
+    const container = { ...spec.task.container, args: [name] };
+    const task = { ...spec.task, container, restart: { ...spec.task.restart, delayMs: 1_000, maxDelayMs: 4_000 } };
     await createService({ store, random: world.fork() }, { spec: { ...spec, task } }, LOCAL);
   }
   await beginRecovery(store, world);

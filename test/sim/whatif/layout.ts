@@ -106,6 +106,6 @@ function drawService(random: Random, index: number): NormalizedServiceSpec {
         options,
       );
     case "shared":
-      return specOf(name, [{ ...NFS, source: name, volumeShared: random.float() < 0.5 }], options);
+      return specOf(name, [{ ...NFS, source: name, target: `/${name}`, volumeShared: random.float() < 0.5 }], options);
   }
 }

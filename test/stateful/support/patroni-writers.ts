@@ -33,7 +33,7 @@ export class Writers {
       const flags = [
         "--mode=global",
         `--network=${network}`,
-        `--mount=type=bind,source=${lab.scratch},target=/out,shared-storage`,
+        `--mount=type=bind,source=${lab.scratch},target=/out,shared-storage,multi-writer`,
         "--secret=source=pg_app_password,env=PGPASSWORD",
         `--env=URL=${url}`,
         `--env=FILE=${name}-{{.Node.Hostname}}`,
