@@ -32,7 +32,7 @@ export const VOLUMES: WarningTable = {
     "services-apart":
       "Constraints or `volume use` gave the services their own copies, which is rejected for new ones that run different programs.",
     "second-writer":
-      "Both services name the data, as an app and its cron job do. A second database server, or a writer that has left the file, is rejected.",
+      "Both services name the data, as an app and its cron job do. A copy of a service, or a writer that no file declares, is rejected.",
     "anonymous-volume-per-task":
       "A service that is created with several replicas keeps Docker's meaning, in which each task has a new volume.",
     "mount-changes": "The update names another mount for the path, and the earlier volume is kept.",

@@ -60,7 +60,7 @@ export async function prepareStack(
   onProgress: OnProgress<ImageKept>,
 ): Promise<PreparedStack> {
   const project = readProject(request, onProgress);
-  const { services } = project.model;
+  const { services = {} } = project.model;
   const mounted = Object.values(services).flatMap(({ volumes = [] }) => volumes.map(({ source }) => source));
   const external = externalVolumesOf(project.model).filter(({ key }) => mounted.includes(key));
   const current =
