@@ -12,7 +12,10 @@ import { isSameDatabase, isSameProgram, secondWriterText } from "./second-writer
 import type { ServiceStates } from "./service-states.ts";
 
 /** Only what the change adds is checked. `listed` are the services of the same file. Throws FailedPrecondition. */
-export function checkOnlyWriter({ after: { service, view }, before }: ServiceStates, listed: readonly string[]): void {
+export function checkOnlyWriter(
+  { after: { service, view }, before }: Pick<ServiceStates, "after" | "before">,
+  listed: readonly string[],
+): void {
   const started = without(writesOf(service.spec), writesOf(before.service?.spec));
   // These count at any scale, so that a service that already shares data with a stack can be stopped and started.
   const mounted = without(writableMountsOf(service.spec), writableMountsOf(before.service?.spec));

@@ -6,6 +6,7 @@ import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type RollbackDeps, checkRollbackImage } from "./image.ts";
 import { checkConflicts } from "./networks.ts";
+import { checkOnlyWriter } from "./only-writer.ts";
 import { resolveReferences } from "./references.ts";
 import { checkScalable } from "../validate/autoscale.ts";
 import { checkSidecars } from "./sidecars.ts";
@@ -19,7 +20,7 @@ interface Rollback {
 
 /**
  * Returns the spec to store. Throws if a network, secret, config or image is gone, another service has taken a port or
- * name, or a task would start without its data.
+ * name, or a task would start without its data or beside another writer.
  */
 export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): NormalizedServiceSpec {
   const spec = resolveReferences(tx, to, service.spec);
@@ -28,6 +29,7 @@ export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }:
   checkSidecars(tx, spec, service.spec);
   checkNotSplit(tx, { before: service, spec });
   checkNoCopyDropped(tx, service, spec);
+  checkOnlyWriter({ before: { view: tx, service }, after: { view: tx, service: { ...service, spec } } }, []);
   checkRollbackImage(deps, { from: service.spec, to: spec });
   return spec;
 }

@@ -103,3 +103,11 @@ test("services that already share data can be updated, and stopped and started",
     if (more === WORKER) for (const replicas of [0, 1]) await cluster.change(app("wiki", PATH, {}, replicas));
   }
 });
+
+test("a rollback does not return a writer to data that its successor has taken", async () => {
+  const cluster = await running(app("wiki", VOLUME));
+  await cluster.change(app("wiki", local("other")));
+  await cluster.add(app("copy", VOLUME));
+  const { id, meta } = cluster.service("wiki");
+  await assert.rejects(cluster.control.updateService({ id, version: meta.version, rollbackTo: 0 }, LOCAL), rejected);
+});
