@@ -7,6 +7,7 @@ import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
 import type { Mount } from "../../proto/gen/specs.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { followsImage, isKeepable, isSlotsOwnVolume } from "../../proto/model/volume/anonymous.ts";
+import type { ContainerRecord } from "../container/record.ts";
 import { imageVolumes, hasAnonymousVolume, originOf } from "../container/volumes.ts";
 import type { TaskDeps } from "./deps.ts";
 import { expandTask } from "./templates.ts";
@@ -37,10 +38,11 @@ export async function keepAnonymousVolumes(
   // A task with an invalid template is rejected before it has volumes.
   const mounts = unlessInvalid(() => expandTask(task, node).spec.container.mounts) ?? [];
   await Promise.all(
-    mounts.filter(isKept).map(({ source: name, target, volumeLabels: labels }) => {
+    mounts.filter(isKept).map((mount) => {
+      const { source: name, target, volumeLabels: labels } = mount;
       // A one-off command may have another image than the service that owns the volume.
       const origin =
-        imageId === undefined || task.spec.oneOff !== undefined
+        imageId === undefined || task.spec.oneOff !== undefined || !followsImage(mount)
           ? undefined
           : async () => originOf(await images.provide({ image: imageId }, () => undefined, signal), { mounts, target });
       return volumes.keepAnonymous({ containerId, target, name, labels, origin }, signal);
@@ -49,7 +51,9 @@ export async function keepAnonymousVolumes(
 }
 
 /** After a failure, the task's removal tries again before it would delete the volumes. */
-export function startKeeping(deps: TaskDeps, task: NormalizedTask, imageId: string | undefined): void {
+export function startKeeping(deps: TaskDeps, task: NormalizedTask, record: ContainerRecord | undefined): void {
+  // An incomplete container may have failed because a volume does not suit its image.
+  const imageId = record?.made === true ? record.imageId : undefined;
   keepAnonymousVolumes(deps, task, new AbortController().signal, imageId).catch((error: unknown) =>
     deps.logger.error("failed to keep an anonymous volume", { task: task.id, error: errorText(error) }),
   );

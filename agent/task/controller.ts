@@ -86,7 +86,7 @@ export class ContainerController implements Controller {
     this.#sidecars = options.sidecars;
     this.#task = task;
     this.#imageVolumes = options.imageVolumes ?? [];
-    startKeeping(this.#deps, task, found.record?.imageId);
+    startKeeping(this.#deps, task, found.record);
     this.#ports = task.routeTargets && new PortWatch(deps, task);
     this.#onClose = options.onClose;
     this.#unit = new ContainerUnit({
@@ -178,7 +178,7 @@ export class ContainerController implements Controller {
 
   update(task: NormalizedTask): void {
     this.#task = task;
-    startKeeping(this.#deps, task, this.#unit.record?.imageId);
+    startKeeping(this.#deps, task, this.#unit.record);
     this.#engineView?.reconfigured();
   }
 

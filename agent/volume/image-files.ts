@@ -10,6 +10,7 @@ import { writeAtomic } from "../../proto/base/durable.ts";
 import { exhausted } from "../../proto/base/errors.ts";
 import { readJsonFile } from "../../proto/base/json-file.ts";
 import { countContents } from "./backup/contents.ts";
+import type { VolumeRecord } from "./record.ts";
 
 export interface Access {
   readonly mode: number;
@@ -26,6 +27,8 @@ export interface Entry extends Access {
 export type ImageFiles = ReadonlyMap<string, Entry>;
 
 export const DIRECTORY = "directory";
+/** The digest of the files, and the IDs of the current image and of those before it, separated by spaces. */
+export const ORIGIN_LABEL = "tsswarm.anonymous.origin";
 const ENTRIES_MAX = 500_000;
 const O_PATH = 0o10000000;
 
@@ -69,6 +72,12 @@ export function digestOf(files: ImageFiles): string {
   const hash = createHash("sha256");
   for (const name of [...files.keys()].sort()) if (name !== "/") hash.update(JSON.stringify([name, files.get(name)]));
   return hash.digest("hex");
+}
+
+/** Both are empty if no origin is recorded. */
+export function originIn({ labels }: VolumeRecord): { readonly digest: string; readonly images: readonly string[] } {
+  const [digest = "", ...images] = labels[ORIGIN_LABEL]?.split(" ") ?? [];
+  return { digest, images };
 }
 
 /** Where a volume's directory stores the list with this digest. */

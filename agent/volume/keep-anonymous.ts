@@ -18,20 +18,23 @@ export interface KeepRequest {
   readonly target: string;
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Returns what the volume was filled with. */
+  /** Returns the files of the container's image. */
   readonly origin?: (() => Promise<Origin>) | undefined;
 }
 
-/** Call it under the lock of the new name. Repeating it finishes an attempt that a crash interrupted. */
+/**
+ * Returns whether it renamed a volume. Call it under the lock of the new name. Repeating it finishes an attempt that a
+ * crash interrupted.
+ */
 export async function keepAnonymous(
   { catalog, nowMs, users }: { readonly catalog: VolumeCatalog; readonly users: VolumeUsers; readonly nowMs: number },
   { containerId, labels, name, target }: KeepRequest,
-): Promise<void> {
+): Promise<boolean> {
   checkVolumeName(name);
   const old = anonymousVolumeName(containerId, target);
   const path = catalog.path(old);
   // A volume that has the name already holds the slot's data, and is never overwritten.
-  if (catalog.get(name) !== undefined || !(await exists(path))) return;
+  if (catalog.get(name) !== undefined || !(await exists(path))) return false;
   const renamed = (names: readonly string[]): readonly string[] => names.map((each) => (each === old ? name : each));
   for (const user of users.of(old))
     await users.put({ ...user, volumes: renamed(user.volumes), written: renamed(user.written ?? user.volumes) });
@@ -41,4 +44,5 @@ export async function keepAnonymous(
   await syncDirectory(dirname(path));
   await catalog.reread(old);
   catalog.adopt(record);
+  return true;
 }

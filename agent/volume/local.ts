@@ -271,8 +271,9 @@ export class LocalVolumes {
   keepAnonymous(request: KeepRequest, signal: AbortSignal): Promise<void> {
     const deps = { catalog: this.#catalog, users: this.#users, nowMs: this.#options.clock.now() };
     const keep = async (): Promise<void> => {
-      await keepAnonymous(deps, request);
-      if (request.origin !== undefined) await this.#refills.adopt(request.name, request.origin, signal);
+      const { name, origin } = request;
+      const isOwn = await keepAnonymous(deps, request);
+      if (origin !== undefined) await this.#refills.adopt({ name, origin, isOwn }, signal);
     };
     return this.#withLock(request.name, keep, signal);
   }
@@ -408,7 +409,8 @@ export class LocalVolumes {
     const { isMounted } = backend;
     if (fileSeed !== undefined) await updateBoundFile(data, fileSeed, signal);
     const isShared = this.#users.of(name).some((user) => !user.hasEnded && user.containerId !== containerId);
-    if (origin !== undefined) await this.#refills.follow({ name, origin, isShared }, signal);
+    const blocker = this.#users.unmanaged(name)?.task;
+    if (origin !== undefined) await this.#refills.follow({ name, origin, isShared, blocker }, signal);
     if (use.createsSubpath === true && subpath !== "") await this.tool.createSubpath({ data, subpath }, signal);
     await this.#content.fill(
       record,

@@ -10,19 +10,31 @@ import type { Logger } from "../../proto/base/log.ts";
 import { isWithin } from "../../proto/base/path.ts";
 import { type Reason, because } from "../../proto/base/reason.ts";
 import { shortList } from "../../proto/base/text.ts";
-import { kindOf } from "./backends.ts";
+import { isExternal } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
 import { exists, isEmpty } from "./content.ts";
-import { type ImageFiles, digestOf, listFiles, listPath, readList, writeList } from "./image-files.ts";
-import { applyMerge, asRollback, planMerge } from "./merge.ts";
+import {
+  type ImageFiles,
+  ORIGIN_LABEL,
+  digestOf,
+  listFiles,
+  listPath,
+  originIn,
+  readList,
+  writeList,
+} from "./image-files.ts";
+import { type MergePlan, applyMerge, asRollback, planMerge } from "./merge.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
 import type { StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
+import { mayHaveFilled } from "./unknown-origin.ts";
 
-/** The digest of the files, and the IDs of the current image and of those before it, separated by spaces. */
-const ORIGIN_LABEL = "tsswarm.anonymous.origin";
 const IMAGES_MAX = 10;
 const FILES_SHOWN_MAX = 3;
+/** With this list, a merge adds the files that the volume lacks, and any that differs is a conflict. */
+const NO_FILES: ImageFiles = new Map();
+/** The digest for an image whose files could not be listed. */
+const UNLISTED = "-";
 
 export interface Origin extends ImageDirectory {
   readonly imageId: string;
@@ -32,6 +44,13 @@ export interface Origin extends ImageDirectory {
   readonly isInherited?: boolean | undefined;
   /** The container only tests whether its task could start, perhaps while the previous one runs. */
   readonly isTrial?: boolean | undefined;
+}
+
+interface Sharing {
+  /** Another container has the volume mounted. */
+  readonly isShared: boolean;
+  /** The name of one that will still run when the task starts. */
+  readonly blocker: string | undefined;
 }
 
 interface RefillDeps {
@@ -56,55 +75,72 @@ export class Refills {
     this.#deps = deps;
   }
 
-  /** Records the origin of a volume that was filled while it was anonymous, perhaps by 0.4.0. */
-  async adopt(name: string, origin: () => Promise<Origin>, signal: AbortSignal): Promise<void> {
+  /**
+   * Records the image of a container that has the volume. Without `isOwn`, the volume is older than the container, so
+   * it may have an earlier image's files, which 0.4.0 never replaced.
+   */
+  async adopt(
+    { isOwn, name, origin }: { readonly name: string; readonly isOwn: boolean; readonly origin: () => Promise<Origin> },
+    signal: AbortSignal,
+  ): Promise<void> {
     const volume = this.#deps.catalog.get(name);
-    if (volume !== undefined && kindOf(volume.record) === "directory" && !(ORIGIN_LABEL in volume.record.labels))
-      await this.#record(volume, origin, signal);
+    if (volume === undefined || isExternal(volume.record) || ORIGIN_LABEL in volume.record.labels) return;
+    await this.#record(volume, { origin: await origin(), isExact: isOwn }, signal);
   }
 
   /**
-   * Call it before an empty volume is filled. With `isShared`, another container has the volume mounted. Throws
-   * FailedPrecondition, and changes nothing, if the volume cannot get the image's files.
+   * Call it before an empty volume is filled. Throws FailedPrecondition, and changes nothing, if the volume cannot get
+   * the image's files.
    */
   async follow(
-    { isShared, name, origin }: { readonly name: string; readonly origin: Origin; readonly isShared: boolean },
+    { name, origin, ...sharing }: Sharing & { readonly name: string; readonly origin: Origin },
     signal: AbortSignal,
   ): Promise<void> {
     const volume = this.#deps.catalog.find(name);
     const { path, record } = volume;
-    if (kindOf(record) !== "directory") return;
+    if (isExternal(record)) return;
     const { digest, images } = originIn(record);
-    if (images[0] === origin.imageId && (await exists(listPath({ path, digest })))) return;
-    if ((images[0] ?? origin.imageId) === origin.imageId || (await isEmpty(join(path, DATA))))
-      return this.#record(volume, () => Promise.resolve(origin), signal);
-    await this.#unpacked(origin, (image) => this.#merge(volume, { image, isShared }, signal), signal);
+    const isSame = images[0] === origin.imageId;
+    if (isSame && (digest === digestOf(NO_FILES) || (await exists(listPath({ path, digest }))))) return;
+    if (isSame || (await isEmpty(join(path, DATA)))) return this.#record(volume, { origin, isExact: true }, signal);
+    await this.#unpacked(origin, (image) => this.#merge(volume, { image, ...sharing }, signal), signal);
   }
 
   async #merge(
     volume: StoredVolume,
-    { image, isShared }: { readonly image: Unpacked; readonly isShared: boolean },
+    { blocker, image, isShared }: Sharing & { readonly image: Unpacked },
     signal: AbortSignal,
   ): Promise<void> {
     const { staging, tool } = this.#deps;
     const { path, record } = volume;
     const { files: after, origin } = image;
-    const { digest, images } = originIn(record);
+    const { images } = originIn(record);
     const fail = (why: string, reason?: Reason): SwarmError =>
       preconditionError(cannotFollow(record, origin, why), reason);
-    // The list does not move with the data, and the first task on the new node may already have another image.
-    const before = (await readList({ path, digest })) ?? [after, new Map()].find((each) => digestOf(each) === digest);
-    if (before === undefined) throw fail(`it was moved or restored, and must first be used with image ${images[0]}`);
+    const before = await earlierFiles(volume, after);
+    if (before === undefined)
+      throw fail(`its list of files is missing, so it must first be used with image ${images[0]}`);
     const root = join(path, DATA);
-    const planned = await planMerge({ before, after, root, mountPoints: mountPointsOf(origin) }, signal);
+    const planned = await planFor(volume, { before, image }, signal);
     const plan = images.includes(origin.imageId) ? asRollback(planned, after) : planned;
     const conflicts = plan.conflicts.map((each) => origin.path + Buffer.from(each, "latin1").toString());
-    if (conflicts.length > 0)
-      throw fail(`both a task and the image have changed ${shortList(conflicts, FILES_SHOWN_MAX)}`);
+    // Otherwise a service whose tasks edit the image's files could not restart on a volume of 0.4.0.
+    const mayBeSame = images.length === 0 && plan.steps.length === 0;
+    if (conflicts.length > 0 && !(mayBeSame && (await mayHaveFilled(image.root, { plan, volume })))) {
+      const cause =
+        before.size === 0
+          ? "a task or an earlier image left another version of"
+          : "both a task and the image have changed";
+      throw fail(`${cause} ${shortList(conflicts, FILES_SHOWN_MAX)}`);
+    }
     // Replacing the directory would take the volume off a disk that was mounted or linked there.
     const [outer, inner] = await Promise.all([lstat(path), lstat(root)]);
     if (plan.steps.length > 0 && (outer.dev !== inner.dev || !inner.isDirectory()))
       throw fail(`${root} is a mount point or a symlink`);
+    if (plan.steps.length > 0 && blocker !== undefined)
+      throw preconditionError(
+        `volume ${record.name} cannot get the new image's files while ${blocker} uses it: try again when that has ended`,
+      );
     if (origin.isTrial === true) return;
     if (plan.steps.length === 0) return this.#save(volume, image);
     if (isShared) throw fail("another container is running on it, and must stop first", because("volume-in-use"));
@@ -115,26 +151,38 @@ export class Refills {
       await applyMerge(plan, { image: image.root, root: join(staged, DATA) }, signal);
       await writeList(staged, after);
       await syncFileSystem(staged, signal);
-      return { path: staged, record: withOrigin(record, image) };
+      return { path: staged, record: withOrigin(record, origin, digestOf(after)) };
     }, signal);
   }
 
   /** It reads the image, because a task may have written to the volume already. */
-  async #record(volume: StoredVolume, origin: () => Promise<Origin>, signal: AbortSignal): Promise<void> {
+  async #record(
+    volume: StoredVolume,
+    { isExact, origin }: { readonly origin: Origin; readonly isExact: boolean },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { catalog, logger } = this.#deps;
+    const save = async (image: Unpacked): Promise<void> => {
+      const plan = isExact ? undefined : await planFor(volume, { before: NO_FILES, image }, signal);
+      const isOrigin = plan === undefined || (await mayHaveFilled(image.root, { plan, volume }));
+      await this.#save(volume, isOrigin ? image : { ...image, files: NO_FILES });
+    };
     try {
-      await this.#unpacked(await origin(), (image) => this.#save(volume, image), signal);
+      await this.#unpacked(origin, save, signal);
     } catch (error) {
-      // The volume suits this task, and the next one tries again.
+      // The volume suits this image, whose next task tries again. Another image must not pass for its origin meanwhile.
       signal.throwIfAborted();
-      const fields = { volume: volume.record.name, error: errorText(error) };
-      this.#deps.logger.warn("failed to record the image's files in a volume", fields);
+      const { record } = volume;
+      logger.warn("failed to record the image's files in a volume", { volume: record.name, error: errorText(error) });
+      if (originIn(record).images[0] !== origin.imageId)
+        await catalog.save(withOrigin(record, origin, isExact ? UNLISTED : digestOf(NO_FILES)));
     }
   }
 
-  async #save({ path, record }: StoredVolume, image: Unpacked): Promise<void> {
+  async #save({ path, record }: StoredVolume, { files, origin }: Unpacked): Promise<void> {
     const { digest } = originIn(record);
-    await writeList(path, image.files);
-    const saved = await this.#deps.catalog.save(withOrigin(record, image));
+    await writeList(path, files);
+    const saved = await this.#deps.catalog.save(withOrigin(record, origin, digestOf(files)));
     if (originIn(saved.record).digest !== digest) await rm(listPath({ path, digest }), { force: true });
   }
 
@@ -150,6 +198,21 @@ export class Refills {
       await catalog.discard(beside);
     }
   }
+}
+
+/** Returns undefined if the list was left behind, as by a failover. */
+async function earlierFiles({ path, record }: StoredVolume, after: ImageFiles): Promise<ImageFiles | undefined> {
+  const { digest } = originIn(record);
+  if (digest === "" || digest === UNLISTED) return NO_FILES;
+  return (await readList({ path, digest })) ?? [NO_FILES, after].find((each) => digestOf(each) === digest);
+}
+
+function planFor(
+  { path }: StoredVolume,
+  { before, image: { files: after, origin } }: { readonly before: ImageFiles; readonly image: Unpacked },
+  signal: AbortSignal,
+): Promise<MergePlan> {
+  return planMerge({ before, after, root: join(path, DATA), mountPoints: mountPointsOf(origin) }, signal);
 }
 
 function cannotFollow({ name }: VolumeRecord, { isInherited, path }: Origin, why: string): string {
@@ -168,14 +231,9 @@ function mountPointsOf({ path, targets }: Origin): readonly string[] {
   return inside.map((target) => `/${posix.relative(path, target)}`);
 }
 
-function originIn({ labels }: VolumeRecord): { readonly digest: string; readonly images: readonly string[] } {
-  const [digest = "", ...images] = labels[ORIGIN_LABEL]?.split(" ") ?? [];
-  return { digest, images };
-}
-
 /** A rollback forgets the later images, so that returning to one of them is checked like any update. */
-function withOrigin(record: VolumeRecord, { files, origin: { imageId } }: Unpacked): VolumeRecord {
+function withOrigin(record: VolumeRecord, { imageId }: Origin, digest: string): VolumeRecord {
   const { images } = originIn(record);
   const lineage = [imageId, ...images.slice(images.indexOf(imageId) + 1)].slice(0, IMAGES_MAX);
-  return { ...record, labels: { ...record.labels, [ORIGIN_LABEL]: [digestOf(files), ...lineage].join(" ") } };
+  return { ...record, labels: { ...record.labels, [ORIGIN_LABEL]: [digest, ...lineage].join(" ") } };
 }

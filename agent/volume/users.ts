@@ -86,6 +86,11 @@ export class VolumeUsers {
     return users.map(({ task }) => task);
   }
 
+  /** A running container that no update stops. */
+  unmanaged(volume: string): VolumeUser | undefined {
+    return this.of(volume).find((user) => !user.hasEnded && this.#kept.has(user.containerId));
+  }
+
   /** The users of the volume, without exited tasks. */
   lasting(volume: string): readonly VolumeUser[] {
     return this.of(volume).filter(({ containerId, hasEnded }) => !hasEnded || this.#kept.has(containerId));

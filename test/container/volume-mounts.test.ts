@@ -8,12 +8,14 @@ import {
   readFileSync,
   readdirSync,
   rmSync,
+  statSync,
   symlinkSync,
   utimesSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
+import type { ContainerImage } from "../../agent/container/deps.ts";
 import { ContainerExecutor } from "../../agent/task/executor.ts";
 import type { Controller } from "../../agent/exec/executor.ts";
 import { LocalVolumes } from "../../agent/volume/local.ts";
@@ -133,8 +135,8 @@ test("a named volume outlives its task, and the slot's next task finds it whatev
   assert.equal(await run(taskOf("cat /var/db/mine && ! echo x > /var/db/mine", [readOnly])), 0);
 });
 
-/** Creates a task of an image whose VOLUME /site has a page with that version, and a file of that name. */
-async function siteTask(version: string, task: NormalizedTask): Promise<Controller> {
+/** Its VOLUME /site has a page with that version, and a file of that name. */
+function siteImage(version: string): ContainerImage {
   const layer = join(bed.base, `site-${version}`);
   if (!existsSync(layer)) {
     mkdirSync(join(layer, "site"), { recursive: true });
@@ -143,12 +145,18 @@ async function siteTask(version: string, task: NormalizedTask): Promise<Controll
     for (const path of ["site", "site/page"]) chownSync(join(layer, path), 1000, 1001);
     utimesSync(join(layer, "site/page"), 1_000, 1_000);
   }
-  const image = {
+  return {
     id: `sha256:${version}`,
     config: { config: { Volumes: { "/site": {} } } },
     layers: [layer, bed.layer],
   };
-  const controller = await makeExecutor(bed, { image, volumes: node.volumes }).controller(task, bound());
+}
+
+async function siteTask(version: string, task: NormalizedTask): Promise<Controller> {
+  const controller = await makeExecutor(bed, { image: siteImage(version), volumes: node.volumes }).controller(
+    task,
+    bound(),
+  );
   await controller.prepare(bound());
   return controller;
 }
@@ -232,6 +240,79 @@ test("a task fails rather than run old files in a volume that is in use, or whos
   await succeeds(await siteTask("v1", taskOf("true", mounts)));
   await succeeds(await siteTask("v2", taskOf("grep v2 /site/page", mounts)));
   await node.volumes.remove("shop_anon.web.site.1", bound());
+});
+
+/** Returns the mount as 0.4.0 treats it, which records nothing, and as this release does. */
+function upVolume(key: string): { readonly name: string; readonly before: Mount[]; readonly now: Mount[] } {
+  const name = `shop_anon.${key}.site.1`;
+  const now = [mount(name, "/site", { volumeLabels: { [STACK_LABEL]: "shop" } })];
+  return { name, before: [mount(name, "/site")], now };
+}
+
+const OTHER_VERSION = /an earlier image left another version of \/site\/page\. .*volume-nocopy.*discard/;
+
+test("a volume of unknown origin rejects another image's files, also on a retry, and takes its own", async () => {
+  const { before: unrecorded, name, now } = upVolume("down");
+  await succeeds(await siteTask("v1", taskOf("true", unrecorded)));
+  const task = taskOf("true", now);
+  const image = siteImage("v2");
+  const failed = await makeExecutor(bed, { image, volumes: node.volumes }).controller(task, bound());
+  await assert.rejects(failed.prepare(bound()), OTHER_VERSION);
+  failed.update({ ...task, desiredState: TaskState.SHUTDOWN });
+  await failed.remove(bound());
+  await assert.rejects(siteTask("v2", taskOf("true", now)), OTHER_VERSION);
+  await succeeds(await siteTask("v1", taskOf("true", now)));
+  await succeeds(await siteTask("v2", taskOf("grep v2 /site/page && test ! -e /site/v1", now)));
+  await node.volumes.remove(name, bound());
+});
+
+test("a volume of unknown origin keeps a task's edit, unless the image has other changes", async () => {
+  const { before: unrecorded, name, now } = upVolume("edited");
+  await succeeds(await siteTask("v1", taskOf("echo mine > /site/page", unrecorded)));
+  await assert.rejects(siteTask("v2", taskOf("true", now)), OTHER_VERSION);
+  await succeeds(await siteTask("v1", taskOf("grep mine /site/page", now)));
+  await node.volumes.remove(name, bound());
+});
+
+test("a running task's image is not taken for the origin of an earlier image's files", async () => {
+  const { before: unrecorded, name, now } = upVolume("stale");
+  await succeeds(await siteTask("v1", taskOf("true", unrecorded)));
+  const task = taskOf("sleep 600", unrecorded);
+  const old = await siteTask("v2", task);
+  await old.start(bound());
+  old.update({ ...task, spec: { ...task.spec, container: { ...task.spec.container, mounts: now } } });
+  await old.shutdown(bound());
+  await old.remove(bound());
+  await succeeds(await siteTask("v2", taskOf("grep v1 /site/page", now)));
+  const rebuilt = { ...siteImage("v2"), id: "sha256:rebuilt" };
+  const next = await makeExecutor(bed, { image: rebuilt, volumes: node.volumes }).controller(
+    taskOf("true", now),
+    bound(),
+  );
+  await assert.rejects(next.prepare(bound()), OTHER_VERSION);
+  await node.volumes.remove(name, bound());
+});
+
+test("a volume gets the image's files once volume-nocopy is removed", async () => {
+  const task = taskOf("sleep 600", [{ ...keptSite("uncopied"), volumeNoCopy: true }]);
+  const old = await siteTask("v1", task);
+  await old.start(bound());
+  writeFileSync(join(dir, "uncopied/_data/own"), "mine");
+  old.update({ ...task, desiredState: TaskState.SHUTDOWN });
+  await old.shutdown(bound());
+  await old.remove(bound());
+  await succeeds(await siteTask("v1", taskOf("grep v1 /site/page && grep mine /site/own", [keptSite("uncopied")])));
+  await node.volumes.remove("uncopied", bound());
+});
+
+test("a database's volume of unknown origin is not touched", async () => {
+  const { name } = await node.volumes.create({ name: "table", driver: "", labels: {}, options: {} }, bound());
+  const data = join(dir, name, "_data");
+  writeFileSync(join(data, "rows"), "1");
+  const { ctimeMs, ino } = statSync(data);
+  assert.equal(await run(taskOf("grep 1 /cache/rows", [{ ...keptSite(name), target: "/cache" }])), 0);
+  assert.deepEqual([statSync(data).ctimeMs, statSync(data).ino], [ctimeMs, ino]);
+  await node.volumes.remove(name, bound());
 });
 
 test("a volume used by a running task cannot be removed, also after a daemon restart", async () => {

@@ -16,6 +16,7 @@ import type { JobProgress, JobResult } from "../../agent/volume/types.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import type { BackupRepository } from "../../proto/gen/backup-specs.ts";
 import { BackupWork, RestoreWork, VolumeJob } from "../../proto/gen/volume-jobs.ts";
+import { listOf, recordList } from "./support/image-list.ts";
 import { createVolume, describeTree, fillWithOddities, openVolumes } from "./support/plain-volumes.ts";
 import { shell, temporaryDir } from "./support/plain-volumes.ts";
 import { PASSPHRASE, type ResticRig, resticRig, writeLock } from "./support/restic.ts";
@@ -177,6 +178,15 @@ test("a restore is refused before it downloads if it would overwrite data or not
   writeFileSync(join(data, "more"), Buffer.alloc(25 * 2 ** 20, 1));
   await assert.rejects(restore({ snapshotId }), /not enough disk space for volume copy/);
   assert.equal(await volumes.staging.isComplete("s1"), false);
+});
+
+test("a restore brings back the list of an image's files", async (t) => {
+  const { activate, backUp, restore, volumes } = await open(t);
+  await createVolume(volumes);
+  const files = await recordList(volumes, "/page", t.signal);
+  await restore({ snapshotId: await backUp() });
+  assert.deepEqual(readdirSync(await activate()), []);
+  assert.deepEqual(await listOf(volumes, "copy"), files);
 });
 
 test("a backup cannot bring options that mount a path, or pass for complete when files are missing", async (t) => {

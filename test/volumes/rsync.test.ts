@@ -14,6 +14,7 @@ import { systemClock } from "../../proto/base/clock.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
 import { seededRandom } from "../../proto/base/random.ts";
 import { ActivateWork, CopyWork } from "../../proto/gen/volume-jobs.ts";
+import { listOf, recordList } from "./support/image-list.ts";
 import { type TestJobOptions, type TestJobRun, testJobRun } from "./support/jobs.ts";
 import {
   createVolume,
@@ -83,6 +84,20 @@ test("a move preserves every kind of file and attribute, and the volume's record
   assert.ok(statSync(join(mountpoint, "sparse")).blocks < 100);
   assert.deepEqual([labels, createdAtMs], [{ team: "shop" }, source.get("data").createdAtMs]);
   assert.deepEqual(readdirSync(join(mountpoint, "..")).sort(), ["_data", "volume.json"]);
+});
+
+test("a move takes the list of an image's files along, unless that names a file outside the volume", async (t) => {
+  for (const name of ["/caf\u00E9", "/../a", "/\u012E\u012E/a"]) {
+    const nodes = await openNodes(t);
+    const files = await recordList(nodes.source, name, t.signal);
+    await copy(nodes, { final: true });
+    await nodes.target.copies.activate(
+      "data",
+      ActivateWork.create({ lineage: "l", epoch: 1, stagedId: "move" }),
+      t.signal,
+    );
+    assert.deepEqual(await listOf(nodes.target, "data"), name.startsWith("/caf") ? files : undefined);
+  }
 });
 
 /** Each is prepared before the pre-copy, and changed after it in a way that rsync's quick check misses. */

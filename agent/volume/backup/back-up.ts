@@ -11,6 +11,7 @@ import { asWarning } from "../../../proto/base/warning.ts";
 import type { TaskCommand } from "../../../proto/gen/volume-jobs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { sizedOptions } from "../../../proto/model/volume/sized.ts";
+import { packList } from "../carried-list.ts";
 import { checkCopyable } from "../copies.ts";
 import { type VolumeRecord, copyOf } from "../record.ts";
 import { checkStack } from "../request.ts";
@@ -22,7 +23,7 @@ import type { Writer } from "../rsync/freeze.ts";
 import type { JobHandler, JobResult, JobRun, VolumeCopies, WithSnapshot } from "../types.ts";
 import { type Files, readInPlace } from "./in-place.ts";
 import { survey } from "./losses.ts";
-import { FILES_DIR, MANIFEST_FILE, type Manifest } from "./manifest.ts";
+import { FILES_DIR, LIST_FILE, MANIFEST_FILE, type Manifest } from "./manifest.ts";
 
 const OUTPUT_CHARS_MAX = 300;
 
@@ -41,6 +42,7 @@ export interface BackupDeps extends PreCommandDeps {
 
 interface Source extends Files {
   readonly record: VolumeRecord;
+  readonly list: string | undefined;
   readonly node: string;
   readonly clusterId: string;
 }
@@ -57,8 +59,11 @@ export function backupHandler(deps: BackupDeps): JobHandler {
       // A destination that this node cannot use must not cost the containers a freeze.
       await identify(remote, signal);
       if (preCommand !== undefined) await runPreCommand(deps, preCommand, signal);
-      const store = (files: Files): Promise<JobResult> =>
-        backUp(remote, { ...files, record: current(), node: deps.hostname(), clusterId }, run);
+      const store = async (files: Files): Promise<JobResult> => {
+        const record = current();
+        const list = await packList({ record, path: deps.copies.find(job.volume).path });
+        return backUp(remote, { ...files, record, list, node: deps.hostname(), clusterId }, run);
+      };
       const inPlace = await readInPlace({ copies: deps.copies, name: job.volume }, store, signal);
       return inPlace ?? deps.withSnapshot(job.volume, (dir) => store({ dir, signal }), signal);
     },
@@ -83,7 +88,7 @@ function checked(record: VolumeRecord, stack: string): VolumeRecord {
 
 async function backUp(
   remote: Remote,
-  { clusterId, dir, node, record, signal, verify }: Source,
+  { clusterId, dir, list, node, record, signal, verify }: Source,
   { progress }: JobRun,
 ): Promise<JobResult> {
   const { labels, name, options } = record;
@@ -93,7 +98,7 @@ async function backUp(
     sizeBytes,
     warnings: losses,
   } = await survey(dir, await resticMinor(remote, signal), signal);
-  const manifest: Manifest = { name, labels, options, allocatedBytes };
+  const manifest: Manifest = { name, labels, options, allocatedBytes, ...(list !== undefined && { hasList: true }) };
   progress({ doneBytes: 0, totalBytes: sizeBytes });
   const snapshotId = await createSnapshot(
     remote,
@@ -109,7 +114,7 @@ async function backUp(
         capacityBytes: sizedOptions(options)?.capacityBytes ?? 0,
       },
       mounts: [{ source: dir, target: `/${FILES_DIR}` }],
-      files: { [MANIFEST_FILE]: JSON.stringify(manifest) },
+      files: { [MANIFEST_FILE]: JSON.stringify(manifest), ...(list !== undefined && { [LIST_FILE]: list }) },
       verify,
       onWaiting: (error) => progress({ error }),
       onProgress: (doneBytes) => progress({ doneBytes: Math.min(doneBytes, sizeBytes) }),

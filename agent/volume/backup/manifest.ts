@@ -12,19 +12,23 @@ type Strings = Readonly<Record<string, string>>;
 
 export const FILES_DIR = "volume";
 export const MANIFEST_FILE = "volume.json";
+/** See carried-list.ts. */
+export const LIST_FILE = "image-files";
 export const MANIFEST_BYTES_MAX = 1_048_576;
 
 export interface Manifest extends VolumeTemplate {
   /** The space that the files took, which is less than their length if they have holes. */
   readonly allocatedBytes: number;
+  /** The backup has LIST_FILE. */
+  readonly hasList?: true;
 }
 
 /** The text is untrusted. Only options that describe a size are kept, because others could mount a host's path. */
 export function parseManifest(text: string): Manifest {
-  const { allocatedBytes, labels, name, options } = objectIn(text);
+  const { allocatedBytes, hasList, labels, name, options } = objectIn(text);
   const isCount = typeof allocatedBytes === "number" && Number.isSafeInteger(allocatedBytes) && allocatedBytes >= 0;
   if (typeof name !== "string" || !isCount || !isStringRecord(labels) || !isStringRecord(options)) throw damaged();
-  return { name, labels, options: onlySized(options), allocatedBytes };
+  return { name, labels, options: onlySized(options), allocatedBytes, ...(hasList === true && { hasList }) };
 }
 
 /** The volume that a restore creates. What the service's mount specifies wins over the backup. */

@@ -1,11 +1,14 @@
 // The restore job: extracts a backup into a staged copy, which the leader then activates.
 
+import { dirname } from "node:path";
 import { startConfined } from "../../../native/index.ts";
 import { assert } from "../../../proto/base/assert.ts";
 import { isSwarmError, preconditionError, rewrap } from "../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import type { RestoreWork } from "../../../proto/gen/volume-jobs.ts";
 import type { StoredBackup } from "../../../proto/model/volume/repository.ts";
+import { kindOf } from "../backends.ts";
+import { LIST_BYTES_MAX, unpackList } from "../carried-list.ts";
 import { checkStack } from "../request.ts";
 import { despitePrune } from "../restic/pack-index.ts";
 import { LONG, type Remote, type Restic } from "../restic/restic.ts";
@@ -16,9 +19,9 @@ import { remoteOf } from "./back-up.ts";
 import { countContents } from "./contents.ts";
 import {
   FILES_DIR,
+  LIST_FILE,
   MANIFEST_BYTES_MAX,
   MANIFEST_FILE,
-  type Manifest,
   damaged,
   parseManifest,
   restoredVolume,
@@ -79,7 +82,7 @@ async function downloadOnce(
   const { entries, id, sizeBytes } = backup;
   if (backup.kind !== "volume")
     throw preconditionError(`backup ${id.slice(0, 8)} holds the cluster's state; use 'tsswarm system restore'`);
-  const manifest = await readManifest(remote, backup, signal);
+  const manifest = parseManifest(await dump(remote, { id, file: MANIFEST_FILE, bytesMax: MANIFEST_BYTES_MAX }, signal));
   const minor = await resticMinor(remote, signal);
   const sparse = minor >= SPARSE_SINCE_MINOR;
   const flags = [
@@ -106,20 +109,29 @@ async function downloadOnce(
     const hint = "restic 0.15 or later would need no space for the holes of sparse files";
     throw rewrap(error, `${error.message}; ${hint}`);
   });
+  // A volume with a size never gets another image's files.
+  if (manifest.hasList === true && kindOf(template) === "directory") {
+    const list = await dump(remote, { id, file: LIST_FILE, bytesMax: LIST_BYTES_MAX }, signal);
+    await unpackList(list, { path: dirname(dir) });
+  }
   return { dir, result: { doneBytes: sizeBytes, totalBytes: sizeBytes, snapshotId: id, warnings } };
 }
 
-async function readManifest(remote: Remote, { id }: StoredBackup, signal: AbortSignal): Promise<Manifest> {
+async function dump(
+  remote: Remote,
+  { bytesMax, file, id }: { readonly id: string; readonly file: string; readonly bytesMax: number },
+  signal: AbortSignal,
+): Promise<string> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   const onOutput = (chunk: Buffer): void => {
     bytes += chunk.length;
-    if (bytes > MANIFEST_BYTES_MAX) throw damaged();
+    if (bytes > bytesMax) throw damaged();
     chunks.push(chunk);
   };
-  const args = ["dump", "--quiet", id, `/${MANIFEST_FILE}`];
+  const args = ["dump", "--quiet", id, `/${file}`];
   await remote.restic.run(remote.repository, { args, onOutput, access: "read", limits: LONG }, signal);
-  return parseManifest(Buffer.concat(chunks).toString());
+  return Buffer.concat(chunks).toString();
 }
 
 async function extract(

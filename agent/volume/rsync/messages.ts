@@ -13,6 +13,8 @@ export interface Offer {
   readonly createdAtMs: number;
   readonly lineage: string;
   readonly bootId: string;
+  /** See carried-list.ts. It is part of the offer, because 0.4.0 ignores a field but not a frame. */
+  readonly imageFiles?: string | undefined;
 }
 
 const FRAME_BYTES_MAX = 1024 ** 2;
@@ -37,16 +39,22 @@ export function sendMessage(pipe: Writable, message: Offer | TreeSize): Promise<
   return sendFrame(pipe, Buffer.from(JSON.stringify(message)));
 }
 
+/** Leaves out a list of files that does not fit. */
+export function sendOffer(pipe: Writable, offer: Offer): Promise<void> {
+  const fits = Buffer.byteLength(JSON.stringify(offer)) <= FRAME_BYTES_MAX;
+  return sendMessage(pipe, fits ? offer : { ...offer, imageFiles: undefined });
+}
+
 export async function sendManifest(pipe: Writable, manifest: AsyncIterable<Buffer>): Promise<void> {
   for await (const chunk of manifest) for (const part of inChunks(chunk, FRAME_BYTES_MAX)) await sendFrame(pipe, part);
   await sendFrame(pipe, Buffer.alloc(0));
 }
 
 export async function readOffer(pipe: Readable): Promise<Offer> {
-  const { bootId, createdAtMs, labels, lineage } = await readMessage(pipe);
+  const { bootId, createdAtMs, imageFiles, labels, lineage } = await readMessage(pipe);
   if (!isId(bootId) || !isId(lineage) || !isCount(createdAtMs) || !isStringRecord(labels))
     throw invalidMessage("record");
-  return { bootId, createdAtMs, labels, lineage };
+  return { bootId, createdAtMs, labels, lineage, ...(typeof imageFiles === "string" && { imageFiles }) };
 }
 
 export async function* readManifest(pipe: Readable): AsyncGenerator<Buffer, void, undefined> {

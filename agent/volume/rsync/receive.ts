@@ -8,6 +8,7 @@ import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { because } from "../../../proto/base/reason.ts";
 import type { CopyWork } from "../../../proto/gen/volume-jobs.ts";
+import { unpackList } from "../carried-list.ts";
 import type { VolumeCopies, VolumeStaging } from "../types.ts";
 import { type CopyTarget, checkExit, ranOutOfSpace, startReceiver } from "./command.ts";
 import { readManifest, readOffer, readSize } from "./messages.ts";
@@ -29,14 +30,16 @@ export interface Receiving {
 
 export async function receiveVolume(receiving: Receiving, signal: AbortSignal): Promise<void> {
   const { copies, isRepeat, name, onProgress, pipe, staging, work } = receiving;
-  const { bootId, createdAtMs, labels, lineage } = await readOffer(pipe);
+  const { bootId, createdAtMs, imageFiles, labels, lineage } = await readOffer(pipe);
   const template = { name, labels, createdAtMs, options: {} };
   checkPlain(template);
   await copies.checkReplaceable(name, { lineage, overwrite: false });
-  const mirror = new Mirror((await staging.staged(work.stagedId, template)).path);
+  const staged = await staging.staged(work.stagedId, template);
+  const mirror = new Mirror(staged.path);
   const writes = new WriteBehind(() => syncFileSystem(mirror.data, signal));
   try {
     await mirror.open();
+    if (imageFiles !== undefined) await unpackList(imageFiles, staged);
     await mirror.receive(readManifest(pipe));
     const wanted = await readSize(pipe);
     const kept = await mirror.prune({ source: `${bootId} ${createdAtMs}`, final: work.final }, signal);

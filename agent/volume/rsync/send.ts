@@ -6,10 +6,11 @@ import { scanTree, syncFileSystem } from "../../../native/index.ts";
 import { abortable, childSignal } from "../../../proto/base/abort.ts";
 import { preconditionError, unavailable } from "../../../proto/base/errors.ts";
 import type { CopyWork } from "../../../proto/gen/volume-jobs.ts";
+import { packList } from "../carried-list.ts";
 import { DATA, type VolumeRecord, copyOf } from "../record.ts";
 import type { VolumeCopies } from "../types.ts";
 import { checkExit, rsyncPath, startSender } from "./command.ts";
-import { sendManifest, sendMessage } from "./messages.ts";
+import { sendManifest, sendMessage, sendOffer } from "./messages.ts";
 import { bootId, isUnchanged } from "./mirror.ts";
 import { checkPlain } from "./plain.ts";
 
@@ -43,7 +44,8 @@ async function sendPass({ copies, name, pipe, work }: Sending, signal: AbortSign
   const dir = join(path, DATA);
   const { createdAtMs, labels } = record;
   checkCurrent(record, work);
-  await sendMessage(pipe, { labels, createdAtMs, lineage: copyOf(record).lineage, bootId: await bootId() });
+  const imageFiles = work.final ? await packList({ path, record }) : undefined;
+  await sendOffer(pipe, { labels, createdAtMs, imageFiles, lineage: copyOf(record).lineage, bootId: await bootId() });
   const totals = await scanTree(dir, (manifest) => sendManifest(pipe, manifest), signal);
   await sendMessage(pipe, totals);
   if (!work.final) await syncFileSystem(dir, signal);
