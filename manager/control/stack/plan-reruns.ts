@@ -1,11 +1,13 @@
 // Decides which services a deploy runs again although their tasks are unchanged.
 
+import { imageWithDigest } from "../../../proto/model/image/service-image.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { completionsOf, isJob } from "../../../proto/model/service/mode.ts";
 import { Action } from "../../../proto/model/service/stack.ts";
 import { ranMs } from "../../../proto/model/task/early-exit.ts";
 import { TaskState, isFailed, isServing, wantsToRun } from "../../../proto/model/task/state.ts";
 import { isCurrentVersion, sameButPlacement } from "../../../proto/model/task/version.ts";
+import { followsImage } from "../../../proto/model/volume/anonymous.ts";
 import { slotKey } from "../../store/slot-name.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { resolveReferences } from "../services/references.ts";
@@ -29,8 +31,11 @@ export function withReruns(draft: Draft, changes: readonly ServiceChange[]): rea
     return change;
   });
   const awaited = new Set<string>();
+  const refilled = new Set(changes.flatMap(refilledVolumes));
   const judged = restarted.toReversed().map((requested) => {
-    const why = whyRerun(draft, requested, awaited.has(requested.spec.name));
+    const { name: own, task } = requested.spec;
+    const inherits = task.container.mounts.some(({ source, volumeNoCopy }) => volumeNoCopy && refilled.has(source));
+    const why = whyRerun(draft, requested, awaited.has(own) || inherits);
     const change = why === undefined ? requested : forced(requested, why);
     if (change.action !== Action.KEEP) for (const name of change.after) awaited.add(name);
     return change;
@@ -42,7 +47,14 @@ export function hasCompleted({ real }: Draft, job: NormalizedService): boolean {
   return serviceWithCounts(real, job).completedTasks >= (completionsOf(job.spec) ?? 1);
 }
 
-/** `isAwaited` means that a changing service waits for this one. */
+/** The volumes that get the files of the service's new image, which a script that inherits them may have to process. */
+function refilledVolumes({ before, spec: { task } }: ServiceChange): readonly string[] {
+  if (before === undefined || imageWithDigest(before.spec.task.container) === imageWithDigest(task.container))
+    return [];
+  return task.container.mounts.filter(followsImage).map(({ source }) => source);
+}
+
+/** `isAwaited` means that a changing service waits for this one, or gives it new files through `volumes_from`. */
 function whyRerun(draft: Draft, change: ServiceChange, isAwaited: boolean): string | undefined {
   const { action, before, preDeploy, spec } = change;
   if (before === undefined) return undefined;
