@@ -13,6 +13,7 @@ import { undoFile } from "../control/stack/secrets.ts";
 import { restoreService } from "../control/stack/write-service.ts";
 import { stopTask } from "../orchestrator/new-task.ts";
 import { liveService } from "../store/lookups.ts";
+import { discardFirstData } from "../volumes/first-data.ts";
 import { awaitedTakers, unreleasedText } from "./data-handover.ts";
 import { finish, hasStopped, release, removeService } from "./remove.ts";
 import { countText, serviceProgressOf } from "./service-progress.ts";
@@ -24,6 +25,7 @@ import {
   currentStep,
   updateStep,
   resume,
+  write,
   type StepChange,
 } from "./turn.ts";
 import { mayBegin } from "./start-order.ts";
@@ -35,7 +37,7 @@ export function advanceRollback(turn: Turn): void {
   const haveStopped = (steps: readonly NormalizedStep[]): boolean =>
     turn.isOverdue || steps.every((step) => hasStopped(turn.tx, currentStep(turn, step)));
   const removeCreated = (): void => {
-    for (const step of created) if (!isSettled(turn, step)) removeService(turn, step, StepState.UNDONE);
+    for (const step of created) if (!isSettled(turn, step)) undoCreation(turn, step);
   };
   if (services.some((step) => step.action === Action.REMOVE_FIRST && step.specBefore !== undefined)) {
     removeCreated();
@@ -61,12 +63,25 @@ function undoAtOnce(turn: Turn, step: NormalizedStep): void {
   } else if (state === StepState.WAITING || action === Action.KEEP)
     updateStep(turn, step, { state: StepState.SKIPPED });
   else if (kind === StepKind.SERVICE) {
-    if (state === StepState.STARTED) removeService(turn, step, StepState.UNDONE);
+    if (state === StepState.STARTED) undoCreation(turn, step);
   } else if (action === Action.UPDATE)
     orFail(turn, step, () => {
       undoFile(turn.tx, step);
       updateStep(turn, step, { state: StepState.UNDONE });
     });
+}
+
+/** A service that became ready keeps its data if the stack had other services, which may have stored their users' data there. */
+function undoCreation(turn: Turn, step: NormalizedStep): void {
+  const { deployment, tx } = turn;
+  const service = liveService(tx, step.objectId);
+  const isFirstDeploy = (): boolean =>
+    turn.steps().every(({ action, kind }) => kind !== StepKind.SERVICE || action === Action.CREATE);
+  const isDisposable = currentStep(turn, step).state !== StepState.DONE || isFirstDeploy();
+  write(turn, () => {
+    removeService(turn, step, StepState.UNDONE);
+    if (service !== undefined && isDisposable) discardFirstData(tx, service, deployment.meta.createdAtMs);
+  });
 }
 
 function orFail(turn: Turn, step: NormalizedStep, action: () => void): void {
@@ -88,7 +103,7 @@ function restoreInOrder(turn: Turn, services: readonly NormalizedStep[]): boolea
 /** Undoes the services that took over the step's data, ahead of their turn. Returns true once none writes to it. */
 function reclaimData(turn: Turn, step: NormalizedStep): boolean {
   for (const taker of awaitedTakers(turn, step)) {
-    if (taker.action === Action.CREATE) removeService(turn, taker, StepState.UNDONE);
+    if (taker.action === Action.CREATE) undoCreation(turn, taker);
     else if (currentStep(turn, taker).state < StepState.UNDOING) restore(turn, taker);
   }
   const [taker] = awaitedTakers(turn, step);

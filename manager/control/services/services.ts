@@ -28,6 +28,7 @@ import { liveService, liveServiceNamed, liveServices } from "../../store/lookups
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { discardFirstData } from "../../volumes/first-data.ts";
 import { authorOf } from "../author.ts";
 import { removalWarnings } from "../backups/schedule.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
@@ -151,13 +152,14 @@ export function findService(view: ReadTx, ref: string): NormalizedService {
 /** Marks the service for removal. The object is deleted after its tasks have shut down. */
 export async function removeService(
   { store }: ServiceDeps,
-  { confirmedLosses: confirmed, ref }: RefRequest,
+  { confirmedLosses: confirmed, ref, undoesCreate }: RefRequest,
 ): Promise<RemoveResponse> {
   const { id, spec } = findService(store.view(), ref);
   await store.update((tx) => {
     const service = findService(tx, id);
     checkLossesConfirmed(endedByRemoval(tx, service.spec), { command: "service rm", confirmed });
     tx.services.update({ ...service, pendingDelete: true });
+    if (undoesCreate === true) discardFirstData(tx, service, service.meta.createdAtMs);
   });
   const warnings = [
     ...removalWarnings(spec),

@@ -1,5 +1,6 @@
-// Keeps a job for each copy that an expiry has marked, however long its node is down, and releases a copy that has come
-// into use again. It runs after the scheduler, so no node gets a task together with the job that deletes its volume.
+// Keeps a job for each copy that an expiry or volumes/first-data.ts has marked, however long its node is down, and
+// releases a copy that has come into use again. It runs after the scheduler, so no node gets a task together with the job
+// that deletes its volume.
 
 import type { UnixMs } from "../../../proto/base/clock.ts";
 import type { VolumeJob } from "../../../proto/gen/volume-jobs.ts";

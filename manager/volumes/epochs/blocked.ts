@@ -14,7 +14,7 @@ import { activationErrorOf } from "./jobs.ts";
 /** Returns undefined if tasks may use the copy. Otherwise it needs an operator, unless it `awaitsOperation`. */
 export function whyBlocked(tx: ReadTx, copy: NormalizedVolumeCopy): string | undefined {
   if (copy.expiryId !== undefined)
-    return `it is waiting for ${hostOf(tx, copy)} to delete the expired volume ${copy.name}`;
+    return `it is waiting for ${hostOf(tx, copy)} to delete the earlier volume ${copy.name}`;
   if (copy.disk === undefined && copy.activation === undefined && copy.retirement === undefined) return undefined;
   if (awaitsOperation(tx, copy))
     return awaitsActivation(copy)

@@ -72,7 +72,9 @@ async function undo(client: OperationClient, { before, service: { id, revision }
   const current = normalizeService(await control.getService({ ref: id }, call));
   if (current.revision !== revision) return false;
   if (before === undefined)
-    await confirmingLosses(UNDOING, (confirmedLosses) => control.removeService({ ref: id, confirmedLosses }, call));
+    await confirmingLosses(UNDOING, (confirmedLosses) =>
+      control.removeService({ ref: id, confirmedLosses, undoesCreate: true }, call),
+    );
   else {
     const workingSpec = isUpdateHeld(before.updateStatus) ? workingSpecOf(before) : undefined;
     const earlier = { previousSpec: before.previousSpec, workingSpec };

@@ -1,0 +1,43 @@
+// Deletes the anonymous volumes of a service whose creation is undone, because the next service of that name would
+// continue with them, such as a database that was initialized with the wrong password. Named volumes stay: the user may
+// have put data there.
+
+import type { UnixMs } from "../../proto/base/clock.ts";
+import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
+import { isNamedAnonymous } from "../../proto/model/volume/anonymous.ts";
+import { withMounts } from "../../proto/model/image/mounted-images.ts";
+import type { WriteTx } from "../store/tx.ts";
+import { operationOn } from "./epochs/busy.ts";
+import { VolumeNames, currentAndPreviousMounts } from "./names.ts";
+
+/** Nodes date their volumes. One that seems older than this stays, although its record is new. */
+const CLOCK_SKEW_MS = 60_000;
+/** They are marked in the transaction that removes the service. */
+const COPIES_MAX = 150;
+
+/**
+ * Call it once the service is marked for removal. It marks the volumes that were created since `sinceMs` and that no
+ * other service mounts, and stacks/expiry/deletion-pass.ts deletes them.
+ */
+export function discardFirstData(tx: WriteTx, { id, revision, spec }: NormalizedService, sinceMs: UnixMs): void {
+  const mounts = spec.task.container.mounts.filter(isNamedAnonymous);
+  // Somebody has updated it, and may rely on its data.
+  if (mounts.length === 0 || revision > 1) return;
+  const [own, others] = [
+    new VolumeNames(tx, () => [], [{ id, spec: withMounts(spec, mounts) }]),
+    new VolumeNames(tx, currentAndPreviousMounts),
+  ];
+  const isNew = ({ createdAtMs = Infinity, disk, meta, shared }: NormalizedVolumeCopy): boolean =>
+    meta.createdAtMs >= sinceMs && createdAtMs >= sinceMs - CLOCK_SKEW_MS && disk === undefined && !shared;
+  const prefixes = mounts.map(({ source }) => source.replace(/\{\{.*/s, ""));
+  const candidates = tx.volumes.all().filter(({ name }) => prefixes.some((prefix) => name.startsWith(prefix)));
+  let count = 0;
+  for (const [name, copies] of Map.groupBy(candidates, (copy) => copy.name)) {
+    const isOnlyOwn = ({ nodeId }: NormalizedVolumeCopy): boolean =>
+      own.on({ id: nodeId })(name).length > 0 && others.on(tx.nodes.get(nodeId) ?? { id: nodeId })(name).length === 0;
+    if (operationOn(tx, name) !== undefined || !copies.every((copy) => isNew(copy) && isOnlyOwn(copy))) continue;
+    count += copies.length;
+    if (count > COPIES_MAX) return;
+    for (const copy of copies) tx.volumes.update({ ...copy, expiryId: id, stale: true, homeOf: [] });
+  }
+}
