@@ -22,6 +22,7 @@ export interface DescribeOptions {
   readonly diskNearlyFull: boolean;
   readonly volumeSupport: VolumeSupport;
   readonly userNamespaces: boolean;
+  readonly missingLimits: readonly string[];
 }
 
 export async function describeNode(options: DescribeOptions): Promise<NodeDescription> {
@@ -43,6 +44,7 @@ export async function describeNode(options: DescribeOptions): Promise<NodeDescri
     shuttingDown: false,
     volumeSupport: options.volumeSupport,
     userNamespaces: options.userNamespaces,
+    limitSupport: { missing: options.missingLimits },
   };
 }
 

@@ -48,6 +48,7 @@ export { specMappings } from "./container/plan-userns.ts";
 export { containerCapabilities } from "./container/capabilities.ts";
 export { type Cgroup, openCgroups } from "./cgroup/cgroup.ts";
 export { checkUnfenced } from "./container/shim-container.ts";
+export { missingLimits } from "./cgroup/missing-limits.ts";
 export { FENCE_PREFIX, Fence, removeEmptyFence } from "./cgroup/fence.ts";
 export { bootTimeMs } from "./boot-clock.ts";
 export type { CgroupUsage } from "./cgroup/usage.ts";

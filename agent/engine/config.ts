@@ -14,6 +14,14 @@ import { ContainerSpec, Resources } from "../../proto/gen/specs.ts";
 import { REDIS_DRIVER, logLimits } from "../../proto/model/task/log-driver.ts";
 import type { ImageConfig } from "../container/spec/process.ts";
 import type { NormalizedConfig } from "./types.ts";
+import {
+  type LimitKind,
+  type LimitValues,
+  enforcementAdvice,
+  limitKindsIn,
+  limitValuesOf,
+  whyUnenforced,
+} from "../../proto/model/task/limit-kinds.ts";
 
 export function normalizeConfig(config: ContainerConfig): NormalizedConfig {
   const { container = ContainerSpec.create(), limits = Resources.create() } = config;
@@ -71,6 +79,25 @@ export function checkCpus({ nanoCpus }: Resources): void {
   const count = cpus().length;
   if (nanoCpus > count * 1e9)
     throw invalid(`range of CPUs is from 0.01 to ${count}.00, as there are only ${count} CPUs available`);
+}
+
+/** Throws InvalidArgument for a limit among `missing`, unless the container already has it with that value. */
+export function checkEnforced(
+  { after, before }: { readonly after: NormalizedConfig; readonly before?: NormalizedConfig },
+  missing: readonly LimitKind[] = [],
+): void {
+  const ofOptions = ({ options }: NormalizedConfig): LimitValues => ({
+    memory: options.memoryReservationBytes,
+    cpu: options.cpuShares + options.cpuQuotaUs + options.cpuPeriodUs,
+    cpuset: options.cpus.length + options.memoryNodes.length,
+  });
+  const kind = [({ limits }: NormalizedConfig): LimitValues => limitValuesOf(limits), ofOptions]
+    .flatMap((valuesOf) => limitKindsIn(valuesOf(after), { except: before && valuesOf(before) }))
+    .find((each) => missing.includes(each));
+  if (kind !== undefined)
+    throw invalid(
+      `the ${kind} limit cannot be enforced, because ${whyUnenforced(kind)}: ${enforcementAdvice(kind, "this host")}, or remove the limit`,
+    );
 }
 
 /** Returns the reference in a "container:<ref>" mode, or undefined for any other mode. */

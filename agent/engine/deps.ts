@@ -2,6 +2,7 @@
 
 import type { Random } from "../../proto/base/random.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
+import type { LimitKind } from "../../proto/model/task/limit-kinds.ts";
 import type { ContainerImage, ContainerDeps } from "../container/deps.ts";
 import type { LocalNetworks } from "../network/local/local-networks.ts";
 import type { LocalVolumes } from "../volume/local.ts";
@@ -17,6 +18,8 @@ export interface EngineOptions extends ContainerDeps {
   readonly volumes: LocalVolumes;
   /** Looks up a local image. Rejects with NotFound. */
   readonly image: (ref: string) => Promise<ContainerImage>;
+  /** The limits that the kernel cannot enforce. */
+  readonly missingLimits?: (() => readonly LimitKind[]) | undefined;
   readonly events: EventBus;
   readonly random: Random;
   /** Aborts when the daemon stops. Containers keep running. */

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import {
   AppArmor,
   NO_MEMORY_CONTROLLER,
+  missingLimits,
   type SizeLimits,
   openCgroups,
   openContainerRuntime,
@@ -71,11 +72,14 @@ export function createContainers(options: SubsystemOptions, resources: Resources
       tunnel: await clusterNetworks.tunnelSupport(),
       diskNearlyFull: await isDiskNearlyFull(),
       userNamespaces: userns.obstacle === undefined,
+      missingLimits: missingLimits(),
       volumeSupport: { ...volumeEngines(), drivers: await resources.volumePlugins.drivers() },
     });
   const endedRuns = new ExitedRuns(clock);
   const cgroups = openCgroups();
-  const memoryWarning = cgroups.limitsMemory ? undefined : asWarning("no-memory-limits", NO_MEMORY_CONTROLLER);
+  const memoryWarning = missingLimits().includes("memory")
+    ? asWarning("no-memory-limits", NO_MEMORY_CONTROLLER)
+    : undefined;
   if (memoryWarning !== undefined) logger.warn(memoryWarning);
   const apparmor = new ContainerProfiles(new AppArmor(), logger);
   const deps = {
@@ -107,6 +111,7 @@ export function createContainers(options: SubsystemOptions, resources: Resources
     ...deps,
     dir: join(stateDir, "engine"),
     network: localNetworks,
+    missingLimits,
     image: (ref) => images.resolve(ref),
     events,
     random,

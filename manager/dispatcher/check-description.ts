@@ -43,6 +43,8 @@ export function checkDescription(description: NodeDescription | undefined): Node
   const drivers = description.volumeSupport?.drivers ?? [];
   const driver = drivers.find((name) => !TEXT.test(name));
   if (driver !== undefined) throw wrong("volume driver", driver);
+  const limit = description.limitSupport?.missing.find((kind) => !TEXT.test(kind));
+  if (limit !== undefined) throw wrong("kind of limit", limit);
   return description;
 }
 

@@ -5,6 +5,7 @@ import { BACKUP_SCHEDULES } from "./backup-states.ts";
 import { BOUND_FILES } from "./bound-files.ts";
 import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
 import type { Migration } from "./migration.ts";
+import { OPTIONAL_LIMITS } from "./optional-limits.ts";
 import { STATUS_REASONS } from "./status-reasons.ts";
 import { TASK_LOGS } from "./task-logs.ts";
 import { PLAIN_VOLUMES } from "./plain-volumes.ts";
@@ -19,4 +20,5 @@ export const MIGRATIONS: readonly Migration[] = [
   TASK_LOGS,
   PLAIN_VOLUMES,
   BOUND_FILES,
+  OPTIONAL_LIMITS,
 ];

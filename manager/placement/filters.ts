@@ -12,11 +12,13 @@ import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { tunnelObstacle } from "../../proto/model/network/tunnel-use.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
+import type { LimitKind } from "../../proto/model/task/limit-kinds.ts";
 import { USERNS_PRIVATE } from "../../proto/model/task/userns.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";
 import { type Arrivals, withArrivals } from "./arrivals.ts";
 import { rejectedByEncryption } from "./encryption.ts";
+import { rejectedByLimit, unenforcedOn } from "./limits.ts";
 import type { NodeLoad } from "./node-load.ts";
 import {
   type Rejection,
@@ -60,12 +62,15 @@ export interface PlacementRequest {
   readonly isPlanned?: boolean;
   /** The name of an encrypted network that the task is on. */
   readonly encryptedNetwork?: string | undefined;
+  /** The limits that the node must enforce. */
+  readonly limits?: readonly LimitKind[];
 }
 
 /** A group of equivalent tasks can share the filters. */
 export function filtersFor({
   arrivals,
   encryptedNetwork,
+  limits = [],
   task,
   placement,
   returnsTo,
@@ -74,7 +79,7 @@ export function filtersFor({
   const filters = [
     ownNode(task),
     available(returnsTo),
-    ...capabilityFilters(task, { ...placement, encryptedNetwork, userNamespaces: isPrivate }),
+    ...capabilityFilters(task, { ...placement, encryptedNetwork, userNamespaces: isPrivate }, limits),
     ports(task),
     maxReplicas(task, placement.maxReplicasPerNode),
     affinities(task, placement.affinities.map(parseAffinity)),
@@ -101,9 +106,20 @@ function leavesRoom(arrivals: Arrivals, others: readonly Filter[]): Filter {
 }
 
 /** On a node without tasks, these decide whether it could ever run the task. */
-export function capabilityFilters(task: NormalizedTask, needs: Omit<NodeNeeds, "service">): readonly Filter[] {
+export function capabilityFilters(
+  task: NormalizedTask,
+  needs: Omit<NodeNeeds, "service">,
+  limits: readonly LimitKind[],
+): readonly Filter[] {
   const level = levelForTask(task.spec);
-  const filters = [formatLevelFilter(level), ...nodeFilters(needs), btrfs(task), volumeDrivers(task), resources(task)];
+  const filters = [
+    formatLevelFilter(level),
+    ...nodeFilters(needs),
+    btrfs(task),
+    volumeDrivers(task),
+    enforced(limits),
+    resources(task),
+  ];
   return filters.flatMap((filter) => filter ?? []);
 }
 
@@ -259,6 +275,15 @@ function volumeDrivers({ spec }: NormalizedTask): Filter | undefined {
     accepts: ({ node }) => missing(node).length === 0,
     reason: (count) => `missing plugin on ${nodes(count)}`,
     refusals: ({ node }) => missing(node).map((driver) => rejectedByDriver(node, driver)),
+  };
+}
+
+function enforced(limits: readonly LimitKind[]): Filter | undefined {
+  if (limits.length === 0) return undefined;
+  return {
+    accepts: ({ node }) => unenforcedOn(node, limits).length === 0,
+    reason: (count) => `resource limits not enforced on ${nodes(count)}`,
+    refusals: ({ node }) => unenforcedOn(node, limits).map((kind) => rejectedByLimit(node, kind)),
   };
 }
 

@@ -14,6 +14,7 @@ import { arrivalsBefore } from "./arrivals.ts";
 import { encryptedNetworkOf } from "./encryption.ts";
 import { type PlacementRequest, isAvailable } from "./filters.ts";
 import { followedBy } from "./followers.ts";
+import { requiredLimits } from "./limits.ts";
 import { isPausedByMove } from "./move-pause.ts";
 import { addresslessStandbyOf, predecessorOf } from "./standby.ts";
 
@@ -42,6 +43,7 @@ export function placementRequestOf(tx: ReadTx, task: NormalizedTask): PlacementR
     arrivals: arrivalsBefore(tx, task),
     isPlanned: isPlanned(tx, task),
     encryptedNetwork: encryptedNetworkOf(tx, task),
+    limits: requiredLimits(tx, task),
   };
 }
 

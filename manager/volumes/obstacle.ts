@@ -11,6 +11,7 @@ import type {
   NormalizedVolumeCopy,
 } from "../../proto/model/objects.ts";
 import { capabilityFilters } from "../placement/filters.ts";
+import { requiredLimits } from "../placement/limits.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { dataTitle } from "../../proto/model/volume/host-path.ts";
 import { NodeLoad } from "../placement/node-load.ts";
@@ -107,7 +108,8 @@ function rejectionWhenEmpty(tx: ReadTx, node: NormalizedNode, service: Normalize
   // A tunnel that is still being set up needs no operator.
   const needs = { ...needsOf(tx, service), ...(cannotEncrypt(node) ? {} : { encryptedNetwork: undefined }) };
   const load = new NodeLoad(node, []);
-  return capabilityFilters(plannedTask({ service, slot: 1 }, node.id), needs).flatMap((each) => each.refusals(load))[0];
+  const task = plannedTask({ service, slot: 1 }, node.id);
+  return capabilityFilters(task, needs, requiredLimits(tx, task)).flatMap((each) => each.refusals(load))[0];
 }
 
 export function cannotTake({ remedy, message }: Rejection): string {

@@ -34,7 +34,6 @@ export function openCgroups(options: CgroupOptions = {}): CgroupDriver {
       : v1Driver(layout, clock);
   return {
     version: driver.version,
-    limitsMemory: driver.limitsMemory,
     create: (path, resources) => driver.create(checked(path), resources),
     find: (path) => driver.find(checked(path)),
     children: (path) => driver.children(checked(path)),

@@ -60,9 +60,10 @@ export interface Cgroup {
 
 export interface CgroupDriver {
   readonly version: CgroupVersion;
-  /** Without the memory controller, memory limits are ignored, as in Docker. Other missing controllers are errors. */
-  readonly limitsMemory: boolean;
-  /** Creates the cgroup and its parents in every hierarchy and sets its limits. Rolls back on failure. */
+  /**
+   * Creates the cgroup and its parents in every hierarchy and sets its limits. Rolls back on failure. Memory and swap
+   * limits that `missingLimits` lists are skipped, so that existing containers still start. The others are errors.
+   */
   create(path: string, resources: SpecResources): Cgroup;
   /** Returns an existing cgroup, or undefined if no hierarchy has it. */
   find(path: string): Cgroup | undefined;

@@ -34,7 +34,6 @@ export function v1Driver(layout: CgroupLayout, clock: Clock): CgroupDriver {
 
   return {
     version: layout.version,
-    limitsMemory: layout.v1.has("memory"),
 
     create(path, resources) {
       checkV1(resources, layout);

@@ -36,7 +36,6 @@ export function v2Driver(layout: CgroupLayout, clock: Clock, deviceFilter: Devic
     new V2Cgroup({ path, dir: join(root, path), clock, deviceFilter, limitsMemory });
   return {
     version: "v2",
-    limitsMemory,
 
     create(path, resources) {
       const parts = path.split("/").slice(1);

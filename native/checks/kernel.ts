@@ -4,7 +4,9 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { errorText, preconditionError } from "../../proto/base/errors.ts";
+import { enforcementAdvice, whyUnenforced } from "../../proto/model/task/limit-kinds.ts";
 import { openCgroups } from "../cgroup/cgroup.ts";
+import { missingLimits } from "../cgroup/missing-limits.ts";
 import { errnoName, lastErrno, libc } from "../ffi.ts";
 import { type KernelCheck, failed, runCheck } from "./check.ts";
 import { checkBridgeFilter, checkEgress, checkSocketMatch, checkTables } from "./netfilter.ts";
@@ -63,8 +65,7 @@ function inOwnNamespaces(args: readonly string[]): string {
   return run.status === 0 ? "" : run.stderr.trim() || `exited with ${run.status ?? run.signal ?? "unknown status"}`;
 }
 
-export const NO_MEMORY_CONTROLLER =
-  "memory limits are ignored, because the kernel has no memory cgroup controller; boot with cgroup_enable=memory";
+export const NO_MEMORY_CONTROLLER: string = `memory limits cannot be enforced, because ${whyUnenforced("memory")}; ${enforcementAdvice("memory", "this host")}`;
 
 async function cgroups(signal: AbortSignal): Promise<KernelCheck> {
   const name = "cgroups";
@@ -81,7 +82,9 @@ async function cgroups(signal: AbortSignal): Promise<KernelCheck> {
     } finally {
       await driver.removeTree(path, signal);
     }
-    return driver.limitsMemory ? { name, ok: true, detail: driver.version } : failed(name, NO_MEMORY_CONTROLLER);
+    return missingLimits().includes("memory")
+      ? failed(name, NO_MEMORY_CONTROLLER)
+      : { name, ok: true, detail: driver.version };
   } catch (error) {
     signal.throwIfAborted();
     return failed(name, errorText(error));

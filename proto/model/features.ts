@@ -78,6 +78,14 @@ export const FEATURES: readonly Feature[] = [
     fields: ["BackupState.endedSchedules", "BackupState.schedules.sinceMs?"],
     otherwise: "store",
   },
+  // An older manager drops it, and the node reports it again in its next session.
+  {
+    level: 5,
+    what: "the limits that a node can enforce",
+    fields: ["Node.description.limitSupport?"],
+    otherwise: "store",
+  },
+  { level: 5, what: "limits that nodes may ignore", fields: ["Service.optionalLimits?"], otherwise: "refuse" },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

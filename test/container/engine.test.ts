@@ -7,14 +7,16 @@ import { text } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { openCgroups } from "../../native/index.ts";
 import { RestartRule_Condition as Condition } from "../../proto/gen/containers.ts";
-import { HealthConfig, Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { HealthConfig, Mount, Mount_Type, Resources } from "../../proto/gen/specs.ts";
+import type { LimitKind } from "../../proto/model/task/limit-kinds.ts";
 import { WRITTEN } from "../support/storage-driver.ts";
 import { spinUntil } from "../support/time/spin-until.ts";
 import { NEVER, exec, execOf, logOf, openEngine } from "./support/engine.ts";
 import { makeTestBed } from "./support/tiny-root.ts";
 
 const bed = makeTestBed();
-const { close, create, engine, run, volumes } = await openEngine(bed, "state");
+let missing: readonly LimitKind[] = [];
+const { close, create, engine, run, volumes } = await openEngine(bed, "state", { missingLimits: () => missing });
 const FORCE = { force: true, volumes: true };
 const IDLE = "exec sleep 600";
 
@@ -193,4 +195,23 @@ test("the next daemon removes build containers and keeps the files of a damaged 
   );
   assert.equal(existsSync(built.view().dir), false);
   assert.equal(readFileSync(join(damaged.view().dir, WRITTEN, "file"), "utf8"), "mine\n");
+});
+
+test("a new limit that the kernel cannot enforce is rejected, and a container that has one still works", async (t) => {
+  const limits = Resources.create({ memoryBytes: 2 ** 26 });
+  const existing = await create(IDLE, { limits });
+  t.after(() => (missing = []));
+  missing = ["swap"];
+  await create(IDLE, { limits });
+  await assert.rejects(create(IDLE, { limits: { ...limits, memorySwapBytes: 2 ** 26 } }), /add swapaccount=1/);
+  missing = ["memory", "cpuset"];
+  const rejection = /memory limit cannot be enforced.* cgroup_enable=memory/;
+  await assert.rejects(create(IDLE, { limits }), rejection);
+  await assert.rejects(create(IDLE, { options: { memoryReservationBytes: 2 ** 26 } }), rejection);
+  await assert.rejects(create(IDLE, { options: { cpus: "0" } }), /cpuset limit cannot be enforced/);
+  await create(IDLE, { limits, owner: "build" }).then((container) => container.remove(FORCE));
+  await existing.start();
+  await existing.update((config) => ({ ...config, limits: { ...limits, pids: 50 } }));
+  const raised = existing.update((config) => ({ ...config, limits: { ...limits, memoryBytes: 2 ** 27 } }));
+  await assert.rejects(raised, rejection);
 });

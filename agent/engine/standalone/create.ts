@@ -21,7 +21,7 @@ import { checkUserNamespace } from "../../container/userns/conflicts.ts";
 import { idMapFor } from "../../container/userns/node.ts";
 import { namedMounts, withVolumes } from "../../container/volumes.ts";
 import { checkNoFailover, checkSameOptions } from "../../volume/request.ts";
-import { checkConfig, peerOf, normalizeConfig, withImage } from "../config.ts";
+import { checkConfig, checkEnforced, peerOf, normalizeConfig, withImage } from "../config.ts";
 import { checkName } from "../container-index.ts";
 import { type EngineDeps, longId } from "../deps.ts";
 import type { ContainerView, CreateRequest, EngineContainer, NormalizedConfig } from "../types.ts";
@@ -59,6 +59,8 @@ export async function createStandalone(
     idMap: idMapFor(request.config.container?.usernsMode ?? "", deps.userns),
   };
   checkConfig(requested.config);
+  // The limits of builds and restore tests are not the caller's to remove.
+  if (!requested.isOfBuild) checkEnforced({ after: requested.config }, deps.missingLimits?.());
   checkNamespaces(deps, requested);
   directory.claimName(requested);
   countImages(deps, requested, 1);

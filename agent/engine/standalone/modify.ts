@@ -7,7 +7,7 @@ import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
 import { prepareContainer } from "../../container/create.ts";
 import { changedResources, withStrictPids } from "../../container/spec/limits.ts";
 import type { Reservation } from "../../network/request.ts";
-import { checkCpus, peerOf } from "../config.ts";
+import { checkCpus, checkEnforced, peerOf } from "../config.ts";
 import { checkName } from "../container-index.ts";
 import { unlessExited } from "../live/freezer.ts";
 import type { NormalizedConfig } from "../types.ts";
@@ -37,6 +37,7 @@ export async function update(
   if (after.config.autoRemove && hasRestartPolicy(after))
     throw preconditionError("Restart policy cannot be updated because AutoRemove is enabled for the container");
   if (limits.nanoCpus !== container.stored.config.limits.nanoCpus) checkCpus(limits);
+  checkEnforced({ before: container.stored.config, after: after.config }, container.deps.missingLimits?.());
   const changed = changedResources({ before: container.stored.config, after: after.config });
   const resources = withStrictPids(changed, container.deps.strict);
   const { running } = container.live;

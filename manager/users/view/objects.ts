@@ -81,6 +81,7 @@ export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.Nod
   {
     platform,
     resources,
+    limitSupport: maskOf<Objects.LimitSupport>()(["missing"], {}),
     dataPath: maskOf<Objects.DataPath>()(["addr", "mtu", "segmentsTunnels", "subnets"], {}),
     volumeSupport: maskOf<Objects.VolumeSupport>()(["rsync", "restic", "btrfs", "drivers"], {}),
     tunnel: tunnelSupport,

@@ -9,7 +9,7 @@ import { logConfig } from "./container.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { meta } from "./objects.ts";
 import { closedPorts, routeTargets } from "./routes.ts";
-import { genericResources, ports, serviceSpec, taskSpec } from "./specs.ts";
+import { genericResources, ports, resources, serviceSpec, taskSpec } from "./specs.ts";
 import { progressText, taskError, reasonMask } from "./text.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 
@@ -20,6 +20,7 @@ export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
     spec: serviceSpec,
     previousSpec: serviceSpec,
     workingSpec: serviceSpec,
+    optionalLimits: resources,
     maintenance: maskOf<Objects.RouteMaintenance>()(["sites"], {}),
     scaling: maskOf<Objects.ScalingDecision>()(["atMs", "from", "to", "reason", "revision", "sinceVersion"], {}),
     updateStatus: maskOf<Objects.UpdateStatus>()(

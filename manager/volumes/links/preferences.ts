@@ -3,6 +3,7 @@
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { mountsAny } from "../../../proto/model/volume/storage.ts";
 import { acceptsAll, capabilityFilters } from "../../placement/filters.ts";
+import { requiredLimits } from "../../placement/limits.ts";
 import { isDesired } from "../../placement/followers.ts";
 import { NodeLoad } from "../../placement/node-load.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -29,8 +30,9 @@ export function towards(tx: ReadTx, others: readonly ServiceSlot[]): readonly Pr
     return ({ node }) => satisfies(requirements, node.id);
   });
   const abilities = others.map((other): Preference => {
+    const task = plannedTask(other, "");
     const filters = [
-      ...capabilityFilters(plannedTask(other, ""), needsOf(tx, other.service)),
+      ...capabilityFilters(task, needsOf(tx, other.service), requiredLimits(tx, task)),
       ...readPathFilters(tx, other.service.spec),
     ];
     return ({ node }) => acceptsAll(filters, new NodeLoad(node, []));

@@ -9,6 +9,7 @@ import { needsOfUser } from "../../../proto/model/users/needs.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import { encryptedNetworkOf } from "../../placement/encryption.ts";
 import { capabilityFilters, isAvailable, nodeFilters } from "../../placement/filters.ts";
+import { requiredLimits } from "../../placement/limits.ts";
 import { NodeLoad } from "../../placement/node-load.ts";
 import { type Rejection, rejectedByState } from "../../placement/rejections.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -86,7 +87,8 @@ export function whyExcluded(
   const host = nodeName(node);
   const empty = new NodeLoad(node, []);
   for (const user of users) {
-    const filters = capabilityFilters(plannedTask(user, node.id), needsOf(tx, user.service));
+    const task = plannedTask(user, node.id);
+    const filters = capabilityFilters(task, needsOf(tx, user.service), requiredLimits(tx, task));
     const [found] = filters.flatMap((filter) => filter.refusals(empty));
     if (found !== undefined)
       return `node ${host} cannot run service ${user.service.spec.name} (${found.message}): ${found.remedy}`;

@@ -53,7 +53,7 @@ export interface TestEngine {
   readonly close: () => void;
 }
 
-interface Surroundings extends Pick<EngineOptions, "dockerPaths" | "storage" | "userns"> {
+interface Surroundings extends Pick<EngineOptions, "dockerPaths" | "missingLimits" | "storage" | "userns"> {
   readonly leasesOf?: (volumes: LocalVolumes) => EngineOptions["leases"];
   readonly shimPath?: string;
   /** Returns further images by name or ID. */
@@ -64,7 +64,15 @@ interface Surroundings extends Pick<EngineOptions, "dockerPaths" | "storage" | "
 export async function openEngine(
   bed: TestBed,
   state: string,
-  { dockerPaths, find, leasesOf, shimPath = defaultShimPath(), storage = defaultStorage, userns }: Surroundings = {},
+  {
+    dockerPaths,
+    find,
+    leasesOf,
+    missingLimits,
+    shimPath = defaultShimPath(),
+    storage = defaultStorage,
+    userns,
+  }: Surroundings = {},
 ): Promise<TestEngine> {
   const stopping = new AbortController();
   const image = { id: "sha256:1", config: { config: { Env: ["FROM=image"] } }, layers: [bed.layer] };
@@ -74,6 +82,7 @@ export async function openEngine(
     storage,
     clock,
     dockerPaths,
+    missingLimits,
     logger,
     network,
     random,

@@ -44,7 +44,7 @@ async function createContainer(
   const creation = readCreateRequest(body);
   const { container, options } = creation.config;
   const host = body.object("HostConfig");
-  const warnings = [...creation.warnings, ...checkProtectedPaths(host, options), ...memoryWarnings(host, components)];
+  const warnings = [...creation.warnings, ...checkProtectedPaths(host, options)];
   await checkPlatform(components, { image: container.image, platform: query.string("platform") });
   const network = await networkOf(creation, components, signal);
   if (network.ports.length < creation.config.ports.length)
@@ -167,15 +167,6 @@ function ipcWarnings({ ipc }: MachineOptions, { engine }: AgentComponents): Warn
       `Docker would not share the IPC namespace of ${other.name}: create that container with --ipc shareable`,
     ),
   ];
-}
-
-/**
- * Warns a client that sets a memory limit on a node that cannot enforce it. `host` is the HostConfig of a new
- * container, or the body of an update.
- */
-export function memoryWarnings(host: Fields, { memoryWarning }: Pick<AgentComponents, "memoryWarning">): WarningText[] {
-  const isLimited = ["Memory", "MemoryReservation"].some((key) => host.integer(key) > 0);
-  return isLimited && memoryWarning !== undefined ? [memoryWarning] : [];
 }
 
 /** Says whose data a new container's binds of Docker's data directory will show. */

@@ -3,7 +3,6 @@
 import type { EngineContainer, StopOptions, WaitCondition } from "../../../../agent/index.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { requestedConfigOf, updatedDescription } from "../../../docker/json/container/requested.ts";
-import { listOrNull } from "../../../docker/json/container/host-config.ts";
 import { withUpdatedLimits } from "../../../docker/json/container/read-limits.ts";
 import { graceMsOf, readSignal } from "../../../docker/json/container/read-process.ts";
 import { checkUpdatable } from "../../../docker/json/container/unsupported.ts";
@@ -13,7 +12,7 @@ import { empty, json, jsonStream } from "../server/response.ts";
 import type { Query } from "../server/query.ts";
 import type { CheckedRoute, Route, Routes } from "../route.ts";
 import { attach, terminalSize } from "./attach.ts";
-import { create, memoryWarnings } from "./create.ts";
+import { create } from "./create.ts";
 import { EXEC_ROUTES } from "./exec.ts";
 import { inspect } from "./inspect.ts";
 import { list, prune } from "./list.ts";
@@ -76,7 +75,7 @@ const update: CheckedRoute<"POST /containers/{ref}/update"> = async (request, { 
   await components.engine
     .find(request.ref)
     .update((config) => ({ ...withUpdatedLimits(config, body), description: updatedDescription(config, body) }));
-  return json({ Warnings: listOrNull(memoryWarnings(body, components)) });
+  return json({ Warnings: null });
 };
 
 export const CONTAINER_ROUTES: Routes = {

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { usageV1 } from "../../../../native/cgroup/usage.ts";
 import { openCgroups, parseCgroupMounts } from "../../../../native/cgroup/cgroup.ts";
+import { missingLimits } from "../../../../native/cgroup/missing-limits.ts";
 import type { CgroupLayout } from "../../../../native/cgroup/types.ts";
 import { weightOfShares } from "../../../../native/cgroup/v2-limits.ts";
 import type { SpecDeviceRule } from "../../../../native/container/runtime-spec.ts";
@@ -164,18 +165,31 @@ test("rejects a limit whose controller is missing, and leaves nothing behind", (
     (error) => isSwarmError(error, "FailedPrecondition") && error.message.includes("controller pids"),
   );
   assert.equal(driver.find("/tsswarm/c"), undefined);
-  assert.equal(driver.limitsMemory, true);
+  assert.deepEqual(missingLimits(fake.layout, false), ["cpuset", "pids"]);
 });
 
 test("without the memory controller, applies the other limits and reports that memory is not limited", (t) => {
   const fake = fakeV2(t, "cpu pids");
   const driver = openCgroups({ layout: fake.layout });
   const memory = { limit: 2 ** 26 };
-  assert.equal(driver.limitsMemory, false);
+  assert.deepEqual(missingLimits(fake.layout, true), ["memory", "cpuset"]);
   const group = driver.create("/c", { memory });
   fake.group("/c", { "pids.max": "" });
   group.update({ memory, pids: { limit: 16 } });
   assert.equal(fake.read("/c/pids.max"), "16");
+});
+
+test("swap limits are missing if the host has swap space and no accounting for it", (t) => {
+  const fake = fakeV2(t);
+  fake.group("/system.slice", { "memory.max": "max" });
+  const root = fake.layout.v2 ?? "";
+  const v1 = new Map(["memory", "cpu", "cpuset", "pids"].map((controller) => [controller, root]));
+  const layouts: readonly CgroupLayout[] = [fake.layout, { version: "v1", v1, v2: undefined }];
+  for (const layout of layouts)
+    assert.deepEqual([missingLimits(layout, true), missingLimits(layout, false)], [["swap"], []]);
+  fake.group("/system.slice", { "memory.swap.max": "max" });
+  fake.group("/", { "memory.memsw.limit_in_bytes": "0" });
+  for (const layout of layouts) assert.deepEqual(missingLimits(layout, true), []);
 });
 
 test("removes a v2 group if a limit cannot be applied", (t) => {
