@@ -21,7 +21,7 @@ import {
   limitKindsIn,
   limitValuesOf,
   whyUnenforced,
-} from "../../proto/model/task/limit-kinds.ts";
+} from "../../proto/base/limit-kinds.ts";
 
 export function normalizeConfig(config: ContainerConfig): NormalizedConfig {
   const { container = ContainerSpec.create(), limits = Resources.create() } = config;

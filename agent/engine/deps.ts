@@ -2,7 +2,7 @@
 
 import type { Random } from "../../proto/base/random.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
-import type { LimitKind } from "../../proto/model/task/limit-kinds.ts";
+import type { LimitKind } from "../../proto/base/limit-kinds.ts";
 import type { ContainerImage, ContainerDeps } from "../container/deps.ts";
 import type { LocalNetworks } from "../network/local/local-networks.ts";
 import type { LocalVolumes } from "../volume/local.ts";

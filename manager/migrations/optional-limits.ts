@@ -3,7 +3,7 @@
 import { nodeName } from "../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedService } from "../../proto/model/objects.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
-import { enforcementAdvice, limitKindsIn, limitValuesOf, whyUnenforced } from "../../proto/model/task/limit-kinds.ts";
+import { enforcementAdvice, limitKindsIn, limitValuesOf, whyUnenforced } from "../../proto/base/limit-kinds.ts";
 import { isTerminal } from "../../proto/model/task/state.ts";
 import { unenforcedOn } from "../placement/limits.ts";
 import { liveServices } from "../store/lookups.ts";

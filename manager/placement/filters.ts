@@ -12,7 +12,7 @@ import { levelForTask } from "../../proto/model/features.ts";
 import { levelOfVersion, firstReleaseOfLevel } from "../../proto/model/levels.ts";
 import { tunnelObstacle } from "../../proto/model/network/tunnel-use.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
-import type { LimitKind } from "../../proto/model/task/limit-kinds.ts";
+import type { LimitKind } from "../../proto/base/limit-kinds.ts";
 import { USERNS_PRIVATE } from "../../proto/model/task/userns.ts";
 import { isPlugin } from "../../proto/model/volume/drivers.ts";
 import { sizedOptionsOf } from "../../proto/model/volume/sized.ts";

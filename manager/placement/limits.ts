@@ -9,7 +9,7 @@ import {
   limitKindsIn,
   limitValuesOf,
   whyUnenforced,
-} from "../../proto/model/task/limit-kinds.ts";
+} from "../../proto/base/limit-kinds.ts";
 import type { ReadTx } from "../store/tx.ts";
 import type { Rejection } from "./rejections.ts";
 

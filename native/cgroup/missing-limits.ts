@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { LIMIT_KINDS, type LimitKind } from "../../proto/model/task/limit-kinds.ts";
+import { LIMIT_KINDS, type LimitKind } from "../../proto/base/limit-kinds.ts";
 import { detectCgroups } from "./cgroup.ts";
 import { childCgroups, readControl } from "./files.ts";
 import type { CgroupLayout } from "./types.ts";

@@ -4,7 +4,7 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { errorText, preconditionError } from "../../proto/base/errors.ts";
-import { enforcementAdvice, whyUnenforced } from "../../proto/model/task/limit-kinds.ts";
+import { enforcementAdvice, whyUnenforced } from "../../proto/base/limit-kinds.ts";
 import { openCgroups } from "../cgroup/cgroup.ts";
 import { missingLimits } from "../cgroup/missing-limits.ts";
 import { errnoName, lastErrno, libc } from "../ffi.ts";

@@ -8,7 +8,7 @@ import { after, test } from "node:test";
 import { openCgroups } from "../../native/index.ts";
 import { RestartRule_Condition as Condition } from "../../proto/gen/containers.ts";
 import { HealthConfig, Mount, Mount_Type, Resources } from "../../proto/gen/specs.ts";
-import type { LimitKind } from "../../proto/model/task/limit-kinds.ts";
+import type { LimitKind } from "../../proto/base/limit-kinds.ts";
 import { WRITTEN } from "../support/storage-driver.ts";
 import { spinUntil } from "../support/time/spin-until.ts";
 import { NEVER, exec, execOf, logOf, openEngine } from "./support/engine.ts";

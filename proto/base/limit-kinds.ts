@@ -1,7 +1,5 @@
 // The kinds of resource limits that a node's kernel may be unable to enforce, and how to change that.
 
-import type { Resources } from "../../gen/specs.ts";
-
 /** All but "swap" are cgroup controllers. */
 export const LIMIT_KINDS = ["memory", "swap", "cpu", "cpuset", "pids"] as const;
 export type LimitKind = (typeof LIMIT_KINDS)[number];
@@ -9,7 +7,11 @@ export type LimitKind = (typeof LIMIT_KINDS)[number];
 /** The value of each kind of limit, which is positive if it is set. The default swap limit does not count. */
 export type LimitValues = Readonly<Partial<Record<LimitKind, number>>>;
 
-export function limitValuesOf({ memoryBytes, memorySwapBytes = 0, nanoCpus, pids }: Resources): LimitValues {
+type Limits = Readonly<Record<"memoryBytes" | "nanoCpus" | "pids", number>> & {
+  readonly memorySwapBytes?: number | undefined;
+};
+
+export function limitValuesOf({ memoryBytes, memorySwapBytes = 0, nanoCpus, pids }: Limits): LimitValues {
   return { memory: memoryBytes, swap: memorySwapBytes, cpu: nanoCpus, pids };
 }
 
