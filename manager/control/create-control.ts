@@ -45,7 +45,7 @@ import { listRegistryLogins, removeRegistryLogin, setRegistryLogin } from "./ima
 import { applyRestore, restoreStatus } from "./restore.ts";
 import { getStackVersions } from "./stack/versions.ts";
 import { postponeExpiry } from "./stack/expiry.ts";
-import { cancelDeployment, deployStack, removeStack } from "./stack/stacks.ts";
+import { type StackDeps, cancelDeployment, deployStack, removeStack } from "./stack/stacks.ts";
 import { watchDeployment } from "./stack/watch.ts";
 import { stats } from "./stats/stats.ts";
 import { steerUpdate } from "./services/steer-update.ts";
@@ -92,6 +92,7 @@ export interface ControlDeps
   readonly checks?: Pick<ClusterControl, "listAlerts" | "checkImages">;
   readonly getQuotaUse?: (deps: BackupDeps, ...call: Parameters<ClusterControl["getQuotaUse"]>) => Promise<QuotaUse>;
   readonly maintenance?: Pick<ClusterControl, "startUpgrade" | "endMaintenance" | "getMaintenance">;
+  readonly checkAvailable?: NonNullable<StackDeps["checkAvailable"]>;
   readonly whatIf?: ClusterControl["whatIf"];
   readonly startReboot?: ClusterControl["startReboot"];
   readonly beforeDemotion?: BeforeDemotion;

@@ -44,6 +44,7 @@ import type { RouterReports } from "../routing/reports.ts";
 import { SchedulePass } from "../scheduler/schedule.ts";
 import { DeployPass } from "../stacks/deploy-pass.ts";
 import { CredentialsPass } from "../stacks/credentials-pass.ts";
+import type { NodeReports } from "../control/stack/unreachable.ts";
 import type { Store } from "../store/store.ts";
 import { EpochPass } from "../volumes/epochs/epoch-pass.ts";
 import { BackupPass } from "../volumes/backups/backup-pass.ts";
@@ -58,7 +59,7 @@ import { DeletionPass } from "../stacks/expiry/deletion-pass.ts";
 import { ExpiryPass } from "../stacks/expiry/pass.ts";
 import { AnonymousVolumePass } from "../orchestrator/anonymous-volumes.ts";
 
-export interface PassDeps extends RollbackDeps {
+export interface PassDeps extends RollbackDeps, NodeReports {
   /** Without it, traffic canaries see no requests. */
   readonly canaries?: CanaryObserver;
   /** Without it, a scale-down does not prefer idle tasks. */
@@ -73,7 +74,7 @@ export interface PassDeps extends RollbackDeps {
 export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, deps: PassDeps = {}): readonly Pass[] {
   const passes = [
     // First, because one of its steps may need an entire transaction.
-    new DeployPass(newTaskId),
+    new DeployPass(newTaskId, deps),
     // Before tasks are created, because they need the credentials.
     new CredentialsPass(newTaskId),
     new RestorePass(),
@@ -123,7 +124,7 @@ export function leaderPasses(newTaskId: NewId, draw: () => number = () => 0, dep
   return passes.map(hidingKeptTasks);
 }
 
-export interface ReconcileLoopOptions extends RollbackDeps {
+export interface ReconcileLoopOptions extends RollbackDeps, NodeReports {
   readonly store: Store;
   readonly clock: Clock;
   readonly random: Random;

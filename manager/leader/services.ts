@@ -31,6 +31,8 @@ import type { BeforeDemotion } from "../control/nodes/members.ts";
 import type { RollbackDeps } from "../control/services/image.ts";
 import { type DeployerImageHandlers, deployerImageHandlers } from "../images/deployer-calls.ts";
 import { hasMovingTasks } from "../orchestrator/host-shutdown.ts";
+import type { NodeReports } from "../control/stack/unreachable.ts";
+import { checkAvailable } from "../stacks/available.ts";
 import { Dispatcher } from "../dispatcher/dispatcher.ts";
 import type { HostProbe } from "../dispatcher/liveness/host-watch.ts";
 import type { LockProbe } from "../dispatcher/liveness/locked-managers.ts";
@@ -135,6 +137,10 @@ export class LeaderServices {
     const whyImageIsLost: RollbackDeps["whyImageIsLost"] = (container) =>
       this.imageSources.locations.whyLost(container);
     const advisor = new Advisor();
+    const reports: NodeReports = {
+      programPorts: () => this.dispatcher.programPorts(),
+      routers: () => this.dispatcher.routerReports.whileRunning(),
+    };
     this.#leader = new ReconcileLoop({
       advisor,
       store,
@@ -145,6 +151,7 @@ export class LeaderServices {
         subscribe: (listener) => this.dispatcher.routerReports.subscribe(listener),
         routerIds: () => this.dispatcher.routerReports.routerIds(),
       },
+      ...reports,
       strict: options.strict,
       logger: logger.child("leader"),
     });
@@ -230,6 +237,7 @@ export class LeaderServices {
       leaderId: log.self.nodeId,
       members: () => managerMembers(log.members()),
       programPorts: () => this.dispatcher.programPorts(),
+      checkAvailable: (draft) => checkAvailable(draft, reports, clock.now()),
       pathReports: () => this.dispatcher.pathReports(),
       tunnelOf: (nodeId) => this.dispatcher.tunnelOf(nodeId),
       routers: this.dispatcher.routerReports,

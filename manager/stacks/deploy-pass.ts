@@ -7,10 +7,12 @@ import { isSuperseded, newestDeployment } from "../control/stack/deployments.ts"
 import { type NewId, type Pass, earlier, visit } from "../pass.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { WriteTx } from "../store/tx.ts";
+import { ReachCheck } from "./reach-check.ts";
 import { advanceRollback } from "./rollback.ts";
 import { advanceRollout } from "./rollout.ts";
 import { advanceRemoval, release } from "./remove.ts";
 import { TransactionFull, type Turn, beginTurn, write } from "./turn.ts";
+import type { NodeReports } from "../control/stack/unreachable.ts";
 import { settleVersions } from "./versions.ts";
 
 /** Poll interval without task or service events, to notice timeouts and down nodes. */
@@ -25,12 +27,14 @@ const OLDER_RETENTION_MS = 300_000;
 export class DeployPass implements Pass {
   readonly name = "stacks";
   readonly #newId: NewId;
+  readonly #reach: ReachCheck;
   /** Stack names. */
   readonly #dirty = new Set<string>();
   /** For each stack with deployments, the latest time of the next check and the earliest after a task change. */
   readonly #wakes = new Map<string, { at: UnixMs; readonly soonest: UnixMs }>();
 
-  constructor(newId: NewId) {
+  constructor(newId: NewId, reports: NodeReports) {
+    this.#reach = new ReachCheck(reports);
     this.#newId = newId;
   }
 
@@ -66,7 +70,9 @@ export class DeployPass implements Pass {
     settleVersions({ ...run, tx }, stack);
     const { looks } = tx;
     const deployments = tx.deployments.byStack(stack);
-    const at = earlier(deployments.map((each) => advance(beginTurn(tx, each, { ...run, newId: this.#newId }))));
+    const at = earlier(
+      deployments.map((each) => advance(beginTurn(tx, each, { ...run, newId: this.#newId }), this.#reach)),
+    );
     if (at === null) return 1;
     const restMs = Math.floor((tx.looks - looks) / TASKS_PER_REST_MS);
     const soonest = deployments.every(hasEnded) ? at : run.now + restMs;
@@ -76,11 +82,12 @@ export class DeployPass implements Pass {
 }
 
 /** Returns the time of the next check. */
-function advance(turn: Turn): UnixMs | null {
+function advance(turn: Turn, reach: ReachCheck): UnixMs | null {
   const { deployment, now } = turn;
+  if (deployment.state !== DeploymentState.DEPLOYING) reach.forget(deployment.id);
   if (hasEnded(deployment)) return clearUp(turn);
   if (deployment.state === DeploymentState.STORING) return turn.isOverdue ? forget(turn) : deployment.deadlineAtMs;
-  if (deployment.state === DeploymentState.DEPLOYING) advanceRollout(turn);
+  if (deployment.state === DeploymentState.DEPLOYING) advanceRollout(turn, reach);
   else if (deployment.state === DeploymentState.REMOVING) advanceRemoval(turn);
   else advanceRollback(turn);
   return now + POLL_MS;

@@ -20,6 +20,7 @@ import { applyStep } from "../control/stack/apply.ts";
 import { failedDeployment, withDeploymentState } from "../control/stack/deployments.ts";
 import { liveService } from "../store/lookups.ts";
 import { awaitedGiver, unreleasedText } from "./data-handover.ts";
+import type { ReachCheck } from "./reach-check.ts";
 import { hasStopped } from "./remove.ts";
 import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
 import { type Turn, attempt, currentStep, resume, updateDeployment, updateStep } from "./turn.ts";
@@ -32,7 +33,7 @@ type Verdict = { readonly kind: "steady" | "running" } | ({ readonly kind: "wait
 /** The started steps of new services, and of those with Compose's lifecycle, whose dependents may start beside them. */
 type Created = Map<NormalizedStep, ServiceProgress>;
 
-export function advanceRollout(turn: Turn): void {
+export function advanceRollout(turn: Turn, reach: ReachCheck): void {
   const { deployment, now } = turn;
   const steps = turn.steps().filter(({ action }) => action !== Action.REMOVE);
   const awaited = new Set(steps.flatMap((step) => (step.action === Action.KEEP ? [] : step.after)));
@@ -55,9 +56,9 @@ export function advanceRollout(turn: Turn): void {
   }
   const failure = failureAmong(created);
   if (failure !== undefined) fail(turn, failure);
-  else if (isSteady && steps.every((step) => checkUnchanged(turn, currentStep(turn, step))))
-    updateDeployment(turn, withDeploymentState(deployment, DeploymentState.REMOVING, now));
-  else if (turn.isOverdue && late !== undefined)
+  else if (isSteady && steps.every((step) => checkUnchanged(turn, currentStep(turn, step)))) {
+    if (reach.passes(turn)) updateDeployment(turn, withDeploymentState(deployment, DeploymentState.REMOVING, now));
+  } else if (turn.isOverdue && late !== undefined)
     fail(turn, { ...late, reason: compose(`not done after ${printDuration(deployment.timeoutMs)}: `, late.reason) });
 }
 

@@ -11,7 +11,7 @@ import type { NormalizedService, NormalizedTask } from "../../proto/model/object
 import { hasRegistered } from "../../proto/model/registered.ts";
 import { completionsOf, isGlobal, isJob, scheduleOf } from "../../proto/model/service/mode.ts";
 import { taskName } from "../../proto/model/task/name.ts";
-import { TaskState, isServing } from "../../proto/model/task/state.ts";
+import { TaskState, isFailed, isServing } from "../../proto/model/task/state.ts";
 import { currentPlan } from "../../proto/model/service/update-plan.ts";
 import { volumeWarningOf } from "../../proto/model/volume/wait.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
@@ -69,7 +69,11 @@ export function serviceProgressOf(
   const { spec } = service;
   const nodes = isGlobal(spec) ? nodesFor(tx, service) : undefined;
   const { halted = false, request } = service.jobStatus ?? {};
-  const isIdle = scheduleOf(spec) !== undefined || (isBegun(service) && (halted || request !== undefined));
+  const isGivenUp =
+    halted &&
+    tx.tasks.byService(service.id).some((task) => isFailed(task.status.state) && isOfLatestRun(task, service));
+  const isIdle =
+    scheduleOf(spec) !== undefined || (isBegun(service) && ((halted && !isGivenUp) || request !== undefined));
   // A task that already has the service's mounts still runs on the plain volume until that is converted.
   const isConverting = conversionsOf(tx, service).length > 0;
   const fresh = (isIdle || isConverting ? [] : slotsOf(tx, service.id))
@@ -83,7 +87,7 @@ export function serviceProgressOf(
   const ports = new PortDeadline(service, () => tx.tasks.byService(service.id));
   const hasWrongPort = ({ current }: Slot): boolean =>
     judgePortsAtMs !== undefined && ports.wrongAt(current) <= judgePortsAtMs;
-  const hopeless = waiting.filter((slot) => hasWrongPort(slot) || hasFailedPermanently(slot, service));
+  const hopeless = waiting.filter((slot) => isGivenUp || hasWrongPort(slot) || hasFailedPermanently(slot, service));
   const replicas = awaitedReplicas(spec, spec.autoscale === undefined ? [] : tx.tasks.byService(service.id));
   // A deploy cannot add such replicas, and does not wait for those that a service already has.
   const surplus = spec.task.placement.maxReplicasPerNode === 0 ? 0 : surplusOf(tx.nodes.all(), spec, replicas ?? 0);
@@ -129,6 +133,10 @@ function nodesFor(tx: ReadTx, { spec }: NormalizedService): ReadonlySet<string> 
 /** Whether the job's latest run uses its current spec. */
 function isBegun({ jobStatus, specVersion }: NormalizedService): boolean {
   return jobStatus?.specVersion === specVersion;
+}
+
+function isOfLatestRun(task: NormalizedTask, { jobStatus, specVersion }: NormalizedService): boolean {
+  return task.specVersion === specVersion && task.jobIteration === jobStatus?.iteration;
 }
 
 function isFresh(tx: ReadTx, task: NormalizedTask, service: NormalizedService): boolean {

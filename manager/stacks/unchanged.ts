@@ -1,21 +1,32 @@
 // The last check of a deployment: its unchanged services must run too.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { compose } from "../../proto/model/note.ts";
-import type { NormalizedService } from "../../proto/model/objects.ts";
+import { type Note, compose } from "../../proto/model/note.ts";
+import { type NormalizedService, normalizeServiceSpec } from "../../proto/model/objects.ts";
+import { IGNORE_UNAVAILABLE } from "../../proto/model/service/cluster-losses.ts";
 import { isJob } from "../../proto/model/service/mode.ts";
-import { Action, type NormalizedStep, StepState, stepTitle } from "../../proto/model/service/stack.ts";
+import {
+  Action,
+  type NormalizedDeployment,
+  type NormalizedStep,
+  StepState,
+  stepTitle,
+} from "../../proto/model/service/stack.ts";
 import { slotLabel } from "../../proto/model/task/name.ts";
 import { wantsToRun } from "../../proto/model/task/state.ts";
-import { withFailure } from "../control/stack/deployments.ts";
+import { hasNewImageOnData } from "../control/services/new-image.ts";
+import { failedDeployment, withFailure } from "../control/stack/deployments.ts";
+import { runsOnce } from "../control/stack/order.ts";
 import { isTerminatedOrLost } from "../orchestrator/slots.ts";
 import { liveService, liveServiceNamed } from "../store/lookups.ts";
-import { type Failure, countText, serviceProgressOf } from "./service-progress.ts";
+import type { ReadTx } from "../store/tx.ts";
+import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
 import { type Turn, updateDeployment, updateStep } from "./turn.ts";
 
-/** Returns whether the step is fine. A failure rolls nothing back, so that one lost node does not block all changes. */
+/** Returns whether the step is fine. */
 export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
-  const service = step.action === Action.KEEP ? liveService(turn.tx, step.objectId) : undefined;
+  const isChecked = step.action === Action.KEEP && step.state !== StepState.SKIPPED;
+  const service = isChecked ? liveService(turn.tx, step.objectId) : undefined;
   if (service === undefined) return true;
   const progress = serviceProgressOf(turn.tx, service);
   // A job may run for days, and one that was rolled back does not run at all.
@@ -25,25 +36,58 @@ export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
     if (step.state === StepState.STARTED) updateStep(turn, step, { state: StepState.DONE, message: compose(count) });
     return turn.isOverdue || (progress.steadyAtMs <= turn.now && !isTargetStopping(turn, service));
   }
-  const trouble = progress.failure ?? progress.trouble;
-  const message = trouble === undefined ? compose(count) : compose(`${count}; `, trouble.reason);
-  updateStep(turn, step, { state: StepState.STARTED, message });
+  updateStep(turn, step, { state: StepState.STARTED, message: standingNote(service, progress) });
   if (turn.isOverdue || (progress.failure !== undefined && !awaitsRetry(turn, progress.failure))) {
-    const rerun = isJob(service.spec) ? `; "tsswarm service update --force ${service.spec.name}" runs it again` : "";
-    const reason = compose(`${stepTitle(step)} is unchanged, and has `, message, rerun);
-    updateDeployment(turn, { ...withFailure(turn.deployment, reason), failedTaskId: trouble?.taskId ?? "" });
+    const failedTaskId = (progress.failure ?? progress.trouble)?.taskId ?? "";
+    updateDeployment(turn, { ...failed(turn, step, shortfallNote(step, service, progress)), failedTaskId });
   }
   return false;
 }
 
+export function shortfallNote(step: NormalizedStep, service: NormalizedService, progress: ServiceProgress): Note {
+  const rerun = isJob(service.spec) ? `; "tsswarm service update --force ${service.spec.name}" runs it again` : "";
+  return compose(`${stepTitle(step)} is unchanged, and has `, standingNote(service, progress), rerun);
+}
+
+function standingNote(service: NormalizedService, progress: ServiceProgress): Note {
+  const count = countText(progress, service);
+  const trouble = progress.failure ?? progress.trouble;
+  return trouble === undefined ? compose(count) : compose(`${count}; `, trouble.reason);
+}
+
+/** A service that was unavailable before the deploy is no reason to put old versions on data that may be converted. */
+function failed(turn: Turn, { runningBefore }: NormalizedStep, reason: Note): NormalizedDeployment {
+  const { deployment, now } = turn;
+  if (runningBefore === undefined) return failedDeployment(deployment, reason, now);
+  const advice = `\nIt was unavailable before this deploy. To deploy anyway, add --ignore ${IGNORE_UNAVAILABLE}.`;
+  const [kept] = turn.steps().flatMap((step) => whyIrreversible(turn.tx, step) ?? []);
+  if (kept === undefined) return failedDeployment(deployment, compose(reason, advice), now);
+  const outcome = `\nAll changes except removals stay in effect, because ${kept}.`;
+  return withFailure(deployment, compose(reason, outcome, advice));
+}
+
+function whyIrreversible(tx: ReadTx, step: NormalizedStep): string | undefined {
+  const isWritten = step.action === Action.CREATE || step.action === Action.UPDATE;
+  const service = isWritten ? liveService(tx, step.objectId) : undefined;
+  if (service === undefined) return undefined;
+  if (runsOnce(service.spec)) return `job ${step.name} has run`;
+  const isConverted = step.specBefore && hasNewImageOnData(tx, service, normalizeServiceSpec(step.specBefore));
+  return isConverted === true ? `the new image of ${step.name} has started on its data` : undefined;
+}
+
 /** The deploy may have removed the cause of an earlier failure, for example with new credentials or a fixed database. */
-function awaitsRetry(turn: Turn, { taskId = "" }: Failure): boolean {
-  const { tx } = turn;
-  const failed = tx.tasks.get(taskId);
-  if (failed === undefined || failed.endedAtMs > changesUpAtMs(turn)) return false;
+function awaitsRetry(turn: Turn, failure: Failure): boolean {
+  const endedAtMs = turn.tx.tasks.get(failure.taskId ?? "")?.endedAtMs ?? Infinity;
+  return endedAtMs <= changesUpAtMs(turn) && isRetried(turn.tx, failure);
+}
+
+/** Whether the failed task's slot gets another attempt. Without a task, only its successor can have told of the failure. */
+export function isRetried(tx: ReadTx, { taskId = "" }: Failure): boolean {
+  const ended = tx.tasks.get(taskId);
+  if (ended === undefined) return true;
   return tx.tasks
-    .byService(failed.serviceId)
-    .some((task) => task.id !== failed.id && slotLabel(task) === slotLabel(failed) && wantsToRun(task.desiredState));
+    .byService(ended.serviceId)
+    .some((task) => task.id !== ended.id && slotLabel(task) === slotLabel(ended) && wantsToRun(task.desiredState));
 }
 
 /** When the last task of a changed service came up, or else when the deployment began. */

@@ -18,6 +18,6 @@ test("a command fails if another program has its new port on every node", async 
   writeFileSync(`${lab.scratch}/closed.yml`, JSON.stringify({ services: { web } }));
   const deployed = await lab.tsswarm("m1", ["stack", "deploy", "-c", `${lab.scratch}/closed.yml`, "closed"]);
   assert.equal(deployed.code, 1);
-  assert.match(deployed.stderr, /stack closed is deployed, but port 9323\/tcp is already in use/);
-  await lab.run("stack", "rm", "closed");
+  assert.match(deployed.stderr, /stack closed was rolled back: .*port 9323\/tcp is already in use on every node/);
+  assert.equal(await lab.run("service", "ls", "-q"), "");
 });

@@ -43,6 +43,10 @@ test("updates, rollbacks and deploys keep the settings, and scaling is refused",
     assert.equal(code, 0, `${words.join(" ")}: ${stderr}`);
     assert.deepEqual(await routeSettings(lab, "shop_web"), before, words.join(" "));
   }
+  const counted = { ...web, deploy: { ...web.deploy, replicas: 3 } };
+  writeFileSync(FILE, JSON.stringify({ version: "3.8", services: { web: counted }, volumes: { data: {} } }));
+  const redeployed = await docker(...DEPLOY);
+  assert.equal(redeployed.code, 0, redeployed.stderr);
   const scaled = await docker("service", "scale", "-d", "shop_web=3");
   assert.notEqual(scaled.code, 0);
   assert.match(scaled.stderr, /shop_web is autoscaled/);

@@ -49,7 +49,11 @@ export function addConsentAndImageOptions(command: Command): Command {
   const help = 'Query the registry to resolve image digest and supported platforms ("always", "changed", "never")';
   addFileOptions(command, [...ALLOWANCES, ...BUILD_PRIVILEGES]);
   return command
-    .option("--ignore <list>", "Deploy without these settings of the file, which cannot be applied", collect)
+    .option(
+      "--ignore <list>",
+      'Deploy without these settings of the file, which cannot be applied, or beside "unavailable" services',
+      collect,
+    )
     .option("--resolve-image <string>", help, resolveModeOf, "always");
 }
 

@@ -66,7 +66,7 @@ function steered(service: NormalizedService, action: SteerUpdateRequest_Action):
       if (isPaused(status)) throw preconditionError(`the update of service ${name} is already paused`);
       if (!isUpdateInProgress(status))
         throw preconditionError(`service ${name} is not being updated: there is nothing to pause`);
-      return paused(status);
+      return paused(status, "by hand");
     case SteerUpdateRequest_Action.RESUME:
       if (!isPaused(status))
         throw preconditionError(`the update of service ${name} is not paused: there is nothing to resume`);
@@ -84,12 +84,12 @@ function steered(service: NormalizedService, action: SteerUpdateRequest_Action):
   }
 }
 
-function paused(status: UpdateStatus): UpdateStatus {
+export function paused(status: UpdateStatus, how: string): UpdateStatus {
   const back = isRollback(status);
   return {
     ...status,
     state: back ? UpdateStatus_State.ROLLBACK_PAUSED : UpdateStatus_State.PAUSED,
-    ...asMessage(`${back ? "rollback" : "update"} paused by hand`),
+    ...asMessage(`${back ? "rollback" : "update"} paused ${how}`),
   };
 }
 

@@ -55,6 +55,8 @@ import { isOneOff } from "../../../proto/model/service/one-off.ts";
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
   /** Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it. */
   readonly admitStack?: (view: ReadTx, draft: Draft) => void;
+  /** Throws if the deploy is sure to fail for a service that is already unavailable. */
+  readonly checkAvailable?: (draft: Draft) => void;
 }
 
 const TIMEOUT_MAX_MS = 30 * 86_400_000;
@@ -106,6 +108,8 @@ export async function* deployStack(
   ];
   const plan = async (): Promise<void> => {
     await planStack(draft, stack, options);
+    // A plan shows the differences in any case, unless something irreversible comes before the deploy.
+    if (!dryRun || options.requireIdle === true) deps.checkAvailable?.(draft);
     // A deployer may use no plugin, and is told that instead.
     if (deps.admitStack === undefined) await checkVolumeDrivers(deps, draft, context.signal);
   };

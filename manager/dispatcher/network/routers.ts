@@ -27,6 +27,11 @@ export class Routers implements RouterReports, RouterStates {
     return () => this.#listeners.delete(listener);
   }
 
+  /** Undefined while the states would throw, which a pass must not. */
+  whileRunning(): RouterStates | undefined {
+    return this.#running() && this;
+  }
+
   routerIds(): readonly string[] {
     return (this.#running()?.live() ?? []).map(({ id }) => id);
   }

@@ -3,6 +3,8 @@
 
 import assert from "node:assert/strict";
 import { Advisor } from "../../../manager/autoscale/advisor.ts";
+import type { NodeReports } from "../../../manager/control/stack/unreachable.ts";
+import type { RouterStates } from "../../../manager/routing/list.ts";
 import { PassRunner } from "../../../manager/leader/pass-runner.ts";
 import { leaderPasses } from "../../../manager/leader/reconcile-loop.ts";
 import { allocateSubnets, poolsOf } from "../../../manager/addresses/subnets.ts";
@@ -64,6 +66,11 @@ export class FakeCluster {
   /** Called after each committed run of the passes. */
   afterRun: (view: ReadTx) => void = () => undefined;
   /** Takes the routers' samples. A new leader has another. */
+  /** By node ID, the published ports that other programs have. */
+  readonly programPorts: Map<string, readonly string[]> = new Map();
+  /** Without them, a deploy does not check its routes. */
+  routers: RouterStates | undefined;
+  readonly reports: NodeReports = { programPorts: () => this.programPorts, routers: () => this.routers };
   canaries: CanaryObserver = new CanaryObserver();
   /** The current leader's. It has no samples unless a test supplies them. */
   advisor: Advisor = new Advisor();
@@ -274,6 +281,7 @@ export class FakeCluster {
       canaries: this.canaries,
       advisor: this.advisor,
       openRequests: this.openRequests,
+      ...this.reports,
     });
     return new PassRunner({ passes, logger: silentLogger, strict: true });
   }

@@ -7,6 +7,8 @@ import type { ClusterControl } from "../../../manager/control/cluster-control.ts
 import { createControl } from "../../../manager/control/create-control.ts";
 import { findService } from "../../../manager/control/services/services.ts";
 import { findDeployment } from "../../../manager/control/stack/watch.ts";
+import { checkAvailable } from "../../../manager/stacks/available.ts";
+import type { RouterStates } from "../../../manager/routing/list.ts";
 import { systemClock } from "../../../proto/base/clock.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import type { ControlService } from "../../../proto/gen/control.ts";
@@ -40,6 +42,8 @@ export class StackCluster {
     random: seededRandom(1),
     members: () => [],
     playOut: () => Promise.resolve([]),
+    checkAvailable: (draft) => checkAvailable(draft, this.fake.reports, this.fake.nowMs),
+    routers: this.#routers(),
     rotateTokens: (rootCa) => rootCa,
     streams: {
       connect: ({ nodeId }, { open }) => {
@@ -103,5 +107,13 @@ export class StackCluster {
   async remove(): Promise<Deployment> {
     await this.control.removeStack({ stack: "shop", requestId: "" }, LOCAL);
     return this.finish();
+  }
+
+  #routers(): RouterStates {
+    return {
+      statuses: () => this.fake.routers?.statuses() ?? [],
+      pendingNodeIds: (route) => this.fake.routers?.pendingNodeIds(route) ?? [],
+      failures: (id) => this.fake.routers?.failures(id) ?? [],
+    };
   }
 }

@@ -42,6 +42,8 @@ class Player {
   readonly #crowds: string[] = [];
   #settings: Settings = { replicas: 1, release: "first", isDeclared: false, hasSize: false };
   #spec: NormalizedServiceSpec | undefined;
+  /** Whether a command has seen the current spec run. */
+  #isWorking = false;
   #lastNode: string | undefined;
 
   constructor(sequence: Sequence, bed: Testbed) {
@@ -61,12 +63,15 @@ class Player {
     if (action.node !== undefined && this.#crowds.length > 0)
       await this.#bed.tsswarm(["service", "rm", ...this.#crowds.splice(0)]);
     const before = this.#spec;
+    const wasWorking = this.#isWorking;
     const { code, output } = await this.#bed.tsswarm(action.words);
     this.transcript.push(`$ tsswarm ${action.words.join(" ")}  # ${JSON.stringify(action.settings ?? {})}`);
     if (code !== 0) this.transcript.push(`  exit ${code}: ${output.trim().split("\n").slice(-3).join(" ")}`);
     const accesses = await this.#bed.settle();
     this.#spec = await this.#bed.specOf(this.#commands.service);
     const isChanged = !isDeepStrictEqual(before, this.#spec);
+    if (code === 0 || isChanged)
+      this.#isWorking = code === 0 && (isChanged ? step.isDetached !== true && replicasIn(this.#spec) > 0 : wasWorking);
     if (code === 0 || isChanged) this.#settings = action.settings ?? this.#settings;
     if (action.node !== undefined) {
       const inspected = await this.#bed.tsswarm(["node", "inspect", "--format={{.Spec.Availability}}", action.node]);
@@ -86,8 +91,9 @@ class Player {
     if (code === 0) this.#checkHappened(step, action, accesses);
     else if (!accesses.some(({ phase }) => phase === "crash"))
       assert.ok(!isChanged, "the command failed, but changed the service");
-    else if (action.words[0] !== "service" && before !== undefined && replicasIn(before) === 0)
-      assert.ok(!isChanged, "the rollback changed a stopped service");
+    // A deploy returns to the last version that worked.
+    else if (action.words[0] !== "service" && before !== undefined && (replicasIn(before) === 0 || wasWorking))
+      assert.ok(!isChanged, "the rollback did not restore the service");
     // After --detach, tasks may wait for a drained node or for the choice of a copy.
     const isSingleCopy = this.#settings.isDeclared && this.#sequence.sharing === "single-copy";
     const isSingleReplica = replicasIn(this.#spec) === 1 || action.settings?.replicas === 1;

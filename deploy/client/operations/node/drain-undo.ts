@@ -52,6 +52,14 @@ export async function cancelDrain(
   return rewrap(failure, `${failure.message}\n${outcome}${adviceFor(refs)}`);
 }
 
+/** Force has ordered all tasks to stop, and a task's state only advances, so nothing is left to cancel. */
+export function forcedDrainError(refs: readonly string[], failure: SwarmError): SwarmError {
+  const outcome =
+    "The drain stays in effect, because a stop cannot be taken back: the remaining tasks still stop, and no new ones are assigned.";
+  const advice = refs.map((ref) => `"tsswarm node update --availability active ${ref}"`).join(" and ");
+  return rewrap(failure, `${failure.message}\n${outcome} To end it, run ${advice}.`);
+}
+
 function drainOf({ availability, drainForce, drainMovesVolumes = false }: NodeSpec): Partial<NodeSpec> {
   return { availability, drainForce, drainMovesVolumes };
 }

@@ -7,7 +7,7 @@ import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeService, normalizeTask } from "../../../../proto/model/objects.ts";
 import { drainLimitMs } from "../../../../proto/model/routes/drain.ts";
 import { updatePlanOf } from "../../../../proto/model/service/update-plan.ts";
-import { TaskState, isTerminal } from "../../../../proto/model/task/state.ts";
+import { TaskState, isTerminal, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { type WatchUpdate, lostContact, retry, watch } from "../../follow.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type DrainView, drainView } from "./drain-view.ts";
@@ -37,13 +37,15 @@ interface Drain {
   /** Maps node IDs to display names. */
   readonly names: ReadonlyMap<string, string>;
   readonly force: boolean;
+  /** The down nodes whose tasks the user has declared stopped. They cannot report that themselves. */
+  readonly stoppedIds?: ReadonlySet<string>;
   readonly hasMovedVolumes: boolean;
 }
 
 /** If progress stops, throws FailedPrecondition with the remaining tasks and their obstacles. */
 export async function untilDrained(
   client: OperationClient,
-  { force, hasMovedVolumes, names }: Drain,
+  { force, hasMovedVolumes, names, stoppedIds }: Drain,
   onProgress: OnProgress<TasksMoved>,
 ): Promise<void> {
   const tasks = new Map<string, NormalizedTask>();
@@ -54,7 +56,10 @@ export async function untilDrained(
   await watch(client, { kinds: ["task"], tickMs: QUIET_MS / 2, outageError }, async (update, elapsedMs) => {
     if (update.isSnapshot && last !== undefined) graceEndMs = elapsedMs + RECONNECT_MS;
     applyChanges(tasks, update, names);
-    const view = drainView(names, [...tasks.values()], force);
+    const all = [...tasks.values()].map((task) =>
+      stoppedIds?.has(task.nodeId) === true && !wantsToRun(task.desiredState) ? ended(task) : task,
+    );
+    const view = drainView(names, all, force);
     if (last?.progress !== view.progress) last = { progress: view.progress, sinceMs: elapsedMs };
     const quietMs = elapsedMs - last.sinceMs;
     const open = view.left + view.stopped.length;
@@ -105,10 +110,7 @@ function applyChanges(
     for (const task of tasks.values()) {
       // A task that the snapshot lacks has ended, possibly during the outage.
       if (!names.has(task.nodeId)) tasks.delete(task.id);
-      else if (!isTerminal(task.status.state)) {
-        const state = TaskState.SHUTDOWN;
-        tasks.set(task.id, { ...task, desiredState: state, status: { ...task.status, state } });
-      }
+      else tasks.set(task.id, ended(task));
     }
   for (const { action, object } of changes) {
     if (object?.$case !== "task") continue;
@@ -117,6 +119,11 @@ function applyChanges(
     if (action === StoreChange_Action.REMOVE && !isRemembered) tasks.delete(task.id);
     else tasks.set(task.id, task);
   }
+}
+
+function ended(task: NormalizedTask): NormalizedTask {
+  const state = TaskState.SHUTDOWN;
+  return isTerminal(task.status.state) ? task : { ...task, desiredState: state, status: { ...task.status, state } };
 }
 
 function forcedText({ blocked, stopped }: DrainView): string {

@@ -6,6 +6,7 @@ import type { WarningText } from "../../../../proto/base/warning.ts";
 import type { PlanServiceResponse } from "../../../../proto/gen/control.ts";
 import type { ListRoutesResponse } from "../../../../proto/gen/routes.ts";
 import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { isDown } from "../../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../../proto/model/objects.ts";
 import { DRAINED_NODES_MAX } from "../../../../proto/model/service/move-plan.ts";
 import { drainMovesVolumes } from "../../../../proto/model/volume/move.ts";
@@ -14,7 +15,7 @@ import { poll } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type MovesProgress, untilDrainMoved } from "../volume/move.ts";
 import { changeNode } from "./change.ts";
-import { cancelDrain, checkDrainable } from "./drain-undo.ts";
+import { cancelDrain, checkDrainable, forcedDrainError } from "./drain-undo.ts";
 import { type TasksMoved, untilDrained } from "./drain-wait.ts";
 import { nodeRef } from "./ref.ts";
 
@@ -48,6 +49,7 @@ export async function drainNodes(
 ): Promise<void> {
   const { force = false, moveVolumes = false, refs, wait = false } = request;
   const names = new Map<string, string>();
+  const stoppedIds = new Set<string>();
   let movesVolumes = moveVolumes;
   const before: NormalizedNode[] = [];
   // A plan for volumes would measure them first, which can take minutes.
@@ -67,17 +69,17 @@ export async function drainNodes(
     reportWarnings(onProgress, warnings);
     movesVolumes ||= drainMovesVolumes(node);
     names.set(node.id, ref);
+    if (force && isDown(node)) stoppedIds.add(node.id);
     onProgress({ kind: "accepted", ref });
   }
   if (!wait) return;
   try {
     const moves = movesVolumes ? await untilDrainMoved(client, names, onProgress) : 0;
-    await untilDrained(client, { names, force, hasMovedVolumes: moves > 0 }, onProgress);
+    await untilDrained(client, { names, force, stoppedIds, hasMovedVolumes: moves > 0 }, onProgress);
     await untilRoutersDrained(client, names, onProgress);
   } catch (error) {
-    // Force has stopped the tasks already, and has told the cluster that they no longer write.
-    if (force || !isSwarmError(error, "FailedPrecondition") || isFromDaemon(error)) throw error;
-    throw await cancelDrain(client, { before, refs }, error);
+    if (!isSwarmError(error, "FailedPrecondition") || isFromDaemon(error)) throw error;
+    throw force ? forcedDrainError(refs, error) : await cancelDrain(client, { before, refs }, error);
   }
 }
 

@@ -1,6 +1,7 @@
 // Waits until every router that is up serves some services' routes and their certificates.
 
 import { shortList, truncateLines } from "../../../../proto/base/text.ts";
+import { RouteConfig_Tls } from "../../../../proto/gen/route-specs.ts";
 import { type RouterStatus, CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
 import { DNS_LIMITS_MS } from "../../../../proto/model/routes/acme-dns.ts";
 import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
@@ -22,6 +23,21 @@ const SHOWN_MAX = 10;
 interface Obstacle {
   readonly kind: keyof typeof LIMITS_MS;
   readonly text: string;
+  /** Absent for the routers and the route's settings. */
+  readonly source?: "acme" | "tasks";
+  readonly site?: Site;
+}
+
+interface RouteWait {
+  readonly serviceIds: readonly string[];
+  /** What only causes a warning: a certificate that ACME has yet to issue, or anything but the service's own tasks. */
+  readonly tolerates?: "acme" | "cluster";
+}
+
+interface Outcome extends Routing {
+  /** The obstacles that ended the wait. */
+  readonly failed: readonly Obstacle[];
+  readonly tolerated: readonly Obstacle[];
 }
 
 export type RouteProgress =
@@ -33,21 +49,43 @@ export type RouteProgress =
 /** Throws FailedPrecondition with the reason if a route is not served. */
 export async function untilServed(
   client: OperationClient,
-  { serviceIds }: { readonly serviceIds: readonly string[] },
+  request: RouteWait,
   onProgress: OnProgress<RouteProgress>,
 ): Promise<void> {
-  if (serviceIds.length === 0) return;
+  const failure = await whyNotServed(client, request, onProgress);
+  if (failure !== undefined) throw notServed(failure);
+}
+
+/** Waits for the routes. Returns indented lines, each after a line break, if one is not served. */
+export async function whyNotServed(
+  client: OperationClient,
+  request: RouteWait,
+  onProgress: OnProgress<RouteProgress>,
+): Promise<string | undefined> {
+  if (request.serviceIds.length === 0) return undefined;
   onProgress({ kind: "routing" });
   let isAnnounced = false;
-  const { routers, sites } = await untilClear(client, serviceIds, (routing) => {
+  const { failed, routers, sites, tolerated } = await untilClear(client, request, (routing) => {
     const obstacles = obstaclesOf(routing, (site) => [...certificateObstacle(site), ...portObstacles(site)]);
     const isPending = obstacles.some(({ kind }) => kind === "certificate" || kind === "dns");
     if (isPending && !isAnnounced) onProgress({ kind: "certificates" });
     isAnnounced ||= isPending;
     return obstacles;
   });
+  if (failed.length > 0) return linesOf(failed);
   warnAboutDown(routers, onProgress);
-  onProgress({ kind: "served", sites });
+  const { acme, other } = Object.groupBy(tolerated, ({ source }) => (source === "acme" ? source : "other"));
+  if (acme !== undefined)
+    reportWarnings(onProgress, [
+      asWarning(
+        "certificate-awaited",
+        `WARNING: HTTPS does not work yet. The cluster keeps requesting the certificate, which needs the host's DNS records:${linesOf(acme)}`,
+      ),
+    ]);
+  if (other !== undefined)
+    reportWarnings(onProgress, [asWarning("node-trouble", `WARNING: routes are not served:${linesOf(other)}`)]);
+  onProgress({ kind: "served", sites: sites.filter((each) => tolerated.every(({ site = each }) => site !== each)) });
+  return undefined;
 }
 
 /** Waits until the routers have their settings and these services' routes. Throws FailedPrecondition if one cannot. */
@@ -58,10 +96,11 @@ export async function untilApplied(
 ): Promise<void> {
   if (serviceIds.length === 0) return;
   // A router serves a route only with the current settings. The route's own trouble does not depend on them.
-  const { routers } = await untilClear(client, serviceIds, (routing) => {
+  const { failed, routers } = await untilClear(client, { serviceIds }, (routing) => {
     const sites = routing.sites.map((site) => ({ ...site, route: { ...site.route, failures: [] } }));
     return obstaclesOf({ ...routing, sites }, () => []);
   });
+  if (failed.length > 0) throw notServed(linesOf(failed));
   warnAboutDown(routers, onProgress);
 }
 
@@ -75,13 +114,15 @@ function warnAboutDown(routers: readonly RouterStatus[], onProgress: OnProgress)
 
 function untilClear(
   client: OperationClient,
-  serviceIds: readonly string[],
+  { serviceIds, tolerates }: RouteWait,
   obstaclesIn: (routing: Routing) => readonly Obstacle[],
-): Promise<Routing> {
+): Promise<Outcome> {
+  const isTolerated = ({ source }: Obstacle): boolean =>
+    source === "acme" ? tolerates !== undefined : source === undefined && tolerates === "cluster";
   let startedMs = 0;
   let failedMs: number | undefined;
   const read = (): Promise<Routing> => fetchRouting(client, serviceIds);
-  const outageError = ({ message }: Error): Error => notServed([{ kind: "router", text: message }]);
+  const outageError = ({ message }: Error): Error => notServed(`\n  ${message}`);
   return poll(client, { read, everyMs: POLL_MS, outageError }, (routing, nowMs) => {
     const obstacles = obstaclesIn(routing);
     failedMs = obstacles.some(({ kind }) => kind === "failure") ? (failedMs ?? nowMs) : undefined;
@@ -90,8 +131,9 @@ function untilClear(
     const sinceMs = { failure: failedMs ?? nowMs, router: startedMs, certificate: startedMs, dns: 0 };
     const isOverall = nowMs - startedMs >= LIMITS_MS.certificate;
     const overdue = obstacles.filter(({ kind }) => isOverall || nowMs - sinceMs[kind] >= LIMITS_MS[kind]);
-    if (overdue.length > 0) throw notServed(overdue);
-    return obstacles.length === 0 ? routing : undefined;
+    const failed = overdue.filter((each) => !isTolerated(each));
+    const isOver = failed.length > 0 || overdue.length === obstacles.length;
+    return isOver ? { ...routing, failed, tolerated: overdue.filter(isTolerated) } : undefined;
   });
 }
 
@@ -103,7 +145,9 @@ function obstaclesOf({ routers, sites }: Routing, ownOf: (site: Site) => readonl
       routers.length === 0 ? "no node is a router: see the constraints in `tsswarm info`" : "every router is down";
     return [{ kind: "failure", text: why }];
   }
-  return sites.flatMap((site) => [...up.flatMap((router) => routerObstacle(router, site)), ...ownOf(site)]);
+  return sites.flatMap((site) =>
+    [...up.flatMap((router) => routerObstacle(router, site)), ...ownOf(site)].map((each) => ({ ...each, site })),
+  );
 }
 
 function routerObstacle(router: RouterStatus, site: Site): readonly Obstacle[] {
@@ -118,22 +162,28 @@ function routerObstacle(router: RouterStatus, site: Site): readonly Obstacle[] {
 function portObstacles(site: Site): readonly Obstacle[] {
   const { closedTasks, maintenance, servingTasks } = site.route;
   if (servingTasks > 0 || maintenance === true || closedTasks.every(({ starting }) => starting)) return [];
-  return closedTaskLines(site).map((line) => ({ kind: "failure", text: `task ${line}` }));
+  return closedTaskLines(site).map((line) => ({ kind: "failure", text: `task ${line}`, source: "tasks" }));
 }
 
-function certificateObstacle({ certificate: { awaitsDns, host, message, state } }: Site): readonly Obstacle[] {
+function certificateObstacle({ certificate: { awaitsDns, host, message, source, state } }: Site): readonly Obstacle[] {
   if (state === State.NONE || state === State.VALID) return [];
+  const about = source === RouteConfig_Tls.ACME && ({ source: "acme" } as const);
   if (state === State.PENDING)
-    return [{ kind: awaitsDns ? "dns" : "certificate", text: `the certificate for ${host} is still pending` }];
+    return [
+      { ...about, kind: awaitsDns ? "dns" : "certificate", text: `the certificate for ${host} is still pending` },
+    ];
   const what = state === State.EXPIRED ? `the certificate for ${host} has expired` : `${host} has no certificate`;
-  return [{ kind: "failure", text: message === "" ? what : `${what}: ${message}` }];
+  return [{ ...about, kind: "failure", text: message === "" ? what : `${what}: ${message}` }];
 }
 
-function notServed(obstacles: readonly Obstacle[]): SwarmError {
+function linesOf(obstacles: readonly Obstacle[]): string {
   const texts = [...new Set(obstacles.map(({ text }) => text))];
-  const lines = truncateLines(texts, SHOWN_MAX)
+  return truncateLines(texts, SHOWN_MAX)
     .map((text) => `\n  ${text}`)
     .join("");
+}
+
+function notServed(lines: string): SwarmError {
   return preconditionError(
     `the change is saved, but its routes are not served yet; \`tsswarm route ls\` shows their state:${lines}`,
   );

@@ -1,5 +1,6 @@
 // What the operations that change a service share: the write, and the wait for its effect.
 
+import { equalValues } from "../../../../proto/base/equal.ts";
 import type { WarningText } from "../../../../proto/base/warning.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { Service } from "../../../../proto/gen/objects.ts";
@@ -10,7 +11,7 @@ import { checkRoom, surplusOf, surplusWarning } from "../../../../proto/model/se
 import { type OnProgress, type OperationClient, reportLabeled, reportWarnings } from "../../operation.ts";
 import { retryOnConflict } from "../../retry-conflict.ts";
 import { type Confirmable, confirmingLosses } from "../confirm-losses.ts";
-import { type RouteProgress, untilServed } from "../route/wait.ts";
+import { type RouteProgress, whyNotServed } from "../route/wait.ts";
 import { type ConvergeProgress, tryToConverge } from "./converge.ts";
 import { type ImageKept, specCall } from "./images.ts";
 import { nodesToCount } from "./room.ts";
@@ -76,8 +77,28 @@ export async function followChange(
   onProgress({ kind: "accepted", service });
   if (change.detach === true) return service;
   await convergeChange(client, change, onProgress);
-  if (routesOf(service.spec).length > 0) await untilServed(client, { serviceIds: [service.id] }, onProgress);
+  if (routesOf(service.spec).length > 0) await serveChange(client, change, onProgress);
   return service;
+}
+
+/** As with ports, the routers' trouble fails only a change to the routes, so that it does not block other updates. */
+async function serveChange(
+  client: OperationClient,
+  change: Change,
+  onProgress: OnProgress<RouteProgress>,
+): Promise<void> {
+  const { before, isRollback = false, service } = change;
+  const changesRoutes = !isRollback && !equalValues(before?.spec.routes, service.spec.routes);
+  const tolerates = changesRoutes ? "acme" : "cluster";
+  const lines = await whyNotServed(client, { serviceIds: [service.id], tolerates }, onProgress);
+  if (lines === undefined) return;
+  const setback = {
+    kind: "blocked",
+    reason: `the routes of service ${service.spec.name} are not served:${lines}`,
+    service,
+    tasks: [],
+  } as const;
+  throw await giveUp(client, { change, setback }, onProgress);
 }
 
 /** Throws FailedPrecondition, after undoing the change if the managers would go on trying. */

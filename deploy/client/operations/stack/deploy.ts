@@ -7,6 +7,7 @@ import type { PlannedStep } from "../../../../proto/gen/stacks.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
+import { IGNORE_UNAVAILABLE } from "../../../../proto/model/service/cluster-losses.ts";
 import { backupSchedulesOf } from "../../../../proto/model/volume/backup-schedule.ts";
 import { scheduleWarnings } from "../../../../proto/model/volume/schedule-warnings.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
@@ -98,7 +99,12 @@ export async function deployStack(
     onProgress({ kind: "warning", message: reworded(warning, (text) => `if this deploy is rolled back, ${text}`) });
   const routed = specs.filter((each) => routesOf(each).length > 0).map((each) => each.name);
   const published = specs.filter((each) => each.endpoint.ports.length > 0).map((each) => each.name);
-  return followDeployment(client, { name, requestId, detach, published, routed, unchecked }, onProgress);
+  const ignoresUnavailable = ignore.includes(IGNORE_UNAVAILABLE);
+  return followDeployment(
+    client,
+    { name, requestId, detach, published, routed, unchecked, ignoresUnavailable },
+    onProgress,
+  );
 }
 
 async function prepare(

@@ -50,6 +50,8 @@ interface Followed extends StackTarget {
   readonly routed?: readonly string[];
   /** The names of the services whose ports some node must publish. */
   readonly published?: readonly string[];
+  /** The user deploys although services cannot be reached. The managers still check new ports and routes. */
+  readonly ignoresUnavailable?: boolean;
 }
 
 /** Waits for the latest deploy or removal. Throws with the reason "deployment-failed". */
@@ -66,13 +68,13 @@ export async function followDeployment(
   request: Followed,
   onProgress: OnProgress<StackEvent>,
 ): Promise<StackResult> {
-  const { name, detach = false, published = [], unchecked = [] } = request;
+  const { name, detach = false, ignoresUnavailable = false, published = [], unchecked = [] } = request;
   const result = await watchSteps(client, request, onProgress);
   if (detach) return result;
   const { changed, deployment, steps, warnings } = result;
   if (deployment.state !== DeploymentState.COMPLETE) {
     await reportOutput(client, deployment.failedTaskId, onProgress);
-    throw deploymentError(client, deployment, warnings);
+    throw deploymentError(client, deployment, { changed, warnings });
   }
   if (deployment.isRemoval && deployment.reason !== "")
     onProgress({ kind: "warning", message: asWarning("removal-leftovers", deployment.reason) });
@@ -80,11 +82,13 @@ export async function followDeployment(
   const withPorts = steps.filter((step) => step.kind === StepKind.SERVICE && published.includes(step.name));
   const ports = await untilPublished(client, new Set(withPorts.map(({ objectId }) => objectId)));
   reportWarnings(onProgress, ports.warnings);
-  if (ports.failure !== undefined) throw preconditionError(`stack ${name} is deployed, but ${ports.failure}`);
+  if (ports.failure !== undefined && !ignoresUnavailable)
+    throw preconditionError(`stack ${name} is deployed, but ${ports.failure}`);
   const routed =
     request.routed ?? (await deployedServices(client, name)).flatMap(({ spec }) => (spec.routes ? spec.name : []));
   const services = steps.filter((step) => step.kind === StepKind.SERVICE && routed.includes(step.name));
-  await untilServed(client, { serviceIds: services.map(({ objectId }) => objectId) }, onProgress);
+  const serviceIds = services.map(({ objectId }) => objectId);
+  await untilServed(client, { serviceIds, tolerates: ignoresUnavailable ? "cluster" : "acme" }, onProgress);
   if (unchecked.length > 0) {
     const outcome = `Stack ${name} is ${changed ? "deployed" : "unchanged"}`;
     const fix = "Deploy again when the registry is reachable, or use --resolve-image changed to skip the lookup";
@@ -100,9 +104,10 @@ export async function followDeployment(
 export function deploymentError(
   client: OperationClient,
   { isRemoval, reason, stack, state }: Deployment,
-  warnings: readonly WarningText[] = [],
+  { changed = true, warnings = [] }: { readonly changed?: boolean; readonly warnings?: readonly WarningText[] } = {},
 ): SwarmError {
-  const outcome = state === DeploymentState.ROLLED_BACK ? "was rolled back" : "is partly deployed";
+  const undone = state === DeploymentState.ROLLED_BACK ? "was rolled back" : "is partly deployed";
+  const outcome = changed ? undone : "is unchanged";
   const what = isRemoval ? `Failed to remove some resources from stack: ${stack}\n` : `stack ${stack} ${outcome}: `;
   const message = [withBackupAges(what + reason, client.now()), ...warnings].join("\n");
   return new SwarmError("FailedPrecondition", message, { reason: because("deployment-failed", { stack }) });

@@ -9,7 +9,6 @@ import { Service } from "../../../../proto/gen/objects.ts";
 import { registryOfImage } from "../../../../proto/model/image/reference.ts";
 import { type NormalizedServiceSpec, normalizeService } from "../../../../proto/model/objects.ts";
 import { randomName } from "../../../../proto/model/random-name.ts";
-import { withScaledCount } from "../../../../proto/model/service/autoscale.ts";
 import { imageWithDigest } from "../../../../proto/model/image/service-image.ts";
 import { expiryWarning } from "../../../../proto/model/image/credential-expiry.ts";
 import type { RegistryLogin } from "../../../../proto/gen/specs.ts";
@@ -33,6 +32,7 @@ import { changedSpec } from "./changed-spec.ts";
 import { networksById } from "./networks-by-id.ts";
 import { withRequestedOrders, withUnsetOrders, withoutPlaceholder } from "./orders.ts";
 import { imageVolumesOf, withImagePinned } from "./pinned.ts";
+import { withAutoscaledCount } from "./replica-count.ts";
 import { settledService, withoutPastUpdate } from "./progress.ts";
 
 export const SERVICE_ROUTES: Routes = {
@@ -94,10 +94,8 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
   checkOutputOnly(body, stored);
   const merged = changedSpec({ stored, requested, knowsSwap: knowsApi52(request) });
   const changed = withProfiles(merged, { stored, requested, version: request.version });
-  // `docker stack deploy` omits the count if its file does. The default of 1 would be a request to scale.
-  const isCountOmitted = !body.object("Mode").object("Replicated").has("Replicas");
-  const counted = isCountOmitted ? withScaledCount(changed, stored) : changed;
-  const ordered = withRequestedOrders(counted, requested);
+  const counted = withAutoscaledCount({ body, spec: changed }, stored);
+  const ordered = withRequestedOrders(counted.spec, requested);
   const { spec, warnings: ofImage } = await withImagePinned(ordered, { request, backend, before });
   const isKept = imageWithDigest(spec.task.container) === imageWithDigest(stored.task.container);
   const offered = offerRequestCredentials(spec, request);
@@ -107,7 +105,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
     {
       id,
       version,
-      spec: withDockerForm(spec, body),
+      spec: withDockerForm(spec, counted.body),
       knowsApparmor: true,
       imageVolumes,
       logins: { logins: offered.logins },

@@ -5,6 +5,7 @@ import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import { simulateDrain } from "../../../../manager/leader/dry-run.ts";
+import { checkAvailable } from "../../../../manager/stacks/available.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
@@ -49,6 +50,7 @@ export class ModelTestbed implements Testbed {
           nodes,
           signal,
         ),
+      checkAvailable: (draft) => checkAvailable(draft, {}, cluster.fake.nowMs),
       rotateTokens: (rootCa) => rootCa,
       streams: { connect: ({ nodeId }, { open }) => Readable.from([...cluster.answer(nodeId, open)]) },
     });

@@ -2,13 +2,15 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { replicasOf } from "../../../../proto/model/service/mode.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
 import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { runCommand } from "../../../support/cli/run-command.ts";
 import { skippingClock } from "../../../support/cli/skipping-clock.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
+import { addCluster } from "../../../support/manager/cluster-state.ts";
 import { UpdateCluster, image, placed, replicas } from "../../../support/clusters/update-cluster.ts";
 
 const CREATE = "service create --no-resolve-image --name web";
@@ -97,7 +99,99 @@ test("an update is not undone once its image has started on the data", async () 
   const { code, err } = await run(cluster, `${update} --mount-add src=data{{.Task.Slot}},dst=/data web`);
   assert.equal(code, 1);
   assert.match(err, /stays in effect, because the new image has started on the service's data.*service rollback web/);
+  assert.match(err, /The service has 2 replicas instead of 3/);
+  for (const { id } of cluster.fake.view.nodes.all()) cluster.fake.setAvailability(id, NodeSpec_Availability.ACTIVE);
+  cluster.pass(60);
   assert.equal(cluster.images(), "good:2 good:2");
+  assert.equal(cluster.web.previousSpec?.task.container.image, "good:1");
+});
+
+test("an update that stays does not reach the other tasks later", async () => {
+  const cluster = new UpdateCluster();
+  await addCluster(cluster.fake.store, { onVolumeUnavailable: VolumePolicy.WAIT });
+  await run(cluster, `${CREATE} --replicas 3 --mount src=data{{.Task.Slot}},dst=/data good:1`);
+  const { nodeId } = cluster.fake.running(cluster.web.id).find(({ slot }) => slot === 2) ?? assert.fail();
+  cluster.fake.setAvailability(nodeId, NodeSpec_Availability.DRAIN);
+  cluster.pass(60);
+  const { code, err } = await run(cluster, "service update --no-resolve-image --image good:2 web");
+  assert.equal(code, 1);
+  assert.match(err, /new image has started.*\n.*keep their version until "tsswarm service resume web"/);
+  const images = cluster.images();
+  assert.match(images, /^good:1 .*good:2$/);
+  cluster.fake.setAvailability(nodeId, NodeSpec_Availability.ACTIVE);
+  cluster.pass(120);
+  assert.equal(cluster.images(), images);
+  assert.equal((await run(cluster, "service resume web")).code, 0);
+  assert.equal(cluster.images(), "good:2 good:2 good:2");
+});
+
+test("a job that has failed starts no more tasks, until it is forced", async () => {
+  const cluster = new UpdateCluster();
+  const { code, err } = await run(cluster, `${CREATE} --mode replicated-job --replicas 3 --max-concurrent 1 crash:1`);
+  assert.equal(code, 1);
+  assert.match(err, /has begun to run\.\nIts tasks were stopped, and no more start/);
+  cluster.fake.fate = ({ status }) => (status.state === TaskState.RUNNING ? TaskState.COMPLETE : undefined);
+  cluster.pass(600);
+  assert.ok(!cluster.fake.tasksOf(cluster.web.id).some(({ status }) => status.state === TaskState.COMPLETE));
+  assert.match((await run(cluster, "service update web")).err, /job was stopped with 0 out of 3 complete/);
+  assert.equal((await run(cluster, "service update --force web")).code, 0);
+});
+
+test("a job gets all the attempts that it specifies", async () => {
+  const cluster = new UpdateCluster();
+  cluster.fake.fate = ({ restarts, status }) =>
+    status.state === TaskState.RUNNING ? (restarts < 5 ? TaskState.FAILED : TaskState.COMPLETE) : undefined;
+  const { code, err } = await run(cluster, `${CREATE} --mode replicated-job --restart-max-attempts 8 good:1`);
+  assert.equal(code, 0, err);
+});
+
+test("a leader that knows no undo does not roll back onto converted data instead", async () => {
+  const cluster = await crowded();
+  const { updateService } = cluster.client;
+  const older: typeof updateService = (request, call) => updateService({ ...request, undo: undefined }, call);
+  Object.assign(cluster, { client: { ...cluster.client, updateService: older } });
+  const flags = "--no-resolve-image --replicas 3 --image good:2 --mount-add src=data{{.Task.Slot}},dst=/data";
+  const { code, err } = await run(cluster, `service update ${flags} web`);
+  assert.deepEqual([code, cluster.images()], [1, "good:2 good:2"]);
+  assert.match(err, /stays in effect, because the cluster cannot undo it until it is upgraded/);
+});
+
+test("a change to routes that cannot be served is undone, and other changes go on", async () => {
+  const cluster = new UpdateCluster();
+  const router = { nodeId: "n1", hostname: "host1", error: "port 80 is in use", down: false, draining: false };
+  cluster.fake.routers = { statuses: () => [router], pendingNodeIds: () => [], failures: () => [] };
+  const created = await run(cluster, `${CREATE} --route shop.test:80 good:1`);
+  assert.match(created.err, /not served:\n {2}router host1: port 80 is in use\nService web was removed/);
+  assert.deepEqual([created.code, cluster.fake.view.services.all()], [1, []]);
+  await run(cluster, `${CREATE} --detach --route shop.test:80 good:1`);
+  const { spec } = cluster.web;
+  assert.match((await run(cluster, "service update --route-add www.test:80 web")).err, /was undone/);
+  assert.deepEqual(cluster.web.spec, spec);
+  const { code, err, out } = await run(cluster, "service update --no-resolve-image --image good:2 web");
+  assert.deepEqual([code, cluster.images()], [0, "good:2"]);
+  assert.match(err, /routes are not served:\n {2}router host1/);
+  assert.doesNotMatch(out + err, /is served at/);
+});
+
+test("a forced drain that fails says what stays in effect", async () => {
+  const cluster = await crowded();
+  const { nodeId } = cluster.fake.running(cluster.web.id)[0] ?? assert.fail();
+  const { fate } = cluster.fake;
+  cluster.fake.fate = (task) => (task.nodeId === nodeId ? task.status.state : fate(task));
+  Object.assign(cluster, { client: { ...cluster.client, planDrain: () => Promise.resolve({ warnings: [] }) } });
+  const { code, err } = await run(cluster, `node drain --force --wait ${nodeId}`);
+  assert.equal(code, 1);
+  assert.match(err, /1 task remains.*drain stays in effect.*--availability active/s);
+});
+
+test("a forced drain of a node that is down succeeds once its tasks run elsewhere", async () => {
+  const cluster = new UpdateCluster();
+  await cluster.create();
+  cluster.fake.setState("n1", NodeStatus_State.DOWN);
+  cluster.pass(60);
+  Object.assign(cluster, { client: { ...cluster.client, planDrain: () => Promise.resolve({ warnings: [] }) } });
+  const { code, err } = await run(cluster, "node drain --force --wait n1");
+  assert.equal(code, 0, err);
 });
 
 test("a change is not undone after another one", async () => {
@@ -110,12 +204,9 @@ test("a change is not undone after another one", async () => {
 
 test("an undo takes only a spec that the service has had as the previous one", async () => {
   const cluster = await crowded();
-  const { id, meta, revision, spec } = cluster.web;
+  const { id, meta, spec } = cluster.web;
   const undo = { previousSpec: image("other:1")(spec) };
-  await cluster.client.updateService(
-    { id, version: meta.version, spec: undefined, rollbackTo: revision - 1, undo },
-    LOCAL,
-  );
+  await cluster.client.updateService({ id, version: meta.version, spec: undefined, undo }, LOCAL);
   assert.deepEqual([cluster.web.spec.task.container.image, cluster.web.previousSpec], ["good:0", undefined]);
 });
 

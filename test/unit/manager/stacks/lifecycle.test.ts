@@ -11,7 +11,7 @@ import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { shop } from "../../deploy/docker/compose/support/project.ts";
 
-const { COMPLETE, FAILED, ROLLED_BACK } = DeploymentState;
+const { COMPLETE, ROLLED_BACK } = DeploymentState;
 
 /** The image "needy" becomes healthy only while a "peer" runs. "setup" exits with 0 before it is healthy. */
 class Project extends StackCluster {
@@ -166,13 +166,13 @@ test("up restarts a service that keeps failing, and reports the result", async (
   await project.up("a: { image: web }");
 });
 
-test("an unchanged service without a node fails up, which keeps its changes", async () => {
+test("an unchanged service without a node fails up, which changes nothing", async () => {
   const project = new Project();
   const pinned = "deploy: { placement: { constraints: [node.id==n3] } }";
   await project.up(pair("web:1", "web", pinned));
   project.fake.setState("n3", NodeStatus_State.DOWN);
-  assert.match(await project.up(pair("web:2", "web", pinned), FAILED), /shop_b is unchanged, and has 0\/1 running/);
-  assert.equal(project.task("a").spec.container.image, "web:2");
+  await assert.rejects(project.up(pair("web:2", "web", pinned)), /shop_b is unchanged, and has 0\/1 running/);
+  assert.equal(project.task("a").spec.container.image, "web:1");
 });
 
 test("depends_on.restart restarts the dependent with its dependency", async () => {

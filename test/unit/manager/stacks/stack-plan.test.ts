@@ -201,13 +201,17 @@ test("without rollback, a failed service stays, blocks no other service, and can
     (await cluster.deploy(stack(service("a"), BROKEN("a")), { noRollback: true })).state,
     DeploymentState.FAILED,
   );
-  // The second deploy changes nothing.
   for (let round = 0; round < 2; round += 1) {
     const { reason, state } = await cluster.deploy(stack(service("a", { image: "good:2" }), BROKEN("a")));
-    assert.equal(state, DeploymentState.FAILED);
-    assert.match(reason, /^service broken is unchanged, and has 0\/1 running/);
-    assert.equal(cluster.fake.running(cluster.service("a").id)[0]?.spec.container.image, "good:2");
+    assert.equal(state, DeploymentState.ROLLED_BACK);
+    assert.match(reason, /^service broken is unchanged, and has 0\/1 running.*--ignore unavailable/s);
+    assert.equal(cluster.fake.running(cluster.service("a").id)[0]?.spec.container.image, "good:1");
   }
+  const beside = await cluster.deploy(stack(service("a", { image: "good:2" }), BROKEN("a")), {
+    ignore: ["unavailable"],
+  });
+  assert.equal(beside.state, DeploymentState.COMPLETE);
+  assert.equal(cluster.fake.running(cluster.service("a").id)[0]?.spec.container.image, "good:2");
   assert.equal((await cluster.deploy(stack(service("broken")))).state, DeploymentState.COMPLETE);
 });
 
@@ -230,7 +234,7 @@ test("repeating a deploy does not hide a job that has failed", async () => {
   const job = StackService.create({ spec: { name: "seed", mode, task: { container: { image: "sick:1" } } } });
   assert.equal((await cluster.deploy(stack(job), { noRollback: true })).state, DeploymentState.FAILED);
   const { reason, state } = await cluster.deploy(stack(job));
-  assert.equal(state, DeploymentState.FAILED);
+  assert.equal(state, DeploymentState.ROLLED_BACK);
   assert.match(reason, /^service seed is unchanged, and has 0\/1 completed.*update --force seed/);
 });
 

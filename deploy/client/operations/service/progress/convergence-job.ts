@@ -15,12 +15,13 @@ export function jobProgress(
   const { jobStatus, spec } = service;
   if (jobStatus === undefined || jobStatus.specVersion !== service.specVersion) return notStarted({ kind: "waiting" });
   if (scheduleOf(spec) !== undefined) return notStarted({ kind: "complete", message: scheduleText(jobStatus) });
-  if (jobStatus.halted)
+  const run = tasks.filter((task) => task.jobIteration === jobStatus.iteration);
+  if (jobStatus.halted && run.every(({ specVersion }) => specVersion !== service.specVersion))
     return notStarted({
       kind: "complete",
       message: "job was stopped by a stack rollback or has run in Docker: use --force to run it again",
     });
-  const slots = groupBySlot(tasks.filter((task) => task.jobIteration === jobStatus.iteration));
+  const slots = groupBySlot(run);
   // A global job's tasks are all created at once, so the nodes that have one give the total.
   if (isGlobal(spec) && slots.size === 0) return notStarted({ kind: "waiting" });
   const total = completionsOf(spec) ?? slots.size;
@@ -30,6 +31,11 @@ export function jobProgress(
   const active = states.filter((there) => there.some((state) => !isTerminal(state))).length;
   const countText = `${String(complete).padStart(String(total).length)} out of ${total} complete`;
   const atOnce = Math.min(maxConcurrentOf(spec) ?? total, Math.max(0, total - complete));
+  const { maxAttempts, windowMs } = spec.task.restart;
+  // Giving up stops the job, so it first gets the attempts that the user has specified.
+  const failure = jobStatus.halted
+    ? `job was stopped with ${countText.trim()}: use --force to run it again`
+    : failureOf(slots, sinceMs, maxAttempts > 0 && windowMs === 0 ? Infinity : undefined);
   return {
     running: complete,
     wanted: total,
@@ -40,8 +46,7 @@ export function jobProgress(
     ],
     slots: slotViews(slots, { service, wanted: total, last: TaskState.COMPLETE }).slice(0, total),
     mayBeIdle: states.flat().includes(TaskState.RUNNING),
-    outcome:
-      complete >= total ? { kind: "complete", message: "job complete" } : failureOrWait(failureOf(slots, sinceMs)),
+    outcome: complete >= total ? { kind: "complete", message: "job complete" } : failureOrWait(failure),
   };
 }
 

@@ -88,12 +88,12 @@ function stepOf(state: TaskState): number {
 }
 
 /** Returns the error if a slot has failed too often, or will not be restarted, since the wait began. */
-export function failureOf(slots: TasksBySlot, sinceMs: number): string | undefined {
+export function failureOf(slots: TasksBySlot, sinceMs: number, failuresMax: number = FAILURES_MAX): string | undefined {
   for (const tasks of slots.values()) {
     const failed = tasks.filter((task) => task.status.state >= TaskState.FAILED && task.status.atMs >= sinceMs);
     const [last] = failed;
     const givenUp = !tasks.some((task) => wantsToRun(task.desiredState) || task.status.state === TaskState.COMPLETE);
-    if (last !== undefined && (givenUp || failed.length >= FAILURES_MAX))
+    if (last !== undefined && (givenUp || failed.length >= failuresMax))
       return `task ${taskName(last)}: ${last.status.error}`;
   }
   return undefined;

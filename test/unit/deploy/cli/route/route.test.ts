@@ -65,7 +65,15 @@ function scripted(...scenes: readonly (Scene | SwarmError)[]): { listRoutes(): A
 }
 
 /** Returns the output. The clock advances by `stepMs` for each response. */
-async function wait(stepMs: number, ...scenes: readonly (Scene | SwarmError)[]): Promise<string> {
+function wait(stepMs: number, ...scenes: readonly (Scene | SwarmError)[]): Promise<string> {
+  return waitFor({ serviceIds: ["s1"] }, stepMs, scenes);
+}
+
+async function waitFor(
+  request: Parameters<typeof untilServed>[1],
+  stepMs: number,
+  scenes: readonly (Scene | SwarmError)[],
+): Promise<string> {
   const [output, control] = [new PassThrough(), scripted(...scenes)];
   let nowMs = 0;
   const context = {
@@ -75,7 +83,7 @@ async function wait(stepMs: number, ...scenes: readonly (Scene | SwarmError)[]):
     control: () => Promise.resolve(control),
     clock: { monotonicMs: () => nowMs, sleep: () => Promise.resolve((nowMs += stepMs)) },
   } as unknown as Context;
-  await showProgress(context, {}, (on) => untilServed(context, { serviceIds: ["s1"] }, on));
+  await showProgress(context, {}, (on) => untilServed(context, request, on));
   return bufferedText(output);
 }
 
@@ -132,6 +140,16 @@ test("the wait fails with the reason", async () => {
     [{ certificate: { state: State.EXPIRED } }, /has expired/],
   ] as const)
     await assert.rejects(wait(120_000, scene), { code: "FailedPrecondition", message: reason });
+});
+
+test("a service's wait accepts a certificate that ACME has yet to issue, and no other", async () => {
+  const request = { serviceIds: ["s1"], tolerates: "acme" } as const;
+  const certificate = { state: State.FAILED, message: "no DNS record" };
+  const output = await waitFor(request, 1_000, [{ certificate }]);
+  assert.match(output, /HTTPS does not work yet.*\n {2}a\.test has no certificate: no DNS record\n.*b\.test\/api\n$/);
+  await assert.rejects(waitFor(request, 1_000, [{ certificate, pending: ["n0"] }]), /has not confirmed/);
+  const own = { ...certificate, source: RouteConfig_Tls.SECRET };
+  await assert.rejects(waitFor(request, 1_000, [{ certificate: own }]), /has no certificate/);
 });
 
 test("the wait gives DNS-01 15 minutes, and the routers their time after it", async () => {
