@@ -24,8 +24,8 @@ test("the page follows the settings, and lists the doctor's risks", async () => 
 
 test("a failed upgrade shows its installer's output as text, and appears in the timeline", async () => {
   const [previous, broken] = [
-    await buildArchive(lab.lab, 1),
-    await buildArchive(lab.lab, 2, "echo '<img src=x>'; exit 1"),
+    await buildArchive(lab.lab, { revision: 1 }),
+    await buildArchive(lab.lab, { revision: 2, patch: "echo '<img src=x>'; exit 1" }),
   ];
   await lab.run("system", "upgrade", "--detach", "--no-backup", "--force", "--previous", previous, broken);
   const card = page.getByRole("region", { name: "Latest upgrade or reboot" });

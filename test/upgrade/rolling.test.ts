@@ -7,7 +7,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import { Load } from "./support/load.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
-import { OLD_DEFAULTS, ON_ONE_NODE, WRITERS, composeFile, relyOnOldDefaults } from "./support/old-defaults.ts";
+import { OLD_DEFAULTS, assertDataSurvivesUpdates, composeFile, relyOnOldDefaults } from "./support/old-defaults.ts";
 
 const mixed = await MixedLab.open({ name: "roll", managers: 3, workers: 1 });
 const { lab } = mixed;
@@ -164,23 +164,6 @@ test("stacks keep what they share or hold, and up asks before it discards what w
   assert.deepEqual(await running(), first.running);
 });
 
-test(
-  "after a forced update, a service that relied on an old default has its data",
-  { concurrency: true },
-  async (t) => {
-    const update = async (name: string, count: number): Promise<void> => {
-      const before = await lab.untilRunning(name, count);
-      const anywhere = name === "pair" ? [] : ["--constraint-rm", ON_ONE_NODE];
-      const withoutFile = name === "blog_app" ? ["--mount-rm", "/app.ini"] : [];
-      await mixed.current("m1", "service", "update", "-q", "--force", ...anywhere, ...withoutFile, name);
-      for (const { id, nodeId, slot } of await lab.untilRunning(name, count)) {
-        const old = before.find((task) => task.slot === slot);
-        assert.ok(old !== undefined && old.id !== id, "the task was replaced");
-        // A lab's nodes share the host's paths, so only the node shows that those have a home.
-        assert.equal(nodeId, old.nodeId);
-        assert.match(await mixed.current("m1", "exec", `${name}.${slot}`, "cat", WRITERS), new RegExp(old.id));
-      }
-    };
-    await Promise.all(Object.entries(OLD_DEFAULTS).map(([name, count]) => t.test(name, () => update(name, count))));
-  },
+test("after a forced update, a service that relied on an old default has its data", { concurrency: true }, (t) =>
+  assertDataSurvivesUpdates(mixed, t),
 );

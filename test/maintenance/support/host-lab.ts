@@ -11,7 +11,7 @@ import { defined } from "../../../proto/base/assert.ts";
 import { type TestLab, type TestLabOptions, openTestLab } from "../../cluster/support/test-lab.ts";
 import { bound } from "../../cluster/support/timeouts.ts";
 import { LabHost } from "./lab-host.ts";
-import { copyBundle, installFiles, shell } from "./packages.ts";
+import { type Source, THIS_SOURCE, copyBundle, installFiles, shell } from "./packages.ts";
 
 /** Without a health check, a new task gets requests before it listens. */
 export const SERVER: readonly string[] = [
@@ -21,14 +21,19 @@ export const SERVER: readonly string[] = [
   "tsswarm/demo:1",
 ];
 
+export interface HostLabOptions extends TestLabOptions {
+  /** What the hosts have installed at first. */
+  readonly installed?: Source;
+}
+
 export async function openHostLab(
-  options: TestLabOptions,
+  options: HostLabOptions,
 ): Promise<{ readonly lab: TestLab; readonly hosts: LabHosts }> {
   const hosts = new LabHosts();
   // Before the lab's own teardown, or the daemons would restart.
   after(() => hosts.close());
   const up = (lab: Lab, signal: AbortSignal): Promise<void> =>
-    hosts.up(lab, signal).catch(async (error: unknown) => {
+    hosts.up(lab, options.installed ?? THIS_SOURCE, signal).catch(async (error: unknown) => {
       await hosts.close();
       await labDown(lab, bound());
       throw error;
@@ -41,13 +46,15 @@ export class LabHosts {
   readonly reboots: string[] = [];
   readonly #hosts = new Map<string, LabHost>();
 
-  async up(lab: Lab, signal: AbortSignal): Promise<void> {
+  async up(lab: Lab, installed: Source, signal: AbortSignal): Promise<void> {
     await saveLab(lab);
-    await Promise.all([createSwitch(lab, signal), copyBundle(lab)]);
+    const sources = [...new Set([installed, THIS_SOURCE])];
+    await Promise.all([createSwitch(lab, signal), ...sources.map((source) => copyBundle(lab, source))]);
+    const install = installFiles(lab, { revision: 1, version: installed.version });
     for (const node of lab.nodes) {
       const host = new LabHost(lab, node, () => this.reboots.push(node.name));
       this.#hosts.set(node.name, host);
-      await Promise.all([connectNode(lab, node, signal), shell(installFiles(lab, 1), host.env)]);
+      await Promise.all([connectNode(lab, node, signal), shell(install, host.env)]);
     }
     await Promise.all(this.#hosts.values().map((host) => host.boot()));
     await Promise.all([

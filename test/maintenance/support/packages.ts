@@ -17,31 +17,48 @@ export async function shell(script: string, env: Readonly<Record<string, string>
   assert.equal(code, 0, stderr);
 }
 
-export function copyBundle(lab: Lab): Promise<void> {
-  const bundle = `${labDir(lab.name)}/bundle`;
+/** A checkout whose bundle is built. */
+export interface Source {
+  readonly root: string;
+  readonly version: string;
+}
+
+export const THIS_SOURCE: Source = { root: ROOT, version: VERSION };
+
+export interface LabPackage {
+  /** Hosts start with revision 1. */
+  readonly revision: number;
+  /** Runs in the new installation. Its files are hard links, so it must replace them, as `sed -i` does. */
+  readonly patch?: string;
+  readonly version?: string;
+}
+
+export function copyBundle(lab: Lab, { root, version }: Source): Promise<void> {
+  const bundle = `${labDir(lab.name)}/bundle-${version}`;
   return shell(`mkdir ${bundle}
-    tar -C '${ROOT}' -c --exclude='*.map' --exclude='*.tar' package.json dist deploy/bin deploy/launch.sh | tar -C ${bundle} -x
-    ln -s '${ROOT}/node_modules' ${bundle}
+    tar -C '${root}' -c --exclude='*.map' --exclude='*.tar' package.json dist deploy/bin deploy/launch.sh | tar -C ${bundle} -x
+    ln -s '${root}/node_modules' ${bundle}
+    [ ! -e '${root}/haproxy' ] || ln -s '${root}/haproxy' ${bundle}
     touch ${bundle}/installed-files`);
 }
 
-/** `patch` runs in the new installation. Its files are hard links, so it must replace them, as `sed -i` does. */
-export function installFiles(lab: Lab, revision: number, patch = ":"): string {
+export function installFiles(lab: Lab, { patch = ":", revision, version = VERSION }: LabPackage): string {
   return `cd "$TSSWARM_TEST_HOST_ROOT"
     rm -rf tsswarm.new
-    cp -al ${labDir(lab.name)}/bundle tsswarm.new
-    echo ${VERSION}-${revision} > tsswarm.new/package-version
+    cp -al ${labDir(lab.name)}/bundle-${version} tsswarm.new
+    echo ${version}-${revision} > tsswarm.new/package-version
     (cd tsswarm.new; ${patch})
     rm -rf tsswarm
     mv tsswarm.new tsswarm`;
 }
 
-/** Returns the archive's path. Hosts start with revision 1. */
-export async function buildArchive(lab: Lab, revision: number, patch?: string): Promise<string> {
-  const dir = `${labDir(lab.name)}/packages/${revision}`;
-  const name = `tsswarm-${VERSION}-linux-${process.arch}`;
-  writeFile(`${dir}/${name}/files/usr/local/lib/tsswarm/package-version`, `${VERSION}-${revision}\n`);
-  const script = `#!/bin/sh\nset -eu\n${installFiles(lab, revision, patch)}\nsystemctl restart tsswarmd || true\n`;
+/** Returns the archive's path. */
+export async function buildArchive(lab: Lab, contents: LabPackage): Promise<string> {
+  const { revision, version = VERSION } = contents;
+  const dir = `${labDir(lab.name)}/packages/${version}-${revision}`;
+  const name = `tsswarm-${version}-linux-${process.arch}`;
+  writeFile(`${dir}/${name}/files/usr/local/lib/tsswarm/package-version`, `${version}-${revision}\n`);
+  const script = `#!/bin/sh\nset -eu\n${installFiles(lab, contents)}\nsystemctl restart tsswarmd || true\n`;
   writeFile(`${dir}/${name}/install.sh`, script, 0o755);
   await shell(`tar -C ${dir} -czf ${dir}/${name}.tar.gz ${name}`);
   return `${dir}/${name}.tar.gz`;

@@ -5,22 +5,23 @@ import { existsSync, readFileSync, readdirSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { VERSION } from "../../../proto/model/levels.ts";
 import type { Ran } from "../../cluster/support/program.ts";
-import type { TestLab, TestLabOptions } from "../../cluster/support/test-lab.ts";
+import type { TestLab } from "../../cluster/support/test-lab.ts";
 import { bound } from "../../cluster/support/timeouts.ts";
 import { Traffic } from "../../cluster/support/traffic.ts";
-import { type LabHosts, openHostLab } from "./host-lab.ts";
-import { buildArchive } from "./packages.ts";
+import { type HostLabOptions, type LabHosts, openHostLab } from "./host-lab.ts";
+import { type LabPackage, buildArchive } from "./packages.ts";
 
 export class UpgradeLab {
   readonly lab: TestLab;
   readonly hosts: LabHosts;
+  readonly #ownImages = new Set<string>();
 
   private constructor(lab: TestLab, hosts: LabHosts) {
     this.lab = lab;
     this.hosts = hosts;
   }
 
-  static async open(options: TestLabOptions): Promise<UpgradeLab> {
+  static async open(options: HostLabOptions): Promise<UpgradeLab> {
     const { hosts, lab } = await openHostLab(options);
     if (options.topology === "sites") await lab.run("swarm", "update", "--encrypt-data-path");
     const flags = ["--name=web", "--mode=global", "--route=shop.test:80", "--update-monitor=0s"];
@@ -28,13 +29,19 @@ export class UpgradeLab {
     return new UpgradeLab(lab, hosts);
   }
 
-  /** The flag that the first upgrade needs. */
-  async previous(): Promise<string> {
-    return `--previous=${await buildArchive(this.lab.lab, 1)}`;
+  /** The images that the node has now are the test's, and no leftovers of an upgrade. */
+  async noteImages(node: string): Promise<void> {
+    const { images } = await this.lab.local(node).listImages({}, { signal: bound() });
+    for (const { id } of images) this.#ownImages.add(id);
   }
 
-  async upgrade(to: { readonly revision: number; readonly patch?: string }, ...flags: readonly string[]): Promise<Ran> {
-    const file = await buildArchive(this.lab.lab, to.revision, to.patch);
+  /** The flag that the first upgrade needs. */
+  async previous(version: string = VERSION): Promise<string> {
+    return `--previous=${await buildArchive(this.lab.lab, { revision: 1, version })}`;
+  }
+
+  async upgrade(to: LabPackage, ...flags: readonly string[]): Promise<Ran> {
+    const file = await buildArchive(this.lab.lab, to);
     return this.lab.tsswarm("m1", [
       "system",
       "upgrade",
@@ -48,7 +55,13 @@ export class UpgradeLab {
 
   /** The returned function fails if a request was lost or a task was replaced. */
   async startTraffic(t: TestContext): Promise<() => Promise<void>> {
-    const tasks = (): Promise<ReadonlySet<string>> => this.lab.until((view) => view.running());
+    const tasks = (): Promise<readonly string[]> =>
+      this.lab.until((view) =>
+        [...view.running()]
+          .flatMap((name) => view.wanted(name))
+          .map(({ id, serviceName, status }) => `${serviceName} ${id} ${status.container?.pid ?? 0}`)
+          .sort(),
+      );
     const before = await tasks();
     const clients = ["m1", "w1"].map((node) => Traffic.toRoute(this.lab, { node, host: "shop.test" }));
     t.after(() => clients.forEach((client) => client.stop()));
@@ -61,8 +74,8 @@ export class UpgradeLab {
   }
 
   /** Waits for the nodes to clean up. Each must run this revision, and keep nothing of the upgrade but its package. */
-  async assertSettledAt(revision: number): Promise<void> {
-    const version = `${VERSION}-${revision}`;
+  async assertSettledAt(revision: number, release: string = VERSION): Promise<void> {
+    const version = `${release}-${revision}`;
     const nodes = await this.lab.until((view) =>
       view.nodes().some((node) => node.hostOrder) ? undefined : view.nodes(),
     );
@@ -75,7 +88,7 @@ export class UpgradeLab {
       const kept = `tsswarm_${version}_${host?.installed?.architecture}.archive`;
       assert.deepEqual(readdirSync(`${paths.stateDir}/packages`).sort(), [kept, `${kept}.sha256`]);
       const leftovers = [
-        ...images.filter(({ tags }) => !tags.some((tag) => tag.startsWith("tsswarm/"))),
+        ...images.filter(({ id, tags }) => !this.#ownImages.has(id) && !tags.some((tag) => tag.startsWith("tsswarm/"))),
         ...["engine", "images/tmp"].flatMap((dir) => readdirSync(`${paths.stateDir}/${dir}`)),
         ...[`${paths.stateDir}/installer`, `${paths.stateDir}/held-level`, `${root}/tsswarm-upgrade.service`].filter(
           existsSync,
