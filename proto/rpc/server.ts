@@ -24,7 +24,7 @@ import { SwarmError, causedBy, errorText, isSwarmError, preconditionError } from
 import type { Logger } from "../base/log.ts";
 import { Notifier } from "../base/notifier.ts";
 import { because } from "../base/reason.ts";
-import { checkCallerRelease } from "./caller-release.ts";
+import { fromSupportedCaller } from "./caller-release.ts";
 import { type CallContext, type Caller, type CallerKind, callerKind } from "./caller.ts";
 import { MESSAGE_BYTES_MAX } from "./limits.ts";
 import { originalCaller } from "./forwarded.ts";
@@ -270,10 +270,8 @@ export class RpcServer {
       }
       return toWire(error);
     };
-    const serve = (call: AnyCall, input: unknown, context: CallContext): unknown => {
-      checkCallerRelease(call.metadata, { path: method.path, request: input });
-      return handler(input, context);
-    };
+    const serve = (call: AnyCall, input: unknown, context: CallContext): unknown =>
+      handler(fromSupportedCaller(call.metadata, { path: method.path, input }), context);
     if (!method.requestStream && !method.responseStream) {
       return (call: ServerUnaryCall<unknown, unknown>, callback: sendUnaryData<unknown>) => {
         const live = this.#begin(call);

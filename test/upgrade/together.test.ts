@@ -2,7 +2,7 @@
 // the store still has the old version for every node, and whatever remains of it is rejected with the way forward.
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { NodeStatus_State } from "../../proto/gen/objects.ts";
@@ -85,4 +85,15 @@ test("only this CLI can update a service", async () => {
   await assert.rejects(earlier("service update -d --env-add A=1 db"), new RegExp(`install ${VERSION} where it runs`));
   await lab.run("service", "update", "-q", "--force", "--update-monitor", "1s", "db");
   assert.equal(await lab.run("exec", "db.1", "ls", "/rows"), "saved\n");
+});
+
+test("the old CLI cannot deploy a stack, through the leader or the other manager", async () => {
+  const file = `${lab.scratch}/shop.yml`;
+  writeFileSync(file, JSON.stringify({ services: { app: { image: DEMO } } }));
+  for (const node of ["m1", "m2"])
+    await assert.rejects(
+      mixed.earlier(node, "stack", "deploy", "-d", "-c", file, "shop"),
+      new RegExp(`install ${VERSION} where it runs`),
+    );
+  assert.equal(await lab.run("stack", "ls", "--format", "{{.Name}}"), "");
 });

@@ -21,13 +21,17 @@ import { NodeCaService } from "../../../proto/gen/ca.ts";
 import { ControlService, UpdateServiceRequest, UpdateServiceResponse } from "../../../proto/gen/control.ts";
 import { LocalService, VersionResponse } from "../../../proto/gen/local.ts";
 import { NodeDescription } from "../../../proto/gen/objects.ts";
+import { type DeployOptions, DeployStackResponse, StackSpec } from "../../../proto/gen/stacks.ts";
+import { UpdateUserRequest, User } from "../../../proto/gen/users.ts";
 import { OLDEST_LEVEL, VERSION, firstReleaseOfLevel } from "../../../proto/model/levels.ts";
 import { levelOfStored } from "../../../proto/model/stored-changes.ts";
 import { LEVEL_HEADER } from "../../../proto/rpc/caller.ts";
 import { unixChannel } from "../../../proto/rpc/channel.ts";
+import { createClient } from "../../../proto/rpc/client.ts";
 import type { Handlers } from "../../../proto/rpc/methods.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import { RpcServer, localCaller, sameAccess } from "../../../proto/rpc/server.ts";
+import { receiveStack, stackMessages } from "../../../proto/rpc/stack-messages.ts";
 import { backupOf } from "../../releases/fixture.ts";
 import { RELEASES } from "../../releases/releases.ts";
 import { LOCAL, ManagerGroup, never } from "../../support/manager/manager-group.ts";
@@ -46,12 +50,18 @@ async function daemon(t: TestContext, version: string) {
   const dir = mkdtempSync(join(tmpdir(), "tsswarm-unsupported-"));
   const sockets = { rpc: join(dir, "rpc"), api: join(dir, "api") };
   const calls: string[] = [];
-  const { listNodes, updateService } = ControlService;
-  const service = { listNodes, updateService, version: LocalService.version };
+  const { deployStack, listNodes, updateService, updateUser } = ControlService;
+  const service = { deployStack, listNodes, updateService, updateUser, version: LocalService.version };
   const handlers: Handlers<typeof service> = {
     version: () => Promise.resolve(VersionResponse.create({ version })),
     listNodes: () => (calls.push("listNodes"), ReadableStream.from([])),
     updateService: () => (calls.push("updateService"), Promise.resolve(UpdateServiceResponse.create())),
+    updateUser: () => (calls.push("updateUser"), Promise.resolve(User.create())),
+    async *deployStack(requests) {
+      await receiveStack(requests);
+      calls.push("deployStack");
+      yield DeployStackResponse.create();
+    },
   };
   const rpc = new RpcServer({ logger: silentLogger, callerOf: localCaller });
   rpc.add(service, handlers, sameAccess(service, ["local"]));
@@ -108,6 +118,50 @@ test("the daemon rejects a client that is too old, by its header or by its reque
   assert.deepEqual(calls, []);
   assert.equal(await errorOf({ ...UPDATE, knowsApparmor: true }), undefined);
   assert.equal(await errorOf({ ...UPDATE, spec: undefined, rollbackTo: 0 }), undefined);
+});
+
+/** A client whose calls lack the level, as those of 0.4.0 and its predecessors do. */
+function clientWithoutLevel(t: TestContext, socket: string) {
+  const channel = unixChannel(socket);
+  t.after(() => channel.close());
+  t.mock.method(Metadata.prototype, "set", () => undefined);
+  return createClient(ControlService, channel);
+}
+
+const STACK = StackSpec.create({ name: "shop", networks: [{ name: "shop_default" }], services: [{}] });
+const SERVICES = { ...STACK, networks: [] };
+const MIGRATION = { noRollback: true, timeoutMs: 60_000 };
+
+test("a client that is too old can neither deploy a stack nor update a user", async (t) => {
+  const { calls, socket } = await daemon(t, VERSION);
+  const control = clientWithoutLevel(t, socket);
+  const deploy = (stack: StackSpec, options: Partial<DeployOptions>) =>
+    Array.fromAsync(control.deployStack(stackMessages(stack, options), { signal: never }));
+  const updateUser = (request: Partial<UpdateUserRequest>) =>
+    control.updateUser({ ...UpdateUserRequest.create(), ...request }, { signal: never });
+  const rejected = { code: "FailedPrecondition", message: /^this client runs a tsswarm before .* where it runs$/ };
+  await assert.rejects(deploy(STACK, {}), rejected);
+  await assert.rejects(deploy(SERVICES, {}), rejected);
+  await assert.rejects(deploy(STACK, MIGRATION), rejected);
+  await assert.rejects(deploy(SERVICES, { ...MIGRATION, prune: true }), rejected);
+  await assert.rejects(updateUser({}), rejected);
+  assert.deepEqual(calls, []);
+
+  // What 0.4.0 sends. A source that is too large to store is empty.
+  await deploy(STACK, { source: new Uint8Array(0) });
+  await deploy(STACK, { dryRun: true });
+  await deploy(SERVICES, MIGRATION);
+  await updateUser({ replacesQuotas: true, replacesSso: true });
+  assert.equal(calls.length, 4);
+});
+
+test("this release's client sends its level with single requests and with streams", async (t) => {
+  const { calls, client } = await daemon(t, VERSION);
+  const control = await client.control();
+  // Without the level, these requests would be taken for an older client's.
+  await control.updateUser(UpdateUserRequest.create(), { signal: never });
+  await Array.fromAsync(control.deployStack(stackMessages(STACK, {}), { signal: never }));
+  assert.deepEqual(calls, ["updateUser", "deployStack"]);
 });
 
 test("a node that is too old can neither join nor register, and a node accepts no such manager", async () => {
