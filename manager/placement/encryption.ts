@@ -1,5 +1,4 @@
-// Keeps the tasks of encrypted networks on nodes that can encrypt. An older node would ignore the option and send their
-// traffic in clear.
+// Keeps the tasks of encrypted networks on nodes that can encrypt.
 
 import { isEncrypted } from "../../proto/model/network/encryption.ts";
 import { cannotEncrypt, tunnelObstacle } from "../../proto/model/network/tunnel-use.ts";
@@ -24,7 +23,7 @@ export function rejectedByEncryption(node: NormalizedNode, network: string): Rej
   return obstacle && { ...obstacle, message: `network ${network} is encrypted: the node ${obstacle.message}` };
 }
 
-/** Whether a placed task must leave, because its node came back downgraded or without WireGuard. */
+/** Whether a placed task must leave, because its node came back without WireGuard. */
 export function hasLostEncryption(view: ReadTx, task: NormalizedTask, node: NormalizedNode): boolean {
   return task.status.state >= TaskState.ASSIGNED && cannotEncrypt(node) && encryptedNetworkOf(view, task) !== undefined;
 }

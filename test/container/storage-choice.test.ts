@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -35,7 +35,7 @@ async function doctor(stateDir: string): Promise<string> {
   return checks.map(({ detail, name, ok }) => `${ok ? "ok" : "failed"} ${name} ${detail}`).join("\n");
 }
 
-test("a new node gets overlay2 and stays open to older daemons, and the doctor records nothing", async (t) => {
+test("a new node gets overlay2, and the doctor records nothing", async (t) => {
   const dir = stateOn(t);
   assert.equal(await doctor(dir), `ok storage overlay2: the default\nok overlayfs on ${dir}`);
   assert.deepEqual(readdirSync(dir), []);
@@ -43,14 +43,13 @@ test("a new node gets overlay2 and stays open to older daemons, and the doctor r
   assert.deepEqual(readdirSync(dir), ["storage.json"]);
 });
 
-test("without extended attributes, a new node gets vfs and locks older daemons out", async (t) => {
+test("without extended attributes, a new node gets vfs", async (t) => {
   const dir = stateOn(t, "-t", "ramfs");
   for (const driver of ["overlay2", "btrfs"] as const)
     await assert.rejects(claim(dir, driver), /does not work here .*remove the storage-driver setting/);
   assert.deepEqual(readdirSync(dir), []);
   assert.equal((await claim(dir)).driver, "vfs");
   assert.match(await doctor(dir), /^ok storage vfs: overlay2 does not work here \(trusted extended .*; btrfs does not/);
-  assert.match(readFileSync(join(dir, "level.json"), "utf8"), /"needsLevel":4/);
 });
 
 test("a disk that fills up at any step of the probe selects no other driver", async (t) => {
@@ -99,7 +98,7 @@ test("a switch is rejected while it would hide data, and then outlasts the setti
   for (const path of ["images/layers/a", "engine/a", "containers/a/upper"]) {
     mkdirSync(join(dir, path), { recursive: true });
     await assert.rejects(claim(dir, "vfs"), /from overlay2 to vfs, because that would hide data .*: 1\): .*drain/);
-    assert.equal(existsSync(join(dir, "level.json")), false);
+    assert.equal(existsSync(join(dir, "storage.json")), false);
     rmSync(join(dir, path), { recursive: true });
   }
   await claim(dir, "vfs");

@@ -4,10 +4,6 @@ import { join } from "node:path";
 import { type StorageChoice, chooseStorage, recordStorage } from "../../../native/index.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import type { DaemonOptions } from "../settings/options.ts";
-import { raiseStateLevel } from "./state-level.ts";
-
-/** Daemons below this level would take every layer for one of overlay2. */
-const DRIVERS_LEVEL = 4;
 
 export async function claimStorage(
   { stateDir, storageDriver: requested }: Pick<DaemonOptions, "stateDir" | "storageDriver">,
@@ -16,7 +12,6 @@ export async function claimStorage(
 ): Promise<StorageChoice> {
   const dir = join(stateDir, "storage-probe");
   const { isNew, ...choice } = await chooseStorage({ stateDir, requested, dir, clock }, signal);
-  if (choice.driver !== "overlay2") await raiseStateLevel(stateDir, DRIVERS_LEVEL);
   if (isNew) await recordStorage(stateDir, choice);
   return choice;
 }

@@ -32,7 +32,7 @@ export async function planService(
   const before = request.id === "" ? undefined : findService(view, request.id);
   const dryRun = (change: PlanServiceRequest): WrittenService =>
     deps.store.dryRun((tx) => {
-      const update = { ...change, imageResolved: true, knowsFiles: true, knowsUserns: true, knowsApparmor: true };
+      const update = { ...change, imageResolved: true, knowsUserns: true };
       const write =
         before === undefined
           ? createWrite(deps, change, context)

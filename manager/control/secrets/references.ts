@@ -57,14 +57,6 @@ export function withFileVersions(
   });
 }
 
-/** Restores the references dropped by a client that does not support secrets and configs. */
-export function withExistingFiles(
-  requested: NormalizedServiceSpec,
-  before: NormalizedServiceSpec,
-): NormalizedServiceSpec {
-  return fileReferences(requested.task.container).length > 0 ? requested : withFiles(requested, before.task.container);
-}
-
 export function mapReferences(
   spec: NormalizedServiceSpec,
   change: (reference: FileReference, noun: FileKindName) => FileReference,

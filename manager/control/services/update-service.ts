@@ -32,7 +32,6 @@ import { spreadVolumesAfter, withGatheredReplicas } from "../../volumes/spread.t
 import { authorOf } from "../author.ts";
 import { backupWarnings, rollbackWarnings } from "../backups/schedule.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
-import { withExistingFiles } from "../secrets/references.ts";
 import { withKeptVariables } from "../secrets/variables.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
 import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
@@ -96,11 +95,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     checkImmutable(before, change.spec, request);
     const spec = change.isRollback
       ? checkedRollback(deps, tx, { service: before, to: withDeclaredSharing(before, change.spec) })
-      : resolveReferences(
-          tx,
-          request.knowsFiles === true ? change.spec : withExistingFiles(change.spec, before.spec),
-          before.spec,
-        );
+      : resolveReferences(tx, change.spec, before.spec);
     if (!change.isRollback) checkAgainstCluster(tx, { id: before.id, spec }, before);
     if (!change.isRollback)
       checkLogDriver({ before: logConfigOf(before.spec.task.container), after: logConfigOf(spec.task.container) });
@@ -140,7 +135,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
 
 /** Restores what a client may drop when it writes a spec back. */
 function withDroppedSettings(
-  { knowsApparmor, knowsUserns, spec }: UpdateRequest,
+  { knowsUserns, spec }: UpdateRequest,
   before: NormalizedServiceSpec,
 ): NormalizedServiceSpec | undefined {
   const requested = spec && withKeptNetworking(normalizeServiceSpec(spec), before);
@@ -152,11 +147,10 @@ function withDroppedSettings(
   } = requested.task;
   const { follows } = placement.follows.length > 0 ? placement : before.task.placement;
   const task = { ...requested.task, composeLifecycle, networkOf, placement: { ...placement, follows } };
-  // Without these, the tasks would run as the host's root or under another profile.
+  // Docker's API lacks this setting, and without it the tasks would run as the host's root.
   const usernsMode = task.container.usernsMode || (knowsUserns === true ? "" : before.task.container.usernsMode);
-  const apparmor = task.container.apparmor || (knowsApparmor === true ? "" : before.task.container.apparmor);
   const secrets = withKeptVariables(task.container.secrets, before.task.container);
-  return { ...requested, task: { ...task, container: { ...task.container, usernsMode, apparmor, secrets } } };
+  return { ...requested, task: { ...task, container: { ...task.container, usernsMode, secrets } } };
 }
 
 /** Returns the service as it would be after an update to this spec. */

@@ -2,7 +2,7 @@
 
 import { invalid, notFound } from "../../../proto/base/errors.ts";
 import type { RemoveResponse } from "../../../proto/gen/control.ts";
-import { type ListUsersResponse, type UpdateUserRequest, UserRole } from "../../../proto/gen/users.ts";
+import type { ListUsersResponse, UpdateUserRequest } from "../../../proto/gen/users.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
@@ -41,13 +41,10 @@ export function currentUser({ user }: CallContext): NormalizedUser {
 }
 
 export async function updateUser(store: Store, request: UpdateUserRequest): Promise<NormalizedUser> {
-  const sent = validUserSpec(request.spec);
+  const spec = validUserSpec(request.spec);
   const id = await updateAfterPruning(store, (tx) => {
     const user = resolveUser(tx, request.ref);
     checkVersion({ found: user.meta.version, requested: request.version });
-    const { limits } = request.replacesQuotas || sent.role !== UserRole.DEPLOYER ? sent : withQuotasOf(user, sent);
-    const { sso } = request.replacesSso || sent.sso.length > 0 ? sent : user.spec;
-    const spec = { ...sent, limits, sso };
     if (spec.name !== user.spec.name) throw fieldError("name", `user ${user.spec.name} cannot be renamed`);
     const { suspended } = request;
     tx.users.update({ ...user, spec, ...(suspended !== undefined && { suspended, unconfirmed: false }) });
@@ -56,14 +53,6 @@ export async function updateUser(store: Store, request: UpdateUserRequest): Prom
     return user.id;
   });
   return resolveUser(store.view(), id);
-}
-
-function withQuotasOf(
-  { spec: { limits: stored } }: NormalizedUser,
-  spec: NormalizedUser["spec"],
-): NormalizedUser["spec"] {
-  const { backups = stored.backups, builds = stored.builds, volumeBytes = stored.volumeBytes } = spec.limits;
-  return { ...spec, limits: { ...spec.limits, backups, builds, volumeBytes } };
 }
 
 /** The user CA is removed with the last user, so the next user gets a new one. */

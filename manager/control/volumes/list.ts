@@ -116,7 +116,7 @@ function rowsOf(
   const homed = new Set(records.filter(isHome).map(({ name }) => name));
   const names = new VolumeNames(view, ({ spec }) => spec.task.container.mounts);
   const copies = new Map(onlyAnswered ? [] : records.map((copy) => [copy.id, copy]));
-  // While any manager is older than 0.3.0 there are no records, only the nodes' responses.
+  // A node's response may list a copy that has no record yet.
   for (const node of view.nodes.all()) {
     for (const { name, shared } of live.get(node.id)?.values() ?? []) {
       const copy = copyOn(view, node, name);

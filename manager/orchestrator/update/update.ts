@@ -232,10 +232,7 @@ export class UpdatePass implements Pass {
   }
 }
 
-/**
- * Whether a successor could not start on the task's node. It then gets a standby even while a manager is older than
- * 0.3.0.
- */
+/** Whether a successor could not start on the task's node, so that the task should run until another is ready. */
 function cannotBeFollowed(tx: ReadTx, service: NormalizedService, task: NormalizedTask): boolean {
   const node = tx.nodes.get(task.nodeId);
   return (node !== undefined && !isAvailable(node)) || isHeldByVolume(tx, service, task);

@@ -5,7 +5,7 @@ import { type PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "..
 
 /** Per service. The time that the kernel takes to update a node's rules grows with the square of the count. */
 export const PORTS_MAX = 1_024;
-/** The limit of releases before 0.3.0. */
+/** Up to this many ports, a spec is limited only by its encoded size. */
 export const FEW_PORTS_MAX = 256;
 
 /** IP protocol numbers. */

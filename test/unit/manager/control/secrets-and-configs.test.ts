@@ -26,6 +26,7 @@ import { LOCAL, refusal } from "../../../support/clusters/network-control.ts";
 const DB = { kind: FileKind.SECRET, ref: "db" };
 const using = (...references: readonly Partial<FileReference>[]): NormalizedServiceSpec =>
   webSpec({ secrets: references.map((reference) => FileReference.create({ name: "db", ...reference })) });
+const withImage = (image: string): NormalizedServiceSpec => webSpec({ ...using({}).task.container, image });
 
 /** A cluster with the secret db, which holds "one", a node n1 of this release, and a node of the first release. */
 class Site extends FakeCluster {
@@ -81,13 +82,8 @@ test("set replaces tasks one by one; after a rollback a service keeps its versio
   await site.change({ rollbackTo: 0 });
   assert.equal(site.texts(id), "one,one,one");
   const tasks = site.running(id);
-  await site.change({ spec: using({}), knowsFiles: true });
-  await site.change({ spec: webSpec() });
-  assert.deepEqual(
-    site.running(id),
-    tasks,
-    "neither a client without versions nor one without secrets changes anything",
-  );
+  await site.change({ spec: using({}) });
+  assert.deepEqual(site.running(id), tasks, "a client without versions changes nothing");
   assert.equal(await site.set("two"), true);
   assert.deepEqual([site.texts(id), site.versions()], ["two,two,two", [1, 2]]);
 });
@@ -133,7 +129,7 @@ test("set neither runs a job again nor lets a canary's image spread", async () =
     mode: { $case: "replicatedJob", value: ReplicatedJob.create({ totalCompletions: 1 }) },
   });
   const id = await site.serve();
-  await site.change({ spec: webSpec({ image: "web:2" }), canary: 1 });
+  await site.change({ spec: withImage("web:2"), canary: 1 });
   for (const text of ["two", "three"]) await site.set(text);
   assert.equal(site.tasksOf(job).length, 1);
   assert.equal(site.service(job).spec.task.container.secrets[0]?.version, 3);
@@ -151,8 +147,8 @@ for (const change of ["set", "another canary"])
   test(`a canary is rolled back to its baseline after ${change}`, async () => {
     const site = await Site.open();
     const id = await site.serve();
-    await site.change({ spec: webSpec({ image: "web:2" }), canary: 1 });
-    await (change === "set" ? site.set("two") : site.change({ spec: webSpec({ image: "web:3" }), canary: 1 }));
+    await site.change({ spec: withImage("web:2"), canary: 1 });
+    await (change === "set" ? site.set("two") : site.change({ spec: withImage("web:3"), canary: 1 }));
     await site.change({ rollbackTo: 0 });
     const images = site.running(id).map(({ spec }) => spec.container.image);
     assert.deepEqual(images, ["web:1", "web:1", "web:1"]);
@@ -183,7 +179,7 @@ test("a secret in use cannot be removed, and no service rolls back to a removed 
     refusal("InvalidArgument", "secret 'db' is in use by the following services: api, web"),
   );
   site.removeService(other);
-  await site.change({ spec: webSpec(), knowsFiles: true, canary: 1 });
+  await site.change({ spec: webSpec(), canary: 1 });
   await assert.rejects(removeFile(site.deps, DB), /service: web \(until its update is complete\)$/);
   await site.change({ spec: webSpec({ image: "web:2" }) });
   await removeFile(site.deps, DB);

@@ -48,10 +48,14 @@ async function open(t: TestContext, count = 1) {
     signIn: (claims: Partial<SsoIdentity> = {}, renewId = "", context = LOCAL) =>
       group.settle(control.signIn({ providerId, identity: { ...KIM, ...claims }, renewId }, context)),
     use: (id: string) => group.settle(users.authenticate(id, never)),
-    /** Sends no matchers, like an older client. */
-    update: async (ref: string, change: Partial<UpdateUserRequest>) => {
+    update: async (ref: string, { sso, ...change }: Partial<UpdateUserRequest & Pick<UserSpec, "sso">>) => {
       const { meta, spec } = normalizeUser(await group.settle(control.getUser({ ref }, LOCAL)));
-      const request = { ...UpdateUserRequest.create(), ref, version: meta.version, spec: { ...spec, sso: [] } };
+      const request = {
+        ...UpdateUserRequest.create(),
+        ref,
+        version: meta.version,
+        spec: { ...spec, sso: sso ?? spec.sso },
+      };
       return group.settle(control.updateUser({ ...request, ...change }, LOCAL));
     },
     certify: async (id: string, publicKey = newUserKey().publicKey) => {
@@ -92,7 +96,7 @@ test("similar addresses, other spellings of a group and usernames match nobody",
 
 const ENDINGS: Readonly<Record<string, (cluster: Awaited<ReturnType<typeof open>>) => Promise<unknown>>> = {
   "suspending the user": ({ update }) => update("staff", { suspended: true }),
-  "removing the matcher": ({ update }) => update("staff", { replacesSso: true }),
+  "removing the matcher": ({ update }) => update("staff", { sso: [] }),
   "a user for the address": ({ create }) => create("kim", "email=kim@example.com"),
   "recreating the user": async ({ control, create, group }) => {
     await create("other", "group=other");
@@ -123,7 +127,7 @@ test("undoing a change revives none of the sign-ins that it ended", async (t) =>
   const spec = UserSpec.create({ name: "staff", role: UserRole.VIEWER, sso: ["group=staff"] });
   for (const [end, undo] of [
     [() => update("staff", { suspended: true }), () => update("staff", { suspended: false })],
-    [() => update("staff", { replacesSso: true }), () => update("staff", { spec })],
+    [() => update("staff", { sso: [] }), () => update("staff", { spec })],
     [() => create("kim", "email=kim@example.com"), () => group.settle(control.removeUser({ ref: "kim" }, LOCAL))],
   ] as const) {
     const ids: string[] = [];
@@ -146,7 +150,7 @@ test("a full cluster still renews sign-ins, and suspending their user makes room
   await signIn(late);
 });
 
-test("a sign-in survives an update that omits it, the same settings and a new leader", async (t) => {
+test("a sign-in survives an update that changes nothing, the same settings and a new leader", async (t) => {
   const { control, group, signIn, update } = await open(t, 3);
   const session = await signIn();
   await update("staff", {});

@@ -86,16 +86,11 @@ test("the admin is warned of the stacks that a pattern includes, and cannot gran
   await assert.rejects(bench.control.updateUser(request, LOCAL), /a pattern is the beginning of a stack name/);
 });
 
-test("an update that omits the quotas keeps them", async () => {
+test("an update that omits the quotas removes them", async () => {
   const { bench } = await open(["pr-*"]);
   bench.limit({ volumeBytes: 1, backups: 2, builds: 3 });
-  for (const replacesQuotas of [false, true]) {
-    const spec = { ...bench.user.spec, limits: UserLimits.create() };
-    await bench.control.updateUser(
-      { ref: "ci", version: bench.user.meta.version, spec, replacesQuotas, replacesSso: false },
-      LOCAL,
-    );
-    const { backups, builds, volumeBytes } = bench.user.spec.limits;
-    assert.deepEqual([volumeBytes, backups, builds], replacesQuotas ? [undefined, undefined, undefined] : [1, 2, 3]);
-  }
+  const spec = { ...bench.user.spec, limits: UserLimits.create() };
+  await bench.control.updateUser({ ref: "ci", version: bench.user.meta.version, spec }, LOCAL);
+  const { backups, builds, volumeBytes } = bench.user.spec.limits;
+  assert.deepEqual([volumeBytes, backups, builds], [undefined, undefined, undefined]);
 });
