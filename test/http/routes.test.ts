@@ -61,14 +61,19 @@ async function withPortInUse(port: number, action: () => Promise<void>): Promise
   }
 }
 
-test("a port that is in use fails the command, and the route is served once it is free", async () => {
+test("a port that is in use undoes the command, and a detached route is served once it is free", async () => {
   await withPortInUse(80, async () => {
     const created = await lab.tsswarm(
       "m1",
       `service create --name web --route web.test:80 ${QUICK} ${DEMO}`.split(" "),
     );
     assertFails(created, /only plain HTTP is served for web\.test[^]*router \S*w1: port 80 is in use/);
-    assert.match(await run("route ls"), /web\.test +web +80 +1 +none +1\/2/);
+    assert.equal(await run("service ls -q"), "");
+    await run(`service create --detach --name web --route web.test:80 ${QUICK} ${DEMO}`);
+    await eventually(
+      async () => /web\.test +web +80 +1 +none +1\/2/.test(await run("route ls")) || undefined,
+      () => "one of the two routers serves the route",
+    );
   });
   await untilStatuses("http://web.test/", "200 200");
 });

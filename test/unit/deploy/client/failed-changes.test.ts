@@ -125,6 +125,19 @@ test("an update that stays does not reach the other tasks later", async () => {
   assert.equal(cluster.images(), "good:2 good:2 good:2");
 });
 
+test("a rollback that has begun stays, and adds no replica later", async () => {
+  const cluster = await crowded();
+  await cluster.update([replicas(3), image("good:2")]);
+  await cluster.update([replicas(2), image("good:3")]);
+  cluster.pass(120);
+  const { code, err } = await run(cluster, "service rollback web");
+  assert.equal(code, 1);
+  assert.match(err, /start the rolled-back version again\.\nThe service has 2 replicas instead of 3/);
+  for (const { id } of cluster.fake.view.nodes.all()) cluster.fake.setAvailability(id, NodeSpec_Availability.ACTIVE);
+  cluster.pass(60);
+  assert.equal(cluster.images(), "good:2 good:2");
+});
+
 test("a job that has failed starts no more tasks, until it is forced", async () => {
   const cluster = new UpdateCluster();
   const { code, err } = await run(cluster, `${CREATE} --mode replicated-job --replicas 3 --max-concurrent 1 crash:1`);
