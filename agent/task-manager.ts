@@ -29,6 +29,8 @@ import {
 import { closedPortsText } from "../proto/model/routes/closed-ports.ts";
 import type { Controller, Executor } from "./exec/executor.ts";
 import { step } from "./exec/step.ts";
+import { isKeptCopy } from "../proto/model/volume/bound-file.ts";
+import { isKeepableCopy } from "../proto/model/volume/kept-copies.ts";
 import { isKeptVolume } from "../proto/model/volume/anonymous.ts";
 
 const RETRY_FIRST_MS = 100;
@@ -46,6 +48,7 @@ const PULL_RETRY_MS = 60_000;
 const QUIET_FIRST_MS = 2_000;
 const QUIET_MAX_MS = 15_000;
 const BLOCKED_CHECK_MS = 200;
+const COPY_CHECK_MS = 1_000;
 
 export interface TaskManagerOptions {
   readonly task: NormalizedTask;
@@ -96,11 +99,12 @@ export class TaskManager {
 
   /**
    * Accepts a newer version of the task, and returns whether it changed. The desired state never decreases, so older
-   * versions are ignored. The spec changes only when the leader names an anonymous volume.
+   * versions are ignored. The spec changes only when the leader names an anonymous volume or a private copy.
    */
   update(task: NormalizedTask): boolean {
     assert(task.id === this.#task.id, "an update is for the same task");
-    const keptCount = ({ spec }: NormalizedTask): number => spec.container.mounts.filter(isKeptVolume).length;
+    const keptCount = ({ spec }: NormalizedTask): number =>
+      spec.container.mounts.filter((mount) => isKeptVolume(mount) || isKeptCopy(mount)).length;
     const isRaised = task.desiredState > this.#task.desiredState;
     if (!isRaised && keptCount(task) <= keptCount(this.#task)) return false;
     const turns = isRaised && this.#shouldRun && !wantsToRun(task.desiredState);
@@ -133,11 +137,15 @@ export class TaskManager {
    * Resolves when the task is removed and cleaned up. Rejects when `signal` aborts, and leaves the container running.
    */
   async run(signal: AbortSignal): Promise<void> {
+    const watching = childSignal(signal);
     try {
       await this.#open(signal);
+      void this.#watchCopies(watching.signal);
       while (!this.#removed) await this.#next(signal);
       await this.#cleanUp(signal);
     } finally {
+      watching.abort(new SwarmError("Cancelled", "the task is no longer managed"));
+      watching.release();
       this.#controller?.close();
     }
   }
@@ -179,12 +187,27 @@ export class TaskManager {
     this.#reportAnonymousVolumes(this.#controller);
   }
 
+  /** The leader must know of a write to a private copy before the node fails. */
+  async #watchCopies(signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#options;
+    try {
+      while (this.#task.spec.container.mounts.some(isKeepableCopy) && !isTerminal(this.#task.status.state)) {
+        await clock.sleep(COPY_CHECK_MS, signal);
+        if (this.#controller !== undefined) this.#reportAnonymousVolumes(this.#controller);
+      }
+    } catch (error) {
+      if (!signal.aborted)
+        logger.warn("failed to check a bound file", { task: this.#task.id, error: errorText(error) });
+    }
+  }
+
   /** The journal of 0.4.0 lacks them, and a running task would report no other change. */
   #reportAnonymousVolumes(controller: Controller): void {
     const { status } = this.#task;
-    if (status.container === undefined || status.container.anonymousVolumes !== undefined) return;
+    if (status.container === undefined) return;
+    const known = status.container.anonymousVolumes?.paths ?? [];
     const anonymousVolumes = controller.status().container?.anonymousVolumes;
-    if (anonymousVolumes === undefined) return;
+    if (anonymousVolumes?.paths.some((path) => !known.includes(path)) !== true) return;
     this.#task = { ...this.#task, status: { ...status, container: { ...status.container, anonymousVolumes } } };
     this.#options.onStatus(this.#task);
   }

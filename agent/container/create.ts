@@ -71,7 +71,7 @@ export async function createContainer(options: CreateContainerOptions, signal: A
   const hasOwnCgroup = held.options.cgroupParent !== "";
   const fence = await deps.leases?.admit({ mounts: spec.mounts, hasOwnCgroup }, signal);
   if (fence !== undefined) await note({ fence });
-  const mounts = withLayers(await withDockerPaths(held.spec.mounts, deps), { dir, image });
+  const mounts = withLayers(await withDockerPaths(held.spec.mounts, deps), { dir, image, requested: spec.mounts });
   await checkSharedBinds(mounts);
   const cgroupParent = fence ?? held.options.cgroupParent;
   const request = { ...held, options: { ...held.options, cgroupParent }, spec: { ...held.spec, mounts } };

@@ -74,7 +74,7 @@ export interface ContainerNetwork {
 
 export type ContainerVolumes = Pick<
   LocalVolumes,
-  "driverOf" | "optionsOf" | "hold" | "keepAnonymous" | "release" | "forget" | "reconcile"
+  "driverOf" | "optionsOf" | "hold" | "keepAnonymous" | "keepCopy" | "release" | "forget" | "reconcile"
 >;
 
 export interface ContainerImages {

@@ -1,10 +1,13 @@
 // Finds the images of a container's image mounts. They are in use for as long as the container's own image is.
 
+import { readdir } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { RuntimeSpec } from "../../native/index.ts";
 import { defined } from "../../proto/base/assert.ts";
+import { unlessMissing } from "../../proto/base/disk.ts";
 import { type Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { isPrivateCopy } from "../../proto/model/image/project-files.ts";
+import { declaredCopy } from "../../proto/model/volume/kept-copies.ts";
 import type { ContainerImage } from "./deps.ts";
 import type { ResolvedMount } from "./spec/mounts.ts";
 import { PRIVATE_COPIES_DIR } from "./files.ts";
@@ -29,19 +32,38 @@ export function imageIdsOf({ id, mounted = [], seeds }: ContainerImage): readonl
   return [id, ...[...mounted, ...(seeds?.values() ?? [])].map((image) => image.id)];
 }
 
-/** Gives each image mount its layers. `dir` is the container's directory. */
+/** Gives each image mount its layers. `dir` is the container's directory, and `requested` are its unresolved mounts. */
 export function withLayers(
   mounts: readonly Mount[],
-  { dir, image }: { readonly dir: string; readonly image: ContainerImage },
+  {
+    dir,
+    image,
+    requested = mounts,
+  }: { readonly dir: string; readonly image: ContainerImage; readonly requested?: readonly Mount[] },
 ): readonly ResolvedMount[] {
   const ofImages = mounts.filter(isImageMount);
   return mounts.map((mount) => {
     if (!isImageMount(mount)) return mount;
     const index = ofImages.indexOf(mount);
     const { layers } = defined(image.mounted?.[index], "the image of an image mount");
-    const writableDir = isPrivateCopy(mount) ? join(dir, PRIVATE_COPIES_DIR, String(index)) : undefined;
+    const writableDir = isPrivateCopy(mount) ? privateCopyDir(dir, { mount, mounts: requested }) : undefined;
     return { ...mount, source: join(dir, `${MOUNT_POINT}-${index}`), layers, writableDir };
   });
+}
+
+/** It stays the same when the leader gives this or another copy a volume. */
+export function privateCopyDir(
+  dir: string,
+  { mount, mounts }: { readonly mount: Mount; readonly mounts: readonly Mount[] },
+): string {
+  const ofImages = mounts.map(declaredCopy).filter(isImageMount);
+  return join(dir, PRIVATE_COPIES_DIR, String(ofImages.findIndex(({ target }) => target === mount.target)));
+}
+
+/** The directories of a container's cloned images. Private copies are not among them, because they may hold data. */
+export async function clonedImageDirs(dir: string): Promise<readonly string[]> {
+  const names = (await readdir(join(dir, PRIVATE_COPIES_DIR)).catch(unlessMissing)) ?? [];
+  return names.filter((name) => name.startsWith(MOUNT_POINT)).map((name) => join(dir, PRIVATE_COPIES_DIR, name));
 }
 
 /**

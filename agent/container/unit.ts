@@ -11,11 +11,11 @@ import type { Semaphore } from "../../proto/base/semaphore.ts";
 import { because } from "../../proto/base/reason.ts";
 import { LOST_CONTAINER } from "../../proto/model/task/status.ts";
 import type { ContainerPhase } from "./phase.ts";
-import { PRIVATE_COPIES_DIR, WRITABLE_LAYER_DIRS } from "./files.ts";
+import { WRITABLE_LAYER_DIRS } from "./files.ts";
 import type { HealthCheck } from "./health/config.ts";
 import { createContainer } from "./create.ts";
 import type { ContainerImage, ContainerDeps } from "./deps.ts";
-import { imageIdsOf } from "./image-mounts.ts";
+import { clonedImageDirs, imageIdsOf } from "./image-mounts.ts";
 import { type ContainerRecord, writeRecord } from "./record.ts";
 import type { ContainerRequest } from "./request.ts";
 import { isOnPlugin } from "./volumes.ts";
@@ -272,8 +272,11 @@ export class ContainerUnit {
       await volumes.release(this.id, signal);
     });
     if (this.#options.keepsFiles !== true)
-      for (const part of [...WRITABLE_LAYER_DIRS, PRIVATE_COPIES_DIR])
-        await removeStored(this.#options.deps.storage, join(this.dir, part));
+      for (const path of [
+        ...WRITABLE_LAYER_DIRS.map((part) => join(this.dir, part)),
+        ...(await clonedImageDirs(this.dir)),
+      ])
+        await removeStored(this.#options.deps.storage, path);
     this.#holdsResources = false;
   }
 

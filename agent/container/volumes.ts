@@ -14,6 +14,7 @@ import type { ContainerRequest } from "./request.ts";
 import type { ResolvedMount } from "./spec/mounts.ts";
 import type { ImageConfig } from "./spec/process.ts";
 import { READ_ONLY_LABEL, followsImage, isKeepable } from "../../proto/model/volume/anonymous.ts";
+import { fileVolumeLabels } from "../../proto/model/volume/bound-file.ts";
 import { isWithin } from "../../proto/base/path.ts";
 import { checkHostPaths } from "../volume/host-storage.ts";
 import type { Origin } from "../volume/refill.ts";
@@ -109,7 +110,7 @@ function useOf(
   { isOneOff, isTrial, mounts }: Pick<ContainerRequest, "isOneOff" | "isTrial"> & { readonly mounts: readonly Mount[] },
 ): VolumeUse {
   const { layers, seeds } = image;
-  const { source: name, target, volumeDriver: driver, volumeLabels: labels, volumeOptions: options } = mount;
+  const { source: name, target, volumeDriver: driver, volumeOptions: options } = mount;
   const { volumeSeed: seed } = mount;
   const isFilled = !mount.volumeNoCopy && seed === undefined;
   // A one-off command may have another image than the service that owns the volume.
@@ -119,7 +120,7 @@ function useOf(
     target,
     readOnly: mount.readOnly,
     driver,
-    labels,
+    labels: fileVolumeLabels(mount),
     options: isPlugin(driver) ? options : storedOptions(options),
     subpath: mount.volumeSubpath,
     stack: mount.volumeStack,

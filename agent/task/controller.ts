@@ -43,7 +43,8 @@ import { isSidecar } from "./sidecar-rules.ts";
 import type { Sidecars } from "./sidecars.ts";
 import { OneOffRelay } from "./one-off.ts";
 import { statusOf } from "./status.ts";
-import { declaredVolumes } from "../../proto/model/image/volumes.ts";
+import { IMAGE_VOLUMES_MAX, declaredVolumes } from "../../proto/model/image/volumes.ts";
+import { changedCopiesOf, keepPrivateCopies, startKeepingCopies } from "./private-copies.ts";
 import { anonymousPathsOf, keepAnonymousVolumes, startKeeping } from "./anonymous-volumes.ts";
 
 interface CreateOptions {
@@ -109,6 +110,7 @@ export class ContainerController implements Controller {
         this.#shipLog();
       },
     });
+    startKeepingCopies(deps, { task, unit: this.#unit });
     this.#oneOff = task.spec.oneOff && new OneOffRelay(this.#unit);
     const shared = { task: () => this.#task, unit: this.#unit };
     this.#stopper = new TaskStopper({
@@ -179,6 +181,7 @@ export class ContainerController implements Controller {
   update(task: NormalizedTask): void {
     this.#task = task;
     startKeeping(this.#deps, task, this.#unit.record);
+    startKeepingCopies(this.#deps, { task, unit: this.#unit });
     this.#engineView?.reconfigured();
   }
 
@@ -213,12 +216,17 @@ export class ContainerController implements Controller {
 
   async remove(signal: AbortSignal): Promise<void> {
     await keepAnonymousVolumes(this.#deps, this.#task, signal);
+    await keepPrivateCopies(this.#deps, { task: this.#task, unit: this.#unit }, signal);
     if (this.spec.logDriver === REDIS_DRIVER) await this.#deps.shipper?.rescue(this.#unit.dir);
     return this.#unit.remove(signal);
   }
 
   status(): { readonly container: ContainerStatus | undefined; readonly ports: readonly PortConfig[] } {
-    return statusOf(this.#unit, this.#health.now, anonymousPathsOf(this.#deps, this.#task, this.#imageVolumes));
+    const paths = [
+      ...changedCopiesOf({ task: this.#task, unit: this.#unit }),
+      ...anonymousPathsOf(this.#deps, this.#task, this.#imageVolumes),
+    ];
+    return statusOf(this.#unit, this.#health.now, paths.slice(0, IMAGE_VOLUMES_MAX));
   }
 
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
@@ -269,6 +277,8 @@ export class ContainerController implements Controller {
     } finally {
       this.#readyImage = undefined;
       const { kind } = this.#unit.existing;
+      if (kind === "ended" || kind === "lost")
+        await keepPrivateCopies(this.#deps, { task: this.#task, unit: this.#unit }, signal);
       if (kind !== "running" && kind !== "created" && usesBlockDevice(this.#deps, this.#task))
         await untilUnmounted(this.#deps, this.#task.id, signal);
     }

@@ -4,11 +4,11 @@
 
 import { createHash } from "node:crypto";
 import { constants } from "node:fs";
-import { type FileHandle, open, rename, rm, writeFile } from "node:fs/promises";
+import { type FileHandle, link, open, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { unlessMissing } from "../../proto/base/disk.ts";
 import { syncDirectory } from "../../proto/base/durable.ts";
-import { preconditionError } from "../../proto/base/errors.ts";
+import { hasErrno, preconditionError } from "../../proto/base/errors.ts";
 import { BoundFileState } from "../../proto/gen/volumes.ts";
 import { FILES_ENTRY } from "../../proto/model/image/project-files.ts";
 import type { VolumeSeed } from "./request.ts";
@@ -22,9 +22,7 @@ const TEMPORARY = "new";
 export async function boundFileState(data: string, signal: AbortSignal): Promise<BoundFileState | undefined> {
   await using file = await openFile(join(data, FILES_ENTRY));
   if (file === undefined) return undefined;
-  await using record = await openFile(join(data, RECORD));
-  const { buffer, bytesRead } = (await record?.read({ buffer: Buffer.alloc(RECORD_BYTES_MAX) })) ?? {};
-  const [content = "", replacedAtMs, size, hash] = buffer?.toString("utf8", 0, bytesRead).split(" ") ?? [];
+  const [content = "", replacedAtMs, size, hash] = await readRecord(data);
   // The size saves reading most databases.
   const changed = size !== String((await file.stat()).size) || hash !== (await hashOf(file, signal));
   return BoundFileState.create({ content, replacedAtMs: Number(replacedAtMs) || 0, changed });
@@ -48,6 +46,49 @@ export async function updateBoundFile(data: string, { files, layers }: VolumeSee
   });
   await replace(data, RECORD, (file) => file.writeFile(record.join(" ")));
   await syncDirectory(data);
+}
+
+/**
+ * Makes a container's changed private copy the volume's file, unless another task has changed that. Call it under the
+ * volume's lock. The file is linked, so later writes reach the volume too. Across file systems, each call copies it.
+ */
+export async function adoptBoundFile(
+  data: string,
+  { containerId, content, path }: Readonly<Record<"containerId" | "content" | "path", string>>,
+  signal: AbortSignal,
+): Promise<void> {
+  await using source = await openFile(path);
+  await using file = await openFile(join(data, FILES_ENTRY));
+  if (source === undefined) return;
+  const [own, stored] = [await source.stat(), await file?.stat()];
+  await source.sync();
+  if (stored?.ino === own.ino && stored.dev === own.dev) return;
+  const [, replacedAtMs = "0", , origin] = await readRecord(data);
+  // Copying rounds the time.
+  const isOwnSnapshot = origin === containerId && (stored?.mtimeMs ?? 0) <= own.mtimeMs + 1;
+  if (!isOwnSnapshot && (await boundFileState(data, signal))?.changed === true) return;
+  // No file has this size, so it counts as changed.
+  await replace(data, RECORD, (record) => record.writeFile([content, replacedAtMs, -1, containerId].join(" ")));
+  await rm(join(data, TEMPORARY), { force: true });
+  try {
+    await link(path, join(data, TEMPORARY));
+    await rename(join(data, TEMPORARY), join(data, FILES_ENTRY));
+  } catch (error) {
+    if (!hasErrno(error, "EXDEV")) throw error;
+    await replace(data, FILES_ENTRY, async (copy) => {
+      await writeFile(copy, chunksOf(source), { signal });
+      await copy.chown(own.uid, own.gid);
+      await copy.chmod(own.mode & 0o777);
+      await copy.utimes(own.atime, own.mtime);
+    });
+  }
+  await syncDirectory(data);
+}
+
+async function readRecord(data: string): Promise<readonly string[]> {
+  await using record = await openFile(join(data, RECORD));
+  const { buffer, bytesRead } = (await record?.read({ buffer: Buffer.alloc(RECORD_BYTES_MAX) })) ?? {};
+  return buffer?.toString("utf8", 0, bytesRead).split(" ") ?? [];
 }
 
 /** Another container may mount the whole volume, so no link in it is followed, and no FIFO is waited for. */

@@ -37,6 +37,7 @@ import { STAGED, StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
 import { type KeepRequest, keepAnonymous } from "./keep-anonymous.ts";
+import { type KeepCopyRequest, keepCopy } from "./keep-copy.ts";
 import { FILE_LABEL } from "../../proto/model/volume/bound-file.ts";
 import { updateBoundFile } from "./bound-file.ts";
 
@@ -276,6 +277,12 @@ export class LocalVolumes {
       if (origin !== undefined) await this.#refills.adopt({ name, origin, isOwn }, signal);
     };
     return this.#withLock(request.name, keep, signal);
+  }
+
+  /** Idempotent. */
+  keepCopy(request: KeepCopyRequest, signal: AbortSignal): Promise<void> {
+    const ensure = (): Promise<StoredVolume> => this.#ensure({ ...request, driver: "", options: {} }, "", signal);
+    return this.#withLock(request.name, () => keepCopy({ users: this.#users, ensure }, request, signal), signal);
   }
 
   /** Unmounts the volumes that only this exited container was using. Idempotent. */

@@ -1,7 +1,7 @@
-// Lists the writable files that `up` of 0.4.0 copied for each task. Moving one to a volume replaces the task and drops
-// what it wrote, so only the next `up` does that, after asking.
+// Lists the writable files that `up` of 0.4.0 copied for each task, where a node of 0.4.0 would delete them. Other nodes
+// move a changed copy to a volume (proto/model/volume/kept-copies.ts).
 
-import { isPrivateCopy } from "../../proto/model/image/project-files.ts";
+import { privateCopiesOf } from "../control/services/private-copies.ts";
 import { liveServices } from "../store/lookups.ts";
 import type { Migration } from "./migration.ts";
 
@@ -12,13 +12,13 @@ export const BOUND_FILES: Migration = {
   // The mount already records the old behavior.
   changes: {},
   *oldBehavior(view) {
-    for (const { spec } of liveServices(view)) {
-      const targets = spec.task.container.mounts.filter(isPrivateCopy).map(({ target }) => target);
+    for (const { id, spec } of liveServices(view)) {
+      const targets = [...new Set(privateCopiesOf(view, view.tasks.byService(id)).map(({ target }) => target))];
       if (targets.length > 0)
         yield {
           id: `file-not-kept/${spec.name}`,
           detail: `what service ${spec.name} writes to ${targets.join(", ")} is lost when its task is replaced`,
-          remedy: 'copy what it has written to the project with "tsswarm cp", then run "tsswarm up"',
+          remedy: "upgrade the nodes that run its tasks",
         };
     }
   },

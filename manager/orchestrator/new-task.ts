@@ -17,6 +17,7 @@ import { type TaskVersion, isSuspended, versionAfter } from "./update/held-back.
 import { isOutdated } from "../../proto/model/task/outdated.ts";
 import { routeTargetsOf } from "../../proto/model/routes/targets.ts";
 import { type Slot, isTerminatedOrLost, isTerminated, slotOf } from "./slots.ts";
+import { isOnlyRecord } from "../volumes/host-paths/last-task.ts";
 import { isInterrupted } from "./update/failure.ts";
 
 /** The spec defaults to the service's latest. */
@@ -175,7 +176,7 @@ export function removeTask(tx: WriteTx, task: NormalizedTask, limit: number): bo
   if (task.desiredState >= TaskState.REMOVE) return true;
   const removed = { ...task, desiredState: TaskState.REMOVE };
   if (!tx.fits(limit, [removed])) return false;
-  if (isTerminated(tx, removed)) tx.tasks.remove(task.id);
+  if (isTerminated(tx, removed) && !isOnlyRecord(tx, task)) tx.tasks.remove(task.id);
   else tx.tasks.update(removed);
   return true;
 }

@@ -11,6 +11,7 @@ import { slotKey, parseSlotKey } from "../store/slot-name.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { type HistoryLimits, historyLimits, expiredTasks, slotsSharing } from "./task-history.ts";
 import { isTerminated, wasAssigned } from "./slots.ts";
+import { isOnlyRecord } from "../volumes/host-paths/last-task.ts";
 import { TimerBuckets } from "./timer-buckets.ts";
 
 /** Expiry times are rounded up to this fraction of the maximum age, or to an hour if that is less. */
@@ -33,8 +34,11 @@ export class ReapPass implements Pass {
 
   observe(event: StoreEvent): void {
     if (event.kind === "task") this.#mark(event.object);
-    else if (event.kind === "service") this.#dirtyServices.add(event.object.id);
-    else if (event.kind === "node") {
+    else if (event.kind === "service") {
+      this.#dirtyServices.add(event.object.id);
+      // A task that was kept as the record of a host path has no event of its own.
+      if (event.object.pendingDelete) this.#dirtyAll.add(event.object.id);
+    } else if (event.kind === "node") {
       if (event.action === "remove") {
         this.#dirtyNodes.add(event.object.id);
         this.#nodes.delete(event.object.id);
@@ -79,7 +83,7 @@ export class ReapPass implements Pass {
     const gone = tasks.filter((task) => !wantsToRun(task.desiredState) && isDeletable(tx, task));
     const rest = tasks.filter((task) => !gone.includes(task));
     const { forgotten, next } = expiredTasks(rest, { bounds, slots, now });
-    for (const { id } of [...gone, ...forgotten]) {
+    for (const { id } of [...gone, ...forgotten].filter((task) => !isOnlyRecord(tx, task))) {
       if (!tx.fits(limit, [{ id }])) return "full";
       tx.tasks.remove(id);
     }

@@ -6,6 +6,7 @@ import { isFixedPort, portsCollide } from "../../proto/model/network/port.ts";
 import { isMoveCause, movesStopFirst } from "../../proto/model/service/move-plan.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { UPDATE_CAUSE, currentPlan } from "../../proto/model/service/update-plan.ts";
+import { isKeepableCopy } from "../../proto/model/volume/kept-copies.ts";
 import { stripPrefixLength } from "../../proto/base/ip.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -28,8 +29,13 @@ export function stopsBefore(tx: ReadTx, service: NormalizedService, task: Normal
     task.cause === UPDATE_CAUSE
       ? !currentPlan(service).startFirst
       : isMoveCause(task.cause) && movesStopFirst(service.spec);
+  // A task may first write to a private copy as it stops, so only its exit tells where its successor can run.
+  const mayLeaveData = predecessor.spec.container.mounts.some(isKeepableCopy) && !isOnDownNode(tx, predecessor);
   const mustWait =
-    isOrdered || sharedAddressNetworks(task, predecessor).length > 0 || sharesExclusiveResource(task, predecessor);
+    isOrdered ||
+    mayLeaveData ||
+    sharedAddressNetworks(task, predecessor).length > 0 ||
+    sharesExclusiveResource(task, predecessor);
   return mustWait || hasBorrowedRoom(tx, task, predecessor) ? predecessor : undefined;
 }
 

@@ -39,7 +39,7 @@ export function whyImmovable(service: NormalizedService, tasks: readonly Normali
   if (replicas === undefined) return "only tasks of replicated services are moved";
   if (staysWithData(service.spec)) return "its tasks stay with their data";
   if (service.spec.task.container.mounts.some(isPrivateCopy))
-    return 'its tasks would lose what they have written to a bound file; run "tsswarm up" first';
+    return 'its tasks have their own copies of a bound file; run "tsswarm up" first';
   if (isUpdateInProgress(service.updateStatus)) return "it is being updated; wait for the update to finish";
   if (strategy !== Placement_Strategy.SPREAD) return "its placement strategy is binpack, not spread";
   if (preferences.length > 0) return "its placement preferences take precedence over an even spread across nodes";

@@ -21,6 +21,7 @@ import { followRejoined } from "./rejoined.ts";
 import { missesSingleCopy, storedHomeOf } from "./requirements.ts";
 import { hasStarted, usesOf, writtenBy } from "./uses.ts";
 import { isLastOfExport, removedExportsOf } from "./host-paths/exports.ts";
+import { isLastWriter } from "./host-paths/last-task.ts";
 import { filledPaths, withoutSharers } from "./host-paths/records.ts";
 
 export class HomePass implements Pass {
@@ -120,7 +121,10 @@ function changesOf(
   const becomesHome =
     task.volumes?.movesHome === true
       ? hasTakenOver(tx, task)
-      : home === undefined && !copy.stale && isWanted && hasTakenOver(tx, task);
+      : home === undefined &&
+        !copy.stale &&
+        (isWanted || isLastWriter(tx, { service, task }, name)) &&
+        hasTakenOver(tx, task);
   if (!becomesHome || isReplacedSince(tx, copy, task)) return [];
   return withHome(tx, { ...copy, hasData: true }, [service.spec.name]);
 }

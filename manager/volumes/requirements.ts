@@ -22,6 +22,7 @@ import { awaitsReboot } from "./reboot-hold.ts";
 import { rejoinedCopyOf } from "./rejoined.ts";
 import { hasReplicas } from "./replicas/desired.ts";
 import { type VolumeTask, type VolumeUse, hasStarted, usesOf } from "./uses.ts";
+import { writersOf } from "./host-paths/last-task.ts";
 import { localCopiesFor, nestedHomeOf, servedCopiesFor } from "./host-paths/requirements.ts";
 
 export interface Requirement {
@@ -70,10 +71,13 @@ export function ownHomeOf(
 ): NormalizedVolumeCopy | undefined {
   const stored = storedHomeOf(tx, service, name);
   if (stored !== undefined || usesSingleCopy(service, name)) return stored;
-  const last = tx.tasks
+  const ofSlot = tx.tasks
     .bySlot({ serviceId: service.id, slot: task.slot, nodeId: "" })
-    .filter((each) => hasStarted(each) && usesOf(service, each).some((use) => use.name === name))
-    .sort((a, b) => a.generation - b.generation)
+    .filter((each) => hasStarted(each) && usesOf(service, each).some((use) => use.name === name));
+  // The last replica may have had another slot than the one that scaling up fills.
+  const isOfAnySlot = ofSlot.length === 0 && isHostPath(name) && isSingleReplica(service.spec);
+  const last = (isOfAnySlot ? writersOf(tx, service, name) : ofSlot)
+    .toSorted((a, b) => a.generation - b.generation)
     .at(-1);
   const node = last === undefined ? undefined : tx.nodes.get(last.nodeId);
   const copy = node === undefined ? undefined : copyOn(tx, node, name);

@@ -149,18 +149,12 @@ test("no call failed, by published port or by name", async (t) => {
 test("doctor lists the services that keep an old behavior", async () => {
   const { stdout } = await lab.tsswarm("m1", ["doctor", "--cluster"]);
   assert.match(stdout, /service sized requests a size, but volume sized on m3 is still a plain directory/);
-  assert.match(stdout, /file-not-kept\/blog_app: .* \/app\.ini is lost/);
+  assert.doesNotMatch(stdout, /file-not-kept/);
 });
 
-test("stacks keep what they share or hold, and up asks before it discards what was written to a bound file", async () => {
+test("stacks keep what they share or hold", async () => {
   for (const stack of ["guest", "preview"])
     await mixed.current("m1", "stack", "deploy", "-d", "--resolve-image=never", "-c", composeFile(mixed, stack), stack);
-  const up = await lab.tsswarm("m1", ["up", "--resolve-image=never", "-f", composeFile(mixed, "blog")]);
-  assert.notEqual(up.code, 0);
-  assert.match(up.stderr, /app\.ini.*--yes/s);
-  const forced = await lab.tsswarm("m1", ["service", "update", "-q", "--force", "blog_app"]);
-  assert.match(forced.stderr, /app\.ini is lost with its task.*"tsswarm up"/);
-  assert.equal(await mixed.current("m1", "exec", "blog_app.1", "cat", "/app.ini"), "color=red\n");
   assert.deepEqual(await running(), first.running);
 });
 

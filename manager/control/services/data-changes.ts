@@ -6,14 +6,17 @@ import { cleanPath, isWithin } from "../../../proto/base/path.ts";
 import { because } from "../../../proto/base/reason.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { Mount, Mount_Type, ServiceSpec } from "../../../proto/gen/specs.ts";
-import { PLANNED_DIGEST, isPrivateCopy } from "../../../proto/model/image/project-files.ts";
+import { PLANNED_DIGEST } from "../../../proto/model/image/project-files.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL, UP_LABEL } from "../../../proto/model/service/stack.ts";
 import { directoryOfVolume, inFirstSlot, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
 import { dataMountsOf, storageKindOf } from "../../../proto/model/volume/storage.ts";
-import { deployedServices } from "../../store/lookups.ts";
+import { deployedServices, liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { hasKeptVolumes, isKeptVolume, withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
+import { isKeptCopy } from "../../../proto/model/volume/bound-file.ts";
+import { declaredCopy } from "../../../proto/model/volume/kept-copies.ts";
+import { privateCopiesOf } from "./private-copies.ts";
 import { leftVolumes } from "./left-volumes.ts";
 
 type Spec = NormalizedServiceSpec;
@@ -35,7 +38,7 @@ export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[],
     const before = earlier.get(spec.name);
     if (before !== undefined) {
       const checks = live.includes(before)
-        ? [changedMounts, lostAnonymous, lostPrivateCopies, seedsInUse]
+        ? [changedMounts, lostAnonymous, (change: Change) => lostPrivateCopies(view, change), seedsInUse]
         : [changedMounts];
       return checks.flatMap((check) => check({ before, spec }));
     }
@@ -144,14 +147,21 @@ function lostAnonymous({ before, spec }: Change): readonly string[] {
     .map(({ target }) => `service ${spec.name}: ${target} gets a new volume, and what its task has there now is lost`);
 }
 
-/** 0.4.0 gave each task its own copy of a writable file, which cannot be brought into the file's volume. */
-function lostPrivateCopies({ before, spec }: Change): readonly string[] {
-  return before.task.container.mounts
-    .filter((old) => isPrivateCopy(old) && mountAt(spec, old.target)?.type === Mount_Type.VOLUME)
-    .map(
-      ({ source, target }) =>
-        `service ${spec.name}: ${target} moves to a volume, and what its task has written there is lost: to keep that, first copy it to ${source} with "tsswarm cp"`,
-    );
+/** A node of 0.4.0 deletes a task's private copy of a file, and the copies of several writers cannot be merged. */
+function lostPrivateCopies(view: ReadTx, { before, spec }: Change): readonly string[] {
+  const service = liveServiceNamed(view, before.name);
+  const deleted = privateCopiesOf(view, service === undefined ? [] : view.tasks.byService(service.id));
+  return before.task.container.mounts.flatMap((old) => {
+    const { target } = old;
+    const now = mountAt(spec, target);
+    if (now?.type !== Mount_Type.VOLUME || now.source === old.source) return [];
+    const fate = deleted.some((copy) => copy.target === target)
+      ? "is lost"
+      : isKeptCopy(old) && `stays in volume ${inFirstSlot(old.source)}`;
+    return fate === false
+      ? []
+      : `service ${spec.name}: ${target} moves to a volume, and what its task has written there ${fate}: to keep that, first copy it to ${declaredCopy(old).source} with "tsswarm cp"`;
+  });
 }
 
 /** The client may run on the task's node, where it copies the directory that the task is writing to. */

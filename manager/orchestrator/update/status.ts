@@ -15,6 +15,8 @@ import {
   probationSummary,
   stopNote,
 } from "../../../proto/model/service/update-plan.ts";
+import { withMounts } from "../../../proto/model/image/mounted-images.ts";
+import { withKeptCopies } from "../../../proto/model/volume/kept-copies.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { because } from "../../../proto/base/reason.ts";
@@ -158,11 +160,14 @@ export function rolledBack(service: NormalizedService, reason: Note, { now, whyN
   const texts = { message, why, reason: message, whyStopped: why };
   const state = UpdateStatus_State.ROLLBACK_STARTED;
   const trafficCanary = pendingCanary(service.updateStatus);
+  // The failed version may have been the first to write to a bound file's volume.
+  const { mounts: earlier } = spec.task.container;
+  const mounts = withKeptCopies(earlier, [...earlier, ...service.spec.task.container.mounts]);
   return {
     kind: "rollBack",
     service: {
       ...service,
-      spec: withRetentionOf(withScaledCount(spec, service.spec), { as: service.previousSpec }),
+      spec: withRetentionOf(withScaledCount(withMounts(spec, mounts), service.spec), { as: service.previousSpec }),
       previousSpec: undefined,
       workingSpec: undefined,
       specVersion: service.specVersion + 1,

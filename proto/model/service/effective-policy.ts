@@ -7,6 +7,7 @@ import { isJob, replicasOf } from "./mode.ts";
 import { sizedOptionsOf } from "../volume/sized.ts";
 import { type VolumePolicyName, exclusiveMounts, hasSingleCopy, volumePolicyOf } from "../volume/storage.ts";
 import { orderWord, startsFirst } from "./update-plan.ts";
+import { isKeepableCopy } from "../volume/kept-copies.ts";
 import { setsVolumePolicy } from "../volume/policy.ts";
 
 /** Orders are "start-first" or "stop-first". Jobs have none, and only replicated services have a drain order. */
@@ -22,15 +23,16 @@ export function effectivePolicy(spec: NormalizedServiceSpec, cluster: ClusterSpe
   const replicas = replicasOf(spec);
   // Fixed addresses force stop-first, because two tasks cannot share an address.
   const hasAddresses = spec.task.networks.some(({ addresses }) => addresses.length >= Math.max(1, replicas ?? 0));
+  const mustStop = hasAddresses || spec.task.container.mounts.some(isKeepableCopy);
   const orderOf = (config: UpdateConfig): string | undefined =>
-    isJob(spec) ? undefined : orderWord({ startFirst: startsFirst(spec, config) && !hasAddresses });
+    isJob(spec) ? undefined : orderWord({ startFirst: startsFirst(spec, config) && !mustStop });
   const isKnown = cluster !== undefined || setsVolumePolicy(spec);
   const configured = isKnown ? volumePolicyOf(cluster && { spec: cluster }, spec) : undefined;
   const hasReplicas = exclusiveMounts(spec).some((mount) => (sizedOptionsOf(mount)?.replicas ?? 1) > 1);
   return {
     updateOrder: orderOf(spec.update),
     rollbackOrder: orderOf(spec.rollback),
-    drainOrder: replicas === undefined ? undefined : orderWord({ startFirst: !drainsStopFirst(spec) && !hasAddresses }),
+    drainOrder: replicas === undefined ? undefined : orderWord({ startFirst: !drainsStopFirst(spec) && !mustStop }),
     volumePolicy: (hasReplicas && replicas !== undefined) || hasSingleCopy(spec) ? "wait" : configured,
   };
 }

@@ -9,6 +9,8 @@ import { uncoveredPaths } from "../image/volumes.ts";
 import { isTemplate } from "../task/template.ts";
 import { STACK_LABEL } from "../service/stack.ts";
 import { isPlugin } from "./drivers.ts";
+import { isKeptCopy } from "./bound-file.ts";
+import { declaredCopy, isKeepableCopy, withKeptCopies } from "./kept-copies.ts";
 import { isKeptAnonymous } from "./project-volumes.ts";
 
 /** Its value is "image" for a VOLUME, or "mount" for a mount without a source. */
@@ -60,6 +62,10 @@ export function isKeepablePath(path: string): boolean {
 
 /** The mounts as the user wrote them. */
 export function declaredMounts(mounts: readonly Mount[]): readonly Mount[] {
+  return unnamed(mounts).map(declaredCopy);
+}
+
+function unnamed(mounts: readonly Mount[]): readonly Mount[] {
   return mounts.flatMap((mount) => {
     const { [KEPT_LABEL]: origin, [STACK_LABEL]: _stack, ...volumeLabels } = mount.volumeLabels;
     if (origin === undefined) return [mount];
@@ -69,7 +75,7 @@ export function declaredMounts(mounts: readonly Mount[]): readonly Mount[] {
 
 /** Adds each of `kept` whose path would otherwise get an anonymous volume. The first one for a path counts. */
 export function withKeptMounts(mounts: readonly Mount[], kept: readonly Mount[]): readonly Mount[] {
-  const declared = declaredMounts(mounts);
+  const declared = unnamed(mounts);
   const keptAt = (path: string): Mount | undefined => kept.find(({ target }) => cleanPath(target) === cleanPath(path));
   const labeled = (mount: Mount, origin: string): Mount => ({
     ...mount,
@@ -97,12 +103,15 @@ export function withoutKeptVolumes<Spec extends ServiceSpec>(spec: Spec): Spec {
   return withKeptVolumesOf(spec, undefined);
 }
 
-/** Gives a spec the kept volumes of the one that it replaces, and no others. */
+/** Gives a spec the kept volumes and copies of the one that it replaces, and no others. */
 export function withKeptVolumesOf<Spec extends ServiceSpec>(spec: Spec, before: ServiceSpec | undefined): Spec {
   const { task } = spec;
-  const earlier = spec.anonymousVolumes === "discard" ? [] : (before?.task?.container?.mounts ?? []);
-  const kept = earlier.filter(isKeptVolume);
-  if (task?.container === undefined || (kept.length === 0 && !hasKeptVolumes(spec))) return spec;
-  const container = { ...task.container, mounts: withKeptMounts(task.container.mounts, kept) };
+  if (task?.container === undefined) return spec;
+  const { mounts } = task.container;
+  const earlier = before?.task?.container?.mounts ?? [];
+  const kept = spec.anonymousVolumes === "discard" ? [] : earlier.filter(isKeptVolume);
+  const hasCopies = mounts.some((mount) => isKeptCopy(mount) || isKeepableCopy(mount));
+  if (kept.length === 0 && !hasKeptVolumes(spec) && !hasCopies) return spec;
+  const container = { ...task.container, mounts: withKeptMounts(withKeptCopies(mounts, earlier), kept) };
   return { ...spec, task: { ...task, container } };
 }

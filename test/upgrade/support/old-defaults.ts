@@ -62,8 +62,8 @@ export async function assertDataSurvivesUpdates(
   const update = async (name: string, count: number): Promise<void> => {
     const before = await lab.untilRunning(name, count);
     const anywhere = name === "pair" ? [] : ["--constraint-rm", ON_ONE_NODE];
-    const withoutFile = name === "blog_app" ? ["--mount-rm", "/app.ini"] : [];
-    await lab.run("service", "update", "-q", "--force", ...anywhere, ...withoutFile, name);
+    await lab.run("service", "update", "-q", "--force", ...anywhere, name);
+    if (name === "blog_app") assert.equal(await lab.run("exec", "blog_app.1", "cat", "/app.ini"), "color=red\n");
     for (const { id, nodeId, slot } of await lab.untilRunning(name, count)) {
       const old = before.find((task) => task.slot === slot);
       assert.ok(old !== undefined && old.id !== id, "the task was replaced");

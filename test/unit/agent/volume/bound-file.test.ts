@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { boundFileState, updateBoundFile } from "../../../../agent/volume/bound-file.ts";
+import { adoptBoundFile, boundFileState, updateBoundFile } from "../../../../agent/volume/bound-file.ts";
 import { MountedImage } from "../../../../proto/gen/specs.ts";
 
 const { signal } = new AbortController();
@@ -23,7 +23,7 @@ function volume(t: TestContext) {
     await updateBoundFile(data, { ...seed, layers: [layer] }, signal);
     return readFileSync(file, "utf8");
   };
-  return { dir, file, mount, state: () => boundFileState(data, signal) };
+  return { data, dir, file, mount, state: () => boundFileState(data, signal) };
 }
 
 test("edits and rollbacks apply until a task writes, and then only a newer replacement does, once", async (t) => {
@@ -49,3 +49,26 @@ test("a link in the volume is not followed", async (t) => {
   await assert.rejects(mount("two", 1), { code: "ELOOP" });
   assert.equal(readFileSync(outside, "utf8"), "host");
 });
+
+for (const [where, parent] of [
+  ["the same", tmpdir()],
+  ["another", "/dev/shm"],
+] as const)
+  test(`a private copy on ${where} file system becomes the file, and never replaces another task's writes`, async (t) => {
+    const { data, file, mount, state } = volume(t);
+    const copies = mkdtempSync(join(parent, "private-copy-"));
+    t.after(() => rmSync(copies, { recursive: true }));
+    const adopt = async (containerId: string, text: string): Promise<string> => {
+      const path = join(copies, containerId);
+      writeFileSync(path, text, { mode: 0o604 });
+      await adoptBoundFile(data, { containerId, content: "seed", path }, signal);
+      return readFileSync(file, "utf8");
+    };
+    await mount("seed");
+    assert.deepEqual(
+      [await adopt("a", "one"), await adopt("a", "two"), await adopt("b", "rival")],
+      ["one", "two", "two"],
+    );
+    assert.deepEqual(await state(), { content: "seed", replacedAtMs: 0, changed: true });
+    assert.deepEqual([await mount("edited"), statSync(file).mode & 0o777], ["two", 0o604]);
+  });

@@ -6,6 +6,9 @@ import { type TestContext, test } from "node:test";
 import { workloadEffects } from "../../../../../manager/maintenance/reboot/workloads.ts";
 import { whyImmovable } from "../../../../../manager/rebalance/plan.ts";
 import { withMounts } from "../../../../../proto/model/image/mounted-images.ts";
+import { ContainerStatus } from "../../../../../proto/gen/objects.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
+import { VERSION } from "../../../../../proto/model/levels.ts";
 import { Mount, Mount_Type } from "../../../../../proto/gen/specs.ts";
 import { reportAnonymousVolumes } from "../../../../support/clusters/anonymous-volumes.ts";
 import { BoundProject } from "./support/bound-project.ts";
@@ -67,9 +70,13 @@ test("a written file stays in its volume without the local one and with :ro, and
   assert.deepEqual(project.mounts("web"), [`${MOUNT[0]}:ro`]);
 });
 
-/** A service as `up` of 0.4.0 deployed it. */
-async function withPrivateCopy(t: TestContext): Promise<BoundProject> {
-  const project = new BoundProject(t, { web: [`${BIND[0]}:ro`] }, { "app.db": "schema" });
+/** A service as `up` of 0.4.0 deployed it. Its task's node runs `engineVersion`. */
+async function withPrivateCopy(t: TestContext, engineVersion = "0.4.0", replicas = 1): Promise<BoundProject> {
+  const project = new BoundProject(
+    t,
+    { web: { volumes: [`${BIND[0]}:ro`], deploy: { replicas } } },
+    { "app.db": "schema" },
+  );
   await project.up();
   const { fake } = project.cluster;
   const [{ image, ...mount } = Mount.create({ type: Mount_Type.IMAGE })] = project.mountsOf("web");
@@ -78,11 +85,13 @@ async function withPrivateCopy(t: TestContext): Promise<BoundProject> {
     withMounts(spec, [{ ...mount, readOnly: false, image: copy }]),
   );
   fake.settle();
-  project.edit({ web: BIND });
+  const { nodeId } = fake.running(project.cluster.service("shop_web").id)[0] ?? assert.fail();
+  fake.changeNode(nodeId, (node) => ({ ...node, description: { ...node.description, engineVersion } }));
+  project.edit({ web: { volumes: BIND, deploy: { replicas } } });
   return project;
 }
 
-test("until that up, no update, scaling, drain or reboot drops the private copy of 0.4.0 unasked", async (t) => {
+test("no update, scaling, drain or reboot drops a private copy on a node of 0.4.0 unasked", async (t) => {
   const project = await withPrivateCopy(t);
   const { fake } = project.cluster;
   const before = taskIds(project);
@@ -97,7 +106,7 @@ test("until that up, no update, scaling, drain or reboot drops the private copy 
     `node update --availability drain ${nodeId}`,
   ]) {
     const { code, err } = await project.run(command.split(" "));
-    assert.match(err, /written to \/app.db is lost with its task: .*"tsswarm up"/, command);
+    assert.match(err, /written to \/app.db is lost with its task: first upgrade/, command);
     assert.equal(code, 1);
   }
   const effects = workloadEffects(fake.view, nodeId, { anonymousVolumes: [], containers: [] });
@@ -115,10 +124,51 @@ test("until that up, no update, scaling, drain or reboot drops the private copy 
   await succeeds("service update -d --mount-rm /app.db shop_web");
 });
 
-test("up asks before it replaces a task that has the private copy of 0.4.0", async (t) => {
+test("up asks before it replaces a task that has a private copy on a node of 0.4.0", async (t) => {
   const project = await withPrivateCopy(t);
   const { code, err, out } = await project.tryUp();
   assert.match(`${code} ${out}${err}`, /^1 .*\/app.db moves to a volume/s);
+  await project.up("--yes");
+  assert.deepEqual(project.mounts("web"), MOUNT);
+});
+
+function reportChangedCopies({ cluster: { fake } }: BoundProject): void {
+  const container = ContainerStatus.create({ anonymousVolumes: { paths: ["/app.db"] } });
+  fake.commit((tx) =>
+    tx.tasks.all().map((task) => tx.tasks.update({ ...task, status: { ...task.status, container } })),
+  );
+  fake.settle();
+}
+
+test("a changed private copy stays through updates, the first up and its rollback", async (t) => {
+  const project = await withPrivateCopy(t, VERSION);
+  const before = taskIds(project);
+  reportChangedCopies(project);
+  assert.deepEqual([project.mounts("web"), taskIds(project)], [MOUNT, before]);
+  for (const command of ["service update -d --force shop_web", "up", "service rollback -d shop_web"]) {
+    const { code, err } = await (command === "up" ? project.tryUp() : project.run(command.split(" ")));
+    project.cluster.fake.settle();
+    assert.deepEqual([code, project.mounts("web")], [0, MOUNT], err);
+  }
+});
+
+test("a first up that is rolled back leaves the service on the file's volume", async (t) => {
+  const project = await withPrivateCopy(t, VERSION);
+  project.cluster.fake.fate = ({ spec, status }) =>
+    spec.container.image === "web:2" && status.state === TaskState.RUNNING ? TaskState.FAILED : undefined;
+  project.edit({ web: { image: "web:2", volumes: BIND, deploy: { update_config: { failure_action: "rollback" } } } });
+  assert.equal((await project.tryUp()).code, 1);
+  assert.deepEqual(
+    [project.cluster.service("shop_web").spec.task.container.image, project.mounts("web")],
+    ["web:1", MOUNT],
+  );
+});
+
+test("up asks before it leaves the changed copies of several replicas behind", async (t) => {
+  const project = await withPrivateCopy(t, VERSION, 2);
+  reportChangedCopies(project);
+  const { code, err, out } = await project.tryUp();
+  assert.match(`${code} ${out}${err}`, /^1 .*stays in volume shop_web_copy\.\w+\.1: .* \.\/app\.db/s);
   await project.up("--yes");
   assert.deepEqual(project.mounts("web"), MOUNT);
 });
