@@ -33,15 +33,15 @@ export async function withVolumes<
   { image, volumes }: { readonly image: ContainerImage; readonly volumes: ContainerVolumes },
   signal: AbortSignal,
 ): Promise<Request> {
-  const { id, requiredVolumes: required, spec, title } = request;
+  const { id, isOneOff, requiredVolumes: required, spec, title } = request;
   if (request.expectedPaths !== undefined) await checkHostPaths(request.expectedPaths);
   const requested = spec.mounts;
   const declared = request.isOfBuild === true ? [] : Object.keys(image.config.config?.Volumes ?? {});
   const ofImage = imageVolumes(requested, declared);
-  const mounts = request.isOneOff === true ? withoutStandIns(spec, ofImage) : [...requested, ...ofImage];
+  const mounts = isOneOff === true ? withoutStandIns(spec, ofImage) : [...requested, ...ofImage];
   const ofVolumes = mounts.filter(({ type }) => type === Mount_Type.VOLUME);
   const uses = ofVolumes.map((mount) => useOf(mount, image, { ...request, mounts }));
-  const dirs = await volumes.hold({ containerId: id, task: title, uses, required }, signal);
+  const dirs = await volumes.hold({ containerId: id, task: title, isOneOff, uses, required }, signal);
   const withDirs = mounts.map((mount): ResolvedMount => {
     const dir = dirs[ofVolumes.indexOf(mount)];
     if (dir === undefined) return mount;

@@ -244,7 +244,10 @@ export class LocalVolumes {
    * Prepares a container's volumes and holds them until `forget`. Returns the directories to mount, in the order of
    * `uses`. After a failure, `release` and `forget` still clean up.
    */
-  async hold({ containerId, required = [], task, uses }: HoldRequest, signal: AbortSignal): Promise<readonly string[]> {
+  async hold(
+    { containerId, isOneOff, required = [], task, uses }: HoldRequest,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
     if (uses.length === 0) return [];
     const named = uses.map((use) =>
       use.name === "" ? anonymous(use, anonymousVolumeName(containerId, use.target)) : use,
@@ -257,7 +260,7 @@ export class LocalVolumes {
       if (record !== undefined && stack !== undefined) checkStack(record, stack);
     }
     const written = named.flatMap(({ name, readOnly }) => (readOnly === true ? [] : name));
-    await this.#users.put({ containerId, task, volumes, written, hasEnded: false });
+    await this.#users.put({ containerId, task, volumes, written, isOneOff, hasEnded: false });
     for (const name of required) await this.#withLock(name, () => this.#require(name), signal);
     for (const name of volumes) await this.#passGate(name, signal);
     const dirs = [];

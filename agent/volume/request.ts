@@ -47,6 +47,7 @@ export interface HoldRequest {
   readonly containerId: string;
   /** The display name. */
   readonly task: string;
+  readonly isOneOff?: boolean | undefined;
   readonly uses: readonly VolumeUse[];
   /** Names of volumes that must already exist, unless they were removed on request. */
   readonly required?: readonly string[] | undefined;

@@ -17,6 +17,7 @@ export interface VolumeUser {
   /** Those that it can write to. Absent means all. */
   readonly written?: readonly string[];
   readonly hasEnded: boolean;
+  readonly isOneOff?: boolean | undefined;
 }
 
 export class VolumeUsers {
@@ -88,7 +89,9 @@ export class VolumeUsers {
 
   /** A running container that no update stops. */
   unmanaged(volume: string): VolumeUser | undefined {
-    return this.of(volume).find((user) => !user.hasEnded && this.#kept.has(user.containerId));
+    return this.of(volume).find(
+      (user) => !user.hasEnded && (user.isOneOff === true || this.#kept.has(user.containerId)),
+    );
   }
 
   /** The users of the volume, without exited tasks. */

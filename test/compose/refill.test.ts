@@ -1,4 +1,4 @@
-// A volume that `volumes_from` shares gets each new image's files through drains, moves and jobs.
+// A volume that `volumes_from` shares gets each new image's files through drains, moves, jobs and one-off commands.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -53,4 +53,25 @@ test("a job that inherits it works on the new files", async () => {
   await assertFollows(project, "two");
   assert.equal(await project.exec("web", "cat /code/seen"), "two\n");
   await project.run("down");
+});
+
+test("a running one-off command fails the deploy before any task stops", async () => {
+  const project = await deployed("busy", {});
+  const ids = await project.taskIds("app", "web");
+  const running = lab.tsswarm("m1", [
+    "service",
+    "run",
+    "busy_web",
+    "sh",
+    "-c",
+    "until [ -e /code/end ]; do sleep 0.1; done",
+  ]);
+  await lab.until((view) => [...view.running()].find((name) => name.startsWith("busy_web-run-")));
+  project.write(image("two"));
+  const { code, stderr } = await project.tsswarm(["up"]);
+  const after = await project.taskIds("app", "web");
+  await project.exec("web", "grep one /code/a && touch /code/end");
+  assert.deepEqual([code, after, (await running).code], [1, ids, 0]);
+  assert.match(stderr, /while busy_web-run-\S+ .* uses it: try again when that has ended/);
+  await assertFollows(project, "two");
 });

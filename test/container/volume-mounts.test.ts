@@ -24,7 +24,7 @@ import { containerIdOf } from "../../proto/base/container-id.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger } from "../../proto/base/log.ts";
 import { systemRandom } from "../../proto/base/random.ts";
-import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { Mount, Mount_Type, OneOff } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
@@ -240,6 +240,19 @@ test("a task fails rather than run old files in a volume that is in use, or whos
   await succeeds(await siteTask("v1", taskOf("true", mounts)));
   await succeeds(await siteTask("v2", taskOf("grep v2 /site/page", mounts)));
   await node.volumes.remove("shop_anon.web.site.1", bound());
+});
+
+test("an update fails while the old task still runs if a one-off command uses a volume that must change", async () => {
+  const mounts = [keptSite("busy")];
+  await succeeds(await siteTask("v1", taskOf("true", mounts)));
+  const job = taskOf("sleep 600", [mount("busy", "/site")]);
+  const command = await siteTask("v1", { ...job, spec: { ...job.spec, oneOff: OneOff.create() } });
+  const standby = (): NormalizedTask => ({ ...taskOf("grep v2 /site/page", mounts), desiredState: TaskState.READY });
+  await assert.rejects(siteTask("v2", standby()), /while web\.1 .* uses it: try again when that has ended/);
+  await command.shutdown(bound());
+  await command.remove(bound());
+  await succeeds(await siteTask("v2", standby()));
+  await node.volumes.remove("busy", bound());
 });
 
 /** Returns the mount as 0.4.0 treats it, which records nothing, and as this release does. */
