@@ -92,6 +92,8 @@ export interface ContainerImage {
   readonly config: { readonly config?: ImageConfig | undefined };
   /** Read-only directories, topmost first. */
   readonly layers: readonly string[];
+  /** As in ContainerStatus. */
+  readonly pulledDigest?: string;
   /** For a container's own image: the images of its image mounts, in their order. */
   readonly mounted?: readonly ContainerImage[];
   /** For a container's own image: the seeds of the volumes that it creates, by digest. */

@@ -35,6 +35,11 @@ export type RequestedImage = ServiceImage & {
   readonly serviceId?: string;
 };
 
+export interface ProvidedImage extends ResolvedImage {
+  /** As in ContainerStatus. */
+  readonly pulledDigest?: string;
+}
+
 /** Other nodes of the cluster. */
 export interface PeerOrigins {
   /** Lets other nodes read the image while it is being fetched, until the returned function is called. */
@@ -48,7 +53,7 @@ export interface PeerOrigins {
 }
 
 export interface ImageProviderOptions {
-  readonly images: Pick<ImageStore, "find" | "pull" | "resolve">;
+  readonly images: Pick<ImageStore, "find" | "inspect" | "pull" | "resolve">;
   readonly registries: Pick<Registries, "resolve" | "origin">;
   readonly peers: PeerOrigins;
   /** Returns the credentials for a registry ("docker.io"), best first. Empty means anonymous access. */
@@ -88,7 +93,7 @@ export class ImageProvider {
    * `report` receives messages for the task's status. Rejects with the registry's message, as Unavailable if a retry may
    * succeed.
    */
-  async provide(wanted: RequestedImage, report: ReportProgress, signal: AbortSignal): Promise<ResolvedImage> {
+  async provide(wanted: RequestedImage, report: ReportProgress, signal: AbortSignal): Promise<ProvidedImage> {
     const { files } = wanted;
     const image = await this.#provide(wanted, report, signal).catch((error: unknown) => {
       if (files === undefined || !isSwarmError(error)) throw error;
@@ -104,9 +109,10 @@ export class ImageProvider {
     );
   }
 
-  async #provide(wanted: RequestedImage, report: ReportProgress, signal: AbortSignal): Promise<ResolvedImage> {
+  async #provide(wanted: RequestedImage, report: ReportProgress, signal: AbortSignal): Promise<ProvidedImage> {
     const digest = imageDigestOf(wanted);
     const here = await this.#find(wanted);
+    if (wanted.pinsLater === true && digest !== undefined) await this.#checkPublished(wanted, here, signal);
     if (here === undefined && ID.test(wanted.image)) throw noSuchImage(wanted.image);
     const mayHaveMoved = digest === undefined && !ID.test(wanted.image) && here?.from === "registry";
     if (here !== undefined && !mayHaveMoved) return this.#resolve(wanted, here);
@@ -124,9 +130,20 @@ export class ImageProvider {
     return this.#resolve(wanted, fetched);
   }
 
+  /** Another node chose the digest. Unless the repository has it, that node could make this one run any image. */
+  async #checkPublished(wanted: RequestedImage, here: FoundImage | undefined, signal: AbortSignal): Promise<void> {
+    const reference = { ...parseImageReference(wanted.image), digest: wanted.imageDigest };
+    const known = here === undefined ? [] : (await this.#options.images.inspect(here.id)).repoDigests;
+    if (known.includes(`${familiarRepository(reference)}@${wanted.imageDigest}`)) return;
+    await this.#lookUp({ reference, serviceId: wanted.serviceId, isLocal: false }, signal);
+  }
+
   /** Where an emulator is registered, a build for another platform under a service's name would run unnoticed. */
-  #resolve({ image }: RequestedImage, { crossBuiltFor, id }: FoundImage): Promise<ResolvedImage> {
-    if (crossBuiltFor === undefined || ID.test(image)) return this.#options.images.resolve(id);
+  async #resolve({ image, imageDigest, pinsLater }: RequestedImage, found: FoundImage): Promise<ProvidedImage> {
+    const { crossBuiltFor, digest, from, id } = found;
+    const isFirstPull = pinsLater === true && imageDigest === undefined && from === "registry" && digest !== "";
+    if (crossBuiltFor === undefined || ID.test(image))
+      return { ...(await this.#options.images.resolve(id)), ...(isFirstPull && { pulledDigest: digest }) };
     throw preconditionError(
       `image ${image} was built for ${crossBuiltFor}, not for this node: build it for this node's platform too, or specify its ID to run it with an emulator`,
     );

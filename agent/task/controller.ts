@@ -69,6 +69,7 @@ export class ContainerController implements Controller {
   /** Set for a prepared task whose container is created only at start (see block-volumes.ts and trial.ts). */
   #readyImage: ContainerImage | undefined;
   #imageVolumes: readonly string[];
+  #pulledDigest: string | undefined;
 
   constructor(options: {
     readonly deps: TaskDeps;
@@ -226,7 +227,7 @@ export class ContainerController implements Controller {
       ...changedCopiesOf({ task: this.#task, unit: this.#unit }),
       ...anonymousPathsOf(this.#deps, this.#task, this.#imageVolumes),
     ];
-    return statusOf(this.#unit, this.#health.now, paths.slice(0, IMAGE_VOLUMES_MAX));
+    return statusOf(this.#unit, this.#health.now, paths.slice(0, IMAGE_VOLUMES_MAX), this.#pulledDigest);
   }
 
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
@@ -290,6 +291,7 @@ export class ContainerController implements Controller {
     signal: AbortSignal,
   ): Promise<void> {
     this.#imageVolumes = declaredVolumes(image.config).paths;
+    this.#pulledDigest = image.pulledDigest;
     const isJoining = task.spec.networkOf !== undefined && !isTrial;
     const joins = isJoining ? { network: await this.#sidecars.join(task.id, signal) } : {};
     const create = (): Promise<HealthCheck | undefined> =>

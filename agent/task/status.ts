@@ -8,6 +8,7 @@ export function statusOf(
   unit: ContainerUnit,
   health: ContainerStatus_Health,
   anonymousPaths: readonly string[] = [],
+  pulledDigest?: string,
 ): ReturnType<Controller["status"]> {
   const { existing, id, pid, record } = unit;
   if (record === undefined || existing.kind === "none" || existing.kind === "half") {
@@ -22,6 +23,7 @@ export function statusOf(
     addresses: record.addresses,
     health,
     ...(anonymousPaths.length > 0 && { anonymousVolumes: { paths: anonymousPaths } }),
+    ...(pulledDigest !== undefined && { pulledDigest }),
     ...(exit === undefined ? {} : { exitCode: exit.code }),
   };
   return { container, ports: record.ports };

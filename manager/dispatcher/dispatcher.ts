@@ -35,7 +35,7 @@ import { BatchWriter } from "./batch-writer.ts";
 import { RestoreReports } from "./restore/reports.ts";
 import { CredentialSet } from "./credential-set.ts";
 import { checkHostReport } from "./check-host.ts";
-import { nodeHost, nodeReady, taskStatus } from "./node-writes.ts";
+import { nodeHost, nodeReady, firstPull, taskStatus } from "./node-writes.ts";
 import { NetworkFeed } from "./network/feed.ts";
 import { type NetworkHandlers, networkHandlers } from "./network/handlers.ts";
 import { PathReports } from "./network/path-reports.ts";
@@ -324,7 +324,8 @@ export class Dispatcher {
     const updates = checkUpdates(request.updates, { nodeId, find });
     const begun = updates.filter(({ status }) => status.state === TaskState.RUNNING).map(({ taskId }) => taskId);
     await this.#networks?.announce(begun, signal);
-    await this.#writer.write(updates.map((update) => taskStatus(nodeId, update)));
+    const pulls = updates.filter(({ status }) => status.container?.pulledDigest !== undefined).map(firstPull);
+    await this.#writer.write([...updates.map((update) => taskStatus(nodeId, update)), ...pulls]);
     return {};
   }
 

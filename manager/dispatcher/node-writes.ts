@@ -4,8 +4,9 @@ import type { UnixMs } from "../../proto/base/clock.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import { because } from "../../proto/base/reason.ts";
 import type { HostReport } from "../../proto/gen/maintenance.ts";
-import { Node, NodeDescription, NodeStatus_State, Task } from "../../proto/gen/objects.ts";
+import { Node, NodeDescription, NodeStatus_State, Service, Task } from "../../proto/gen/objects.ts";
 import { encoded } from "../../proto/model/encoded.ts";
+import { withFirstPull } from "../../proto/model/image/first-pull.ts";
 import { LOCKED_MESSAGE } from "../../proto/model/autolock/locked.ts";
 import { LEFT_MESSAGE, hasLeftCluster } from "../../proto/model/monitoring/conditions.ts";
 import type { NormalizedNode, NormalizedTask } from "../../proto/model/objects.ts";
@@ -124,6 +125,17 @@ export function taskStatus(nodeId: string, { taskId, status }: CheckedUpdate): W
     const changed = withStatus(task, status, tx.atMs);
     tx.tasks.update(changed);
     return encoded(Task, changed).byteLength;
+  };
+}
+
+/** It must follow the write of the status. */
+export function firstPull({ taskId }: Pick<CheckedUpdate, "taskId">): Write {
+  return (tx) => {
+    const task = tx.tasks.get(taskId);
+    const service = task && withFirstPull(tx, task);
+    if (service === undefined) return 0;
+    tx.services.update(service);
+    return encoded(Service, service).byteLength;
   };
 }
 

@@ -74,6 +74,9 @@ export function checkStatus(status: TaskStatus): TaskStatus {
     throw invalid("a status has too many closed ports or listeners, or an invalid listener");
   if (!isValidVolumeReport(status.container?.anonymousVolumes?.paths ?? []))
     throw invalid("a status has too many anonymous volumes, or an invalid path for one");
+  const digest = status.container?.pulledDigest;
+  if (digest !== undefined && !/^sha256:[0-9a-f]{64}$/.test(digest))
+    throw invalid("a status has an invalid image digest");
   return {
     ...status,
     why: codeOnly(status.why),

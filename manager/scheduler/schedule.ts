@@ -3,6 +3,7 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { type Reason, because } from "../../proto/base/reason.ts";
+import { specOn } from "../../proto/model/image/first-pull.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { withTaskError } from "../../proto/model/task/status.ts";
@@ -145,7 +146,7 @@ export class SchedulePass implements Pass {
         continue;
       }
       const { copies, volumes } = assignVolumes(tx, task, load.node);
-      const next = { ...assigned(task, load, run.now), volumes };
+      const next = { ...assigned(task, load, run.now), spec: specOn(tx, task, load.node), volumes };
       if (copies.length > 0 && !tx.fits(run.limit, [next, ...copies])) return false;
       if (!this.#write(tx, next, run)) return false;
       putCopies(tx, copies);

@@ -8,6 +8,7 @@ const CONTAINER_ROWS = {
   image: { flag: "custom", docker: "custom", compose: "custom", pretty: "custom" },
   // The image lookup sets these two. Docker's JSON and --pretty show the digest as part of the image.
   imageDigest: { flag: null, docker: "parent", compose: null, pretty: "parent" },
+  pinsLater: { flag: null, docker: null, compose: null, pretty: null },
   localImage: { flag: null, docker: null, compose: null, pretty: null },
   labels: {
     type: "map",

@@ -86,6 +86,12 @@ export const FEATURES: readonly Feature[] = [
     otherwise: "store",
   },
   { level: 5, what: "limits that nodes may ignore", fields: ["Service.optionalLimits?"], otherwise: "refuse" },
+  {
+    level: 5,
+    what: "pinning an image to its first pull",
+    fields: ["TaskSpec.container.pinsLater?", "Task.status.container.pulledDigest?", "Service.firstPull?"],
+    otherwise: "leave out",
+  },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

@@ -1,10 +1,12 @@
 // Tests which image a service resolves to through the CLI, stacks and the Docker API, on the manager that built it and
-// on another. The services have no replicas, so the tests read their specs.
+// on another. Most services have no replicas, so the tests read their specs.
 
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
+import type { NormalizedTask } from "../../proto/model/objects.ts";
+import { isServing } from "../../proto/model/task/state.ts";
 import { ApiClient } from "../support/servers/api-client.ts";
 import { bound } from "./support/timeouts.ts";
 import { runningImage, startLabRegistry } from "./support/lab-registry.ts";
@@ -138,5 +140,25 @@ test("a locally built name does not resolve to a third party's image on another 
   assert.match(
     (await ok("m1", deploying("own", name))).stderr,
     /switches to the image \S+ that was built, loaded or tagged/,
+  );
+});
+
+test("a service that was created before its image was pushed keeps the first image that a node pulls", async () => {
+  const name = `${registry.host}/team/late:1`;
+  await ok("m1", ["service", "create", "-d", "--name", "late", "--restart-delay", "100ms", name]);
+  registry.mock.content.add("team/late", "1", one);
+  const runningTasks = (count: number): Promise<readonly NormalizedTask[]> =>
+    lab.until((view) => {
+      const running = view.tasks("late").filter(isServing);
+      return running.length === count ? running : undefined;
+    });
+  const [first] = await runningTasks(1);
+  await lab.until((view) => view.service("late")?.firstPull);
+  registry.mock.content.add("team/late", "1", two);
+  await ok("m1", ["service", "scale", "-d", "late=3"]);
+  const later = (await runningTasks(3)).filter(({ id }) => id !== first?.id);
+  assert.deepEqual(
+    later.map(({ spec }) => spec.container.imageDigest),
+    [one.root.digest, one.root.digest],
   );
 });

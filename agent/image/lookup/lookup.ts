@@ -229,6 +229,6 @@ function kept(current: PinnedImage, failure: string): ResolveImageResponse {
   return { ...answerWith(current), failure, warning: say.keptDigestWarning(current, failure), kept: true };
 }
 
-function answerWith({ digest, local, platforms }: PinnedImage): ResolveImageResponse {
-  return { digest, platforms, warning: "", ...(local === undefined ? {} : { local }) };
+function answerWith({ digest, local, pinsLater, platforms }: PinnedImage): ResolveImageResponse {
+  return { digest, platforms, warning: "", ...(local && { local }), ...(pinsLater && { pinsLater }) };
 }

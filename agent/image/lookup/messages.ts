@@ -7,16 +7,14 @@ import { demoHint } from "../../../proto/model/image/no-such-image.ts";
 
 const UNCHECKED = "add --no-resolve-image (for a stack, --resolve-image never) to let each node use what it finds";
 
-/** Docker's text. */
+/** It begins with Docker's text. */
 export function notFound(name: string, failure: string): WarningText {
   const hint = demoHint(name);
   return asWarning(
     "image-not-found",
     `${failure}${hint === undefined ? "" : `\n${hint}`}
 image ${name} could not be accessed on a registry to record
-its digest. Each node will access ${name} independently,
-possibly leading to different nodes running different
-versions of the image.`,
+its digest. The service will keep the image that a node pulls first.`,
   );
 }
 

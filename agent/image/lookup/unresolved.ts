@@ -18,7 +18,7 @@ export interface Unresolved {
   readonly isCheckedLater: boolean;
 }
 
-export type Verdict = Pick<ResolveImageResponse, "warning"> & {
+export type Verdict = Pick<ResolveImageResponse, "pinsLater" | "warning"> & {
   /** Why no service may switch to the name. */
   readonly rejection?: string;
 };
@@ -38,5 +38,6 @@ export function verdictOn({ elsewhere, error, isCheckedLater, known, name }: Unr
   if (loaded.length > 0) return { warning: say.loadedOnWorkers(name) };
   // Docker Hub denies access to unknown names, and offline clusters never reach it.
   const mayExist = !isSwarmError(error, "NotFound") && registryOfImage(name) !== "docker.io";
-  return mayExist && !isCheckedLater ? reject(say.notLookedUp(name)) : { warning: say.notFound(name, failure) };
+  if (mayExist && !isCheckedLater) return reject(say.notLookedUp(name));
+  return { warning: say.notFound(name, failure), pinsLater: true };
 }

@@ -79,7 +79,7 @@ function taskOf({ id, spec }: NormalizedService, run: Run): EveryField<TaskSpec>
 function containerOf(container: ContainerSpec, { mounts, request }: Run): EveryField<ContainerSpec> {
   const { args, dir, entrypoint, env, tty, user } = request;
   return {
-    ...inherit(container, ["image", "imageDigest", "localImage", "configs", "groups", "readOnly", "init"]),
+    ...inherit(container, ["image", "imageDigest", "localImage", "pinsLater", "configs", "groups", "readOnly", "init"]),
     ...inherit(container, ["stopSignal", "stopGraceMs", "hosts", "dnsServers", "dnsSearch", "dnsOptions", "sysctls"]),
     ...inherit(container, ["capabilityAdd", "capabilityDrop", "noNewPrivileges", "privileged", "seccomp", "apparmor"]),
     ...inherit(container, ["ulimits", "oomScoreAdj", "devices", "shmBytes", "pidMode", "ipcMode", "usernsMode"]),

@@ -11,14 +11,27 @@ export interface RollbackDeps {
   readonly whyImageIsLost?: (image: ServiceImage) => string | undefined;
 }
 
+interface Earlier {
+  readonly before: NormalizedServiceSpec | undefined;
+  readonly isResolved: boolean;
+}
+
 /**
  * Keeps the digest of `before` for an unchanged image and drops a stale one. `isResolved` means that the client looked
  * the digest up for this name.
  */
-export function withEffectiveDigest(
-  requested: NormalizedServiceSpec,
-  { before, isResolved }: { readonly before: NormalizedServiceSpec | undefined; readonly isResolved: boolean },
-): NormalizedServiceSpec {
+export function withEffectiveDigest(requested: NormalizedServiceSpec, earlier: Earlier): NormalizedServiceSpec {
+  const spec = withDigestAfter(requested, earlier);
+  const { image, imageDigest, pinsLater: given } = requested.task.container;
+  const had = earlier.before?.task.container;
+  const isKept = imageDigest === undefined && had?.image === image && had.pinsLater === true;
+  const pinsLater = ((given === true || isKept) && imageDigestOf(spec.task.container) === undefined) || undefined;
+  return pinsLater === given
+    ? spec
+    : { ...spec, task: { ...spec.task, container: { ...spec.task.container, pinsLater } } };
+}
+
+function withDigestAfter(requested: NormalizedServiceSpec, { before, isResolved }: Earlier): NormalizedServiceSpec {
   const { image, imageDigest } = requested.task.container;
   const isSame = before !== undefined && before.task.container.image === image;
   if (imageDigest === undefined) return withDigest(requested, isSame ? before : undefined);

@@ -103,6 +103,7 @@ function comparable(view: ReadTx, stored: NormalizedServiceSpec): NormalizedServ
       image: imageWithDigest(container),
       imageDigest: undefined,
       localImage: undefined,
+      pinsLater: undefined,
     },
     placement: { ...placement, imagePlatforms: [] },
   };

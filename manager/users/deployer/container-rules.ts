@@ -49,6 +49,7 @@ export const CONTAINER_RULES: Rules<ContainerSpec> = {
   image: "any",
   imageDigest: "any",
   localImage: "any",
+  pinsLater: "any",
   command: "any",
   args: "any",
   // It is also a DNS name, which network-rules.ts checks.

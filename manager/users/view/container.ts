@@ -51,7 +51,19 @@ const healthcheck = maskOf<HealthConfig>()(["intervalMs", "timeoutMs", "retries"
 
 export const containerSpec: Mask<ContainerSpec> = maskOf<ContainerSpec>()(
   [
-    ...(["image", "imageDigest", "labels", "hostname", "dir", "user", "groups", "tty", "readOnly", "init"] as const),
+    ...([
+      "image",
+      "imageDigest",
+      "pinsLater",
+      "labels",
+      "hostname",
+      "dir",
+      "user",
+      "groups",
+      "tty",
+      "readOnly",
+      "init",
+    ] as const),
     ...(["stopSignal", "stopGraceMs", "hosts", "dnsServers", "dnsSearch", "dnsOptions", "logDriver"] as const),
     ...(["capabilityAdd", "capabilityDrop", "sysctls", "noNewPrivileges", "oomScoreAdj", "privileged"] as const),
     ...(["devices", "shmBytes", "pidMode", "ipcMode", "seccomp", "apparmor", "usernsMode"] as const),

@@ -21,6 +21,7 @@ export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
     previousSpec: serviceSpec,
     workingSpec: serviceSpec,
     optionalLimits: resources,
+    firstPull: maskOf<Objects.FirstPull>()(["image", "digest"], {}),
     maintenance: maskOf<Objects.RouteMaintenance>()(["sites"], {}),
     scaling: maskOf<Objects.ScalingDecision>()(["atMs", "from", "to", "reason", "revision", "sinceVersion"], {}),
     updateStatus: maskOf<Objects.UpdateStatus>()(
@@ -55,7 +56,7 @@ const status = maskOf<Objects.TaskStatus>()(["state", "atMs"], {
   why: reasonMask,
   closedPorts,
   container: maskOf<Objects.ContainerStatus>()(
-    ["containerId", "pid", "exitCode", "signal", "oomKilled", "addresses", "health"],
+    ["containerId", "pid", "exitCode", "signal", "oomKilled", "addresses", "health", "pulledDigest"],
     { anonymousVolumes: maskOf<ImageVolumes>()(["paths"], {}) },
   ),
   ports,

@@ -6,7 +6,7 @@ import type { NormalizedService, NormalizedServiceSpec } from "../objects.ts";
 import { registryOfImage } from "./reference.ts";
 import { FILES_REPOSITORY } from "./project-files.ts";
 
-export type ServiceImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage"> & {
+export type ServiceImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage" | "pinsLater"> & {
   readonly files?: ProjectFiles;
 };
 

@@ -35,20 +35,20 @@ export function isSameTag(a: string, b: string): boolean {
 export function pinnedImageOf({ id, spec: { task } }: Pick<NormalizedService, "id" | "spec">): PinnedImage {
   const { container, placement } = task;
   const digest = imageDigestOf(container) ?? "";
-  const { image, localImage: local } = container;
-  return { image, digest, platforms: placement.imagePlatforms, local, serviceId: id };
+  const { image, localImage: local, pinsLater } = container;
+  return { image, digest, platforms: placement.imagePlatforms, local, serviceId: id, ...(pinsLater && { pinsLater }) };
 }
 
 /** Applies the result of resolving the image to the spec. */
 export function withPinnedImage(
   spec: ServiceSpec,
-  { digest, local, platforms }: Pick<ResolveImageResponse, "digest" | "platforms" | "local">,
+  { digest, local, pinsLater, platforms }: Pick<ResolveImageResponse, "digest" | "platforms" | "local" | "pinsLater">,
 ): NormalizedServiceSpec {
   const normalized = normalizeServiceSpec(spec);
   const { container, placement } = normalized.task;
   const task = {
     ...normalized.task,
-    container: { ...container, imageDigest: digest, localImage: local },
+    container: { ...container, imageDigest: digest, localImage: local, pinsLater },
     placement: { ...placement, imagePlatforms: digest === "" ? [] : platforms },
   };
   return { ...normalized, task };

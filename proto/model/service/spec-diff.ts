@@ -98,7 +98,14 @@ function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly
     configs: describeFileReferences(container, "config"),
     mounts: declaredMounts(container.mounts).map(withReadableFiles),
   };
-  const image = { ...container, ...files, image: nameOf(container), imageDigest: "", localImage: undefined };
+  const image = {
+    ...container,
+    ...files,
+    image: nameOf(container),
+    imageDigest: "",
+    localImage: undefined,
+    pinsLater: undefined,
+  };
   const task = { ...normalized.task, container: image, placement: { ...placement, imagePlatforms: [] } };
   const routes = routesOf(spec).map(printRoute);
   const backups = backupSchedulesOf(spec).map(printBackupSchedule);

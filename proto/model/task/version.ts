@@ -4,6 +4,7 @@
 import { equalValues } from "../../base/equal.ts";
 import type { PortConfig } from "../../gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../objects.ts";
+import { pulledAnother } from "../image/first-pull.ts";
 import { isIngressPort } from "../network/port.ts";
 import { hasRouteTargets } from "../routes/targets.ts";
 import { clusterAttachments } from "./networks.ts";
@@ -13,7 +14,8 @@ import { boundFileVersion } from "../volume/bound-file.ts";
 
 /** Whether the task can match the service's spec without being replaced. */
 export function isCurrentVersion(task: NormalizedTask, service: NormalizedService): boolean {
-  if (!canHavePorts(task, service) || !hasRouteTargets(task, service.spec)) return false;
+  if (!canHavePorts(task, service) || !hasRouteTargets(task, service.spec) || pulledAnother(task, service))
+    return false;
   if (task.specVersion === service.specVersion) return true;
   return sameButPlacement(task.spec, service.spec.task);
 }
@@ -55,5 +57,12 @@ function comparable(spec: NormalizedTaskSpec): object {
     volumeSeed: boundFileVersion(mount),
     volumeCreateSubpath: undefined,
   }));
-  return { ...spec, container: { ...spec.container, mounts }, networks, placement: spec.placement.follows };
+  // Such a task has the digest that its service pulled first, or was the one to pull it.
+  const imageDigest = spec.container.pinsLater === true ? undefined : spec.container.imageDigest;
+  return {
+    ...spec,
+    container: { ...spec.container, mounts, imageDigest, pinsLater: undefined },
+    networks,
+    placement: spec.placement.follows,
+  };
 }

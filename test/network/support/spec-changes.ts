@@ -137,6 +137,7 @@ function containerChanges({ digests, platform }: LabFacts): readonly Change[] {
   });
   return [
     { path: "task.container.image", value: "tsswarm/demo:2" },
+    { path: "task.container.pinsLater", value: true },
     { path: "task.container.imageDigest", value: digests[2], with: { "task.placement.imagePlatforms.0": platform } },
     // These change only with the image.
     { path: "task.container.localImage.node", value: "m1", with: image(1) },

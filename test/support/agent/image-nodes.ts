@@ -205,6 +205,7 @@ export class ImageNode {
       images: {
         find: (ref) => Promise.resolve(this.#images.has(ref) ? { id: ref, digest, from: "registry" } : undefined),
         resolve: (id) => Promise.resolve({ id, config: { config: {} }, layers: [] } as never),
+        inspect: () => Promise.reject(new Error("only a digest that a node chose is checked")),
         pull: ({ origins }, until) => this.#take(image, origins, until),
       },
       registries: {

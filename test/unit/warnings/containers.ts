@@ -14,7 +14,8 @@ export const CONTAINERS: WarningTable = {
   },
   limit: {
     "image-lookup-failed": "The registry is unreachable, and the user's digest or ID identifies the image without it.",
-    "image-not-found": "No node has the image and no registry provides it, so no task starts until one does.",
+    "image-not-found":
+      "No node has the image and no registry provides it, so no task starts until one does, and later tasks get the digest that it pulls.",
     "image-not-updated": "The registry is unreachable, so the service keeps its image and the command exits with 1.",
     "credentials-unavailable":
       "The credential helper failed, and a registry that needs credentials rejects the request.",

@@ -104,10 +104,10 @@ export function needsLookup(
 
 function withImage({ before, spec }: RequestedSpec, pinned: Pinned | undefined): NormalizedServiceSpec {
   if (pinned === undefined) return spec;
-  const { image, imageDigest } = spec.task.container;
+  const { image, imageDigest, pinsLater } = spec.task.container;
   const isNew = pinned.digest !== "" && !(pinned.kept === true && before?.spec.task.container.image === image);
   // Without a digest the managers keep the service's current one, which another deploy may have changed by then.
-  return isNew || imageDigest !== undefined ? withPinnedImage(spec, pinned) : spec;
+  return isNew || imageDigest !== undefined || pinsLater !== pinned.pinsLater ? withPinnedImage(spec, pinned) : spec;
 }
 
 /** Services with the same current image and the same new name share one lookup, so they get the same digest. */

@@ -44,13 +44,13 @@ export function changedSpec({
   const spec = merged({ stored, shown, requested }, "") as NormalizedServiceSpec;
   const tasks = { stored: stored.task, shown: shown.task, requested: requested.task };
   const isSameImage = fullImage(requested.task.container) === fullImage(stored.task.container);
-  const { image, imageDigest, localImage } = (isSameImage ? stored : requested).task.container;
+  const { image, imageDigest, localImage, pinsLater } = (isSameImage ? stored : requested).task.container;
   const { container, limits, placement } = spec.task;
   // A request lists only the secrets that are files.
   const secrets = [...new Set([...container.secrets, ...secretVariables(stored.task.container)])];
   const task = {
     ...spec.task,
-    container: { ...container, image, imageDigest, localImage, secrets },
+    container: { ...container, image, imageDigest, localImage, pinsLater, secrets },
     limits: { ...limits, ...changedSwap(tasks, knowsSwap) },
     placement: { ...placement, ...changedPlatforms(tasks, isSameImage) },
     networks: changedNetworks(tasks),

@@ -39,7 +39,8 @@ export async function withImagePinned(
   // A different spelling of the same name must not replace tasks.
   const isSame = current !== undefined && found?.digest === current.digest && isSameTag(current.image, container.image);
   const named = isSame ? { ...spec, task: { ...spec.task, container: { ...container, image: current.image } } } : spec;
-  const pinned = found === undefined || found.digest === "" ? spec : withPinnedImage(named, found);
+  const pinned =
+    found === undefined || (found.digest === "" && found.pinsLater !== true) ? spec : withPinnedImage(named, found);
   const { image, imageDigest: digest = "", localImage } = pinned.task.container;
   const leaves = localImage === undefined || digest === "" ? localImageWarning(current, { image, digest }) : "";
   // The Docker CLI has already warned that the image has no digest.

@@ -95,8 +95,8 @@ test("an unresponsive registry causes a 20-second delay and a warning", async ()
   const wait = lookup(SILENT, undefined, { clock }).resolve(WEB, signal);
   await settled();
   await clock.advance(20_000);
-  const { digest, warning } = await wait;
-  assert.equal(digest, "");
+  const { digest, pinsLater, warning } = await wait;
+  assert.deepEqual([digest, pinsLater], ["", true]);
   assert.match(warning, /^the request to docker\.io took longer than 20 s\nimage web:1 could not be accessed on/);
 });
 

@@ -4,12 +4,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Descriptor, ManifestBytes, Origin } from "../../../../agent/image/content.ts";
-import { ImageProvider, type ImageProviderOptions } from "../../../../agent/image/provide.ts";
+import { ImageProvider, type ImageProviderOptions, type RequestedImage } from "../../../../agent/image/provide.ts";
 import type { FoundImage, PullRequest } from "../../../../agent/image/store/api.ts";
 import { abortable } from "../../../../proto/base/abort.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
-import { ImageProgress } from "../../../../proto/gen/local.ts";
+import { Image, ImageProgress } from "../../../../proto/gen/local.ts";
 import { RegistryLogin } from "../../../../proto/gen/specs.ts";
 import { familiarReference } from "../../../../proto/model/image/reference.ts";
 import type { ReportProgress } from "../../../../proto/model/task/status.ts";
@@ -30,6 +30,7 @@ class Ground {
   readonly callers: string[] = [];
   near: readonly Origin[] = [];
   noSource = "";
+  repoDigests: readonly string[] = [];
   logins: readonly RegistryLogin[] = [];
   refused: readonly string[] = [];
   /** Pulls block on this. */
@@ -47,6 +48,7 @@ class Ground {
       images: {
         find: (ref) => Promise.resolve(this.here.get(ref)),
         resolve: (id) => Promise.resolve({ id, config: { config: {} }, layers: [] } as never),
+        inspect: () => Promise.resolve(Image.create({ repoDigests: this.repoDigests })),
         pull: (request, signal) => this.#pull(request, signal),
       },
       registries: { resolve: (_, login, signal) => this.#root(login, signal), origin: () => this.#origin() },
@@ -108,6 +110,27 @@ test("finds a local image by digest, and by name only if nothing better is known
   const [pull] = ground.pulls;
   assert.deepEqual([pull?.reference.tag, pull?.reference.digest], ["1", ONE], "and goes on doing so");
   await assert.rejects(ground.provide(ID), { code: "NotFound", message: `No such image: ${ID}` });
+});
+
+test("reports the digest that a service without one pulls, but not that of a loaded image", async () => {
+  const ground = new Ground();
+  const pulledBy = async (wanted: RequestedImage): Promise<string | undefined> =>
+    (await ground.provider.provide(wanted, nothing, live)).pulledDigest;
+  ground.here.set("app:1", { id: "own", digest: TWO, from: "here" });
+  assert.equal(await pulledBy({ image: "web:1", pinsLater: true }), ONE);
+  assert.equal(await pulledBy({ image: "web:1" }), undefined);
+  assert.equal(await pulledBy({ image: "app:1", pinsLater: true }), undefined);
+});
+
+test("runs a digest that another node pulled first only if the service's repository has it", async () => {
+  const ground = new Ground();
+  const wanted = { image: "web:1", imageDigest: TWO, pinsLater: true };
+  ground.refused = [""];
+  ground.here.set(TWO, { id: "other", digest: TWO, from: "registry" });
+  ground.repoDigests = [`other@${TWO}`];
+  await assert.rejects(ground.provider.provide(wanted, nothing, live), /no such user/);
+  ground.repoDigests = [`web@${TWO}`];
+  assert.equal((await ground.provider.provide(wanted, nothing, live)).id, "other");
 });
 
 test("does not run a pulled image of another platform in place of the host's", async () => {
