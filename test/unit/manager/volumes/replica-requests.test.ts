@@ -49,7 +49,10 @@ test("constraints or missing btrfs that leave too few nodes are rejected", async
   await cluster.create(specOf("db", [DATA], { constraints }));
   await assert.rejects(cluster.update(pinned), TOO_FEW);
   await assert.rejects(cluster.update(specOf("db", [replicated("data", { replicas: "3" })], { constraints })), TOO_FEW);
-  await assert.rejects(cluster.create(specOf("cron", [local("data")], { constraints: ["node.id!=n2"] })), TOO_FEW);
+  await assert.rejects(
+    cluster.create(specOf("cron", [local("data", { volumeShared: true })], { constraints: ["node.id!=n2"] })),
+    TOO_FEW,
+  );
 });
 
 test("a mount without a home cannot request replicas", async () => {
