@@ -36,9 +36,9 @@ export class Commands {
       if (projectFile !== undefined) this.#write(projectFile, `${SEED_ROW}\n`);
   }
 
-  create(settings: Settings): readonly string[] {
+  create(settings: Settings, name: string = this.service): readonly string[] {
     return [
-      ...["service", "create", `--name=${this.service}`, `--replicas=${settings.replicas}`],
+      ...["service", "create", `--name=${name}`, `--replicas=${settings.replicas}`],
       ...["--constraint=node.role==worker", "--update-monitor=1s", "--rollback-monitor=1s"],
       ...this.#variables(settings).map((variable) => `--env=${variable}`),
       `--mount=type=bind,src=${this.#bed.dirs.journal},dst=/journal`,

@@ -9,6 +9,8 @@ export const EXAMPLES: Readonly<Record<string, Sequence>> = {
     sharing: "single-copy",
     steps: [
       { command: "deploy" },
+      { command: "copy the command" },
+      { command: "boot without the disk" },
       { command: "scale", replicas: 2 },
       { command: "scale", replicas: 0 },
       { command: "crowd" },

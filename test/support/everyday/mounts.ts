@@ -5,7 +5,7 @@ export type Scope = "node" | "slot" | "anonymous" | "shared";
 
 /** Where a cluster's nodes have their directories. Each has a subdirectory for every mount of a service. */
 export interface Directories {
-  /** Each node has its own. */
+  /** Each node has its own, on a separate disk. */
   readonly local: string;
   /** Every node has the same files here, but cannot tell. */
   readonly shared: string;

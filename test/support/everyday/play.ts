@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { Commands, type Settings } from "./commands.ts";
 import { Ledger } from "./ledger.ts";
+import { MOUNTS } from "./mounts.ts";
 import type { Sequence, Step } from "./sequences.ts";
 import type { Access, Testbed } from "./testbed.ts";
 
@@ -58,6 +59,8 @@ class Player {
   async take(given: Step): Promise<void> {
     const isAboutNodes = /^(drain|activate|crowd)/.test(given.command);
     const step: Step = this.#spec === undefined && !isAboutNodes ? { ...given, command: "deploy" } : given;
+    if (step.command === "copy the command") return this.#copy();
+    if (step.command === "boot without the disk") return this.#boot();
     const action = this.#actionFor(step);
     if (action === undefined) return;
     if (action.node !== undefined && this.#crowds.length > 0)
@@ -112,6 +115,28 @@ class Player {
     if (this.#spec !== undefined) await this.take({ command: "down" });
   }
 
+  /** A second service with the same command line must not get the data of a single writer. */
+  async #copy(): Promise<void> {
+    const { mounts, tool } = this.#sequence;
+    const isNamed = mounts.some((name) => MOUNTS[name].scope !== "anonymous");
+    if (tool === "up" || !isNamed || this.#settings.isDeclared || replicasIn(this.#spec) !== 1) return;
+    const words = this.#commands.create({ ...this.#settings, replicas: 1 }, "copy").toSpliced(2, 0, "--detach");
+    this.transcript.push(`$ tsswarm ${words.join(" ")}`);
+    assert.notEqual((await this.#bed.tsswarm(words)).code, 0, "a second service writes to the same data");
+    this.occurred.push("copy the command failed");
+  }
+
+  async #boot(): Promise<void> {
+    const isOnDisk = this.#sequence.mounts.some((name) => name === "host path" || name === "local device");
+    const { size } = this.#running;
+    // A task that a drain holds would not return to its node.
+    if (!isOnDisk || size === 0 || this.#drained.size > 0 || this.#bed.bootWithoutDisks === undefined) return;
+    this.transcript.push("# the nodes boot without their disks");
+    for (const access of await this.#bed.bootWithoutDisks()) this.#check(access, replicasIn(this.#spec));
+    assert.equal(this.#running.size, size, "not all replicas have returned");
+    this.occurred.push("boot without the disk succeeded");
+  }
+
   #actionFor({ bypassesFile = false, command, isDetached = false, replicas = 1 }: Step): Action | undefined {
     const commands = this.#commands;
     const { service } = commands;
@@ -161,6 +186,9 @@ class Player {
         return { words: commands.run([]) };
       case "run with volumes":
         return { words: commands.run(["--with-volumes"]) };
+      case "copy the command":
+      case "boot without the disk":
+        return undefined;
       case "down":
         return { words: commands.remove() };
     }

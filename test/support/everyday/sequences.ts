@@ -18,6 +18,8 @@ export interface Step {
     | "crowd"
     | "run"
     | "run with volumes"
+    | "copy the command"
+    | "boot without the disk"
     | "down";
   /** For "scale", and for a "deploy" of a removed service. */
   readonly replicas?: number;
@@ -49,6 +51,8 @@ const WEIGHTS: Readonly<Record<Step["command"], number>> = {
   crowd: 2,
   run: 1,
   "run with volumes": 2,
+  "copy the command": 1,
+  "boot without the disk": 2,
   down: 2,
 };
 export const COMMANDS = Object.keys(WEIGHTS) as readonly Step["command"][];

@@ -26,5 +26,7 @@ export interface Testbed {
   tsswarm(words: readonly string[]): Promise<{ readonly code: number; readonly output: string }>;
   /** Waits until the cluster does nothing more. Returns the accesses since the last call, in their order. */
   settle(): Promise<readonly Access[]>;
+  /** Stops all tasks, and mounts the disks of `dirs.local` only once the cluster has come to rest. A lab cannot. */
+  bootWithoutDisks?(): Promise<readonly Access[]>;
   specOf(service: string): Promise<NormalizedServiceSpec | undefined>;
 }

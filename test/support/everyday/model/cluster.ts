@@ -54,6 +54,19 @@ export class ModelCluster {
     return due.length > 0 || fake.view.version !== version;
   }
 
+  /** Every task ends, as in a reboot. */
+  unmountDisks(): void {
+    for (const task of this.fake.view.tasks.all().filter(({ status }) => status.state === TaskState.RUNNING)) {
+      this.journal.push(...this.#node(task.nodeId).access(task, "stop"));
+      this.fake.report(task, TaskState.FAILED);
+    }
+    for (const { disk } of this.#nodes.values()) disk.isMounted = false;
+  }
+
+  mountDisks(): void {
+    for (const { disk } of this.#nodes.values()) disk.isMounted = true;
+  }
+
   /** Answers a manager's stream to a node. */
   *answer(nodeId: string, { kind, taskId }: StreamOpen): Generator<StreamFrame> {
     const node = this.#node(nodeId);
@@ -137,7 +150,12 @@ export class ModelCluster {
   async #reportPaths(id: string): Promise<void> {
     const { store } = this.fake;
     const requested = await reportHostPaths(store, { sessionId: "", paths: [] }, () => id);
-    const paths = requested.paths.map((path) => ({ path, storage: this.#node(id).disk.storageAt(path) }));
+    const { disk } = this.#node(id);
+    const paths = requested.paths.map((path) => ({
+      path,
+      storage: disk.storageAt(path),
+      mountPoint: disk.mountPointAt(path),
+    }));
     if (paths.length > 0) await reportHostPaths(store, { sessionId: "", paths }, () => id);
   }
 

@@ -24,6 +24,8 @@ export interface Volume {
 
 export class Disk {
   readonly volumes: Map<string, Volume> = new Map();
+  /** Without the disk, its paths are empty directories. */
+  isMounted = true;
   readonly #paths = new Map<string, string[]>();
   readonly #staged = new Map<string, Volume>();
   readonly #network: Map<string, string[]>;
@@ -47,6 +49,7 @@ export class Disk {
 
   /** Every node has a directory at every path, so a task on the wrong node starts without an error. */
   rowsAt(path: string): string[] {
+    if (!this.isMounted && path.startsWith(DIRS.local)) return [];
     const files = path.startsWith(DIRS.local) ? this.#paths : this.#network;
     if (!files.has(path)) files.set(path, []);
     return files.get(path) ?? [];
@@ -54,6 +57,10 @@ export class Disk {
 
   storageAt(path: string): HostStorage {
     return path.startsWith(DIRS.served) ? HostStorage.FILE_SERVER : HostStorage.LOCAL;
+  }
+
+  mountPointAt(path: string): string {
+    return this.isMounted && path.startsWith(DIRS.local) ? DIRS.local : "/";
   }
 
   reports(): readonly VolumeReport[] {

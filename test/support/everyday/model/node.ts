@@ -31,6 +31,8 @@ export class ModelNode {
     const { image, labels, mounts } = task.spec.container;
     const absent = task.volumes?.required.find((name) => !this.disk.volumes.has(name));
     if (absent !== undefined) return `volume ${absent} is missing`;
+    const bare = task.volumes?.pathMounts.find(({ mountPoint, path }) => this.disk.mountPointAt(path) !== mountPoint);
+    if (bare !== undefined) return `${bare.mountPoint} is not mounted`;
     const anonymous = (target: string): Mounted => ({
       target,
       rows: [],

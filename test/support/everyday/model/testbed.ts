@@ -104,6 +104,13 @@ export class ModelTestbed implements Testbed {
     return assert.fail("the cluster does not come to rest");
   }
 
+  async bootWithoutDisks(): Promise<readonly Access[]> {
+    this.#cluster.unmountDisks();
+    const early = await this.settle();
+    this.#cluster.mountDisks();
+    return [...early, ...(await this.settle())];
+  }
+
   specOf(service: string): Promise<NormalizedServiceSpec | undefined> {
     return Promise.resolve(this.#cluster.fake.view.services.all().find(({ spec }) => spec.name === service)?.spec);
   }

@@ -18,8 +18,8 @@ const RUNS = numberInEnv("TSSWARM_TEST_RUNS", 1) ?? 6;
 const SEED = numberInEnv("TSSWARM_TEST_SEED") ?? 1;
 const EXPECTED = [
   ...MOUNT_NAMES.map((mount) => `${mount} inherited`),
-  ...COMMANDS.filter((command) => command !== "bad update").map((command) => `${command} succeeded`),
-  ...["scale", "bad update", "drain", "run with volumes"].map((command) => `${command} failed`),
+  ...COMMANDS.filter((command) => !/^(bad update|copy)/.test(command)).map((command) => `${command} succeeded`),
+  ...["scale", "bad update", "drain", "run with volumes", "copy the command"].map((command) => `${command} failed`),
 ];
 
 test("whatever a task wrote is visible to its successor, and a rejected command changes nothing", async (t) => {
