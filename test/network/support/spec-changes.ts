@@ -358,7 +358,7 @@ function composeChanges({ filesDigest: digest }: LabFacts): readonly Change[] {
       with: { [bound]: { type: Mount_Type.IMAGE, source: "./conf", target: "/conf", image } },
     },
     ...each(`${bound}.image.files.`, files),
-    // A task that can write to a private copy is protected from every later update.
+    // A writable private copy would change the order of every later update.
     { path: `${bound}.image.files.privateCopy`, value: true, with: { [`${bound}.readOnly`]: true } },
     { path: `${data}.volumeSeed.subpath`, value: FILES_ENTRY, with: { [data]: { ...volume, volumeSingleCopy: true } } },
     { path: `${data}.volumeCreateSubpath`, value: true, with: { [`${data}.volumeSubpath`]: "new" } },
