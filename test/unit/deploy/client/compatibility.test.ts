@@ -58,12 +58,13 @@ const REQUESTS: Record<string, Call[]> = {
   "a volume for a project's writable file": mount({ volumeLabels: { "tsswarm-file": "./a" } }),
   "converting a plain volume": mount({ volumeStaysPlain: true }),
   "the mount option shared-storage": mount({ sharedStorage: true }),
+  "pinning an image to its first pull": container({ pinsLater: true }),
   "the mount option per-node": mount({ volumePerNode: true }),
   "multi-writer or single-copy on a bind mount": mount({ type: 0, volumeShared: true }),
 };
 
 /** No client's request asks for these: a manager or an agent that supports them chooses to store them. */
-const NOT_REQUESTED = [MIGRATED_LEVEL.what];
+const NOT_REQUESTED = [MIGRATED_LEVEL.what, "limits that nodes may ignore"];
 
 for (const { fields, level, otherwise, what } of FEATURES) {
   const isInSpec = fields.some((field) => /^(ServiceSpec|TaskSpec|\w+\.spec)\./.test(field));
