@@ -12,6 +12,8 @@ import { VolumeNames, currentAndPreviousMounts } from "./names.ts";
 
 /** Nodes date their volumes. One that seems older than this stays, although its record is new. */
 const CLOCK_SKEW_MS = 60_000;
+/** A creation can be undone much later, as after an outage or a long timeout. By then, the service may have real data. */
+const AGE_MAX_MS = 1_800_000;
 /** They are marked in the transaction that removes the service. */
 const COPIES_MAX = 150;
 
@@ -19,10 +21,12 @@ const COPIES_MAX = 150;
  * Call it once the service is marked for removal. It marks the volumes that were created since `sinceMs` and that no
  * other service mounts, and stacks/expiry/deletion-pass.ts deletes them.
  */
-export function discardFirstData(tx: WriteTx, { id, revision, spec }: NormalizedService, sinceMs: UnixMs): void {
+export function discardFirstData(tx: WriteTx, service: NormalizedService, sinceMs: UnixMs): void {
+  const { id, revision, spec } = service;
   const mounts = spec.task.container.mounts.filter(isNamedAnonymous);
   // Somebody has updated it, and may rely on its data.
   if (mounts.length === 0 || revision > 1) return;
+  if (tx.atMs - service.meta.createdAtMs > AGE_MAX_MS) return;
   const [own, others] = [
     new VolumeNames(tx, () => [], [{ id, spec: withMounts(spec, mounts) }]),
     new VolumeNames(tx, currentAndPreviousMounts),

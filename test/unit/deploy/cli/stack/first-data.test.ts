@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { NormalizedVolumeCopy } from "../../../../../proto/model/objects.ts";
+import { TaskState } from "../../../../../proto/model/task/state.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
 import { skippingClock } from "../../../../support/cli/skipping-clock.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
@@ -69,6 +70,17 @@ test("a create that is undone deletes its anonymous volume, unless that is older
   assert.equal(fake.view.volumes.all().filter(({ name }) => name.startsWith("fresh")).length, 2);
 });
 
+test("a create that is undone after hours, as by a client that was suspended, deletes nothing", async (t) => {
+  const { deleted, homes, project } = open(t);
+  const { control, fake } = project.cluster;
+  await project.run(["service", "create", "-d", "--name", "db", "db:1"]);
+  fake.settle();
+  fake.nowMs += 7_200_000;
+  await control.removeService({ ref: "db", undoesCreate: true }, LOCAL);
+  fake.settle();
+  assert.deepEqual([deleted(), homes()], [[], ["db_anon"]]);
+});
+
 for (const [command, db, app] of [
   ["tryUp", "shop_anon.db", "shop_anon.app"],
   ["stackDeploy", "shop_db_anon", "shop_app_anon"],
@@ -99,5 +111,40 @@ for (const [command, db, app] of [
     assert.equal(await deploy(project, { web: {}, db: {}, app: FAILING }), 1);
     assert.deepEqual(deleted(), [app]);
     assert.ok(homes().includes(db));
+  });
+
+  test(`a first deploy that fails after hours deletes nothing: ${command}`, async (t) => {
+    const { deleted, homes, project } = open(t);
+    project.edit({ db: {}, app: { image: "stuck:1" } });
+    const { cluster } = project;
+    const { fate } = cluster.fake;
+    let lostMs = 7_200_000;
+    cluster.fake.fate = (task) => {
+      if (task.status.state === TaskState.RUNNING) [cluster.fake.nowMs, lostMs] = [cluster.fake.nowMs + lostMs, 0];
+      return fate(task);
+    };
+    assert.equal((await project[command]()).code, 1);
+    assert.deepEqual([deleted(), homes().includes(db)], [[], true]);
+  });
+
+  test(`a new service that was in use before it began to fail keeps its volume: ${command}`, async (t) => {
+    const { deleted, homes, project } = open(t);
+    assert.equal(await deploy(project, { web: {} }), 0);
+    const { fake } = project.cluster;
+    const { fate } = fake;
+    const failsAtMs = fake.nowMs + 120_000;
+    fake.fate = (task) =>
+      task.serviceName === "shop_db" && task.status.state === TaskState.RUNNING && fake.nowMs >= failsAtMs
+        ? TaskState.FAILED
+        : fate(task);
+    assert.equal(await deploy(project, { web: {}, db: {}, app: { image: "stuck:1" } }), 1);
+    assert.deepEqual([deleted().includes(db), homes().includes(db)], [false, true]);
+  });
+
+  test(`a deploy is not the first if the stack has services that its file lacks: ${command}`, async (t) => {
+    const { deleted, homes, project } = open(t);
+    assert.equal(await deploy(project, { web: {} }), 0);
+    assert.equal(await deploy(project, { db: {}, app: FAILING }), 1);
+    assert.deepEqual([deleted(), homes().includes(db)], [[app], true]);
   });
 }
