@@ -36,11 +36,12 @@ test("shares another container's namespaces, hostname and shared memory", async 
   assert.partialDeepStrictEqual(await api.ok(`POST /containers/${second}/wait`), { StatusCode: 137 });
 });
 
-test("a private IPC namespace cannot be joined, but the default one can", async () => {
+test("a private IPC namespace cannot be joined, and that is the default", async () => {
   const join = async (host: object): Promise<string> =>
     scripts.run("echo joined", { IpcMode: `container:${await scripts.idle(host)}` });
   await assert.rejects(join({ IpcMode: "private" }), /400 .*non-shareable IPC/);
-  assert.equal(await join({}), "joined");
+  await assert.rejects(join({}), /400 .*non-shareable IPC/);
+  assert.equal(await join({ IpcMode: "shareable" }), "joined");
 });
 
 test("API 1.52 changes responses only for clients that were written for it", async () => {

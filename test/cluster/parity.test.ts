@@ -176,7 +176,7 @@ test("volumes are stored and rejected the same way", async () => {
   assert.deepEqual(await names("volumes"), ["held"]);
 });
 
-test("info has every field of Docker's API with the same value, except three that the CLI has always printed differently", async () => {
+test("info has every field of Docker's API with the same value", async () => {
   const leaves = (value: unknown, path = ""): [string, unknown][] =>
     typeof value === "object" && value !== null
       ? Object.entries(value).flatMap(([key, each]) => leaves(each, `${path}.${key}`))
@@ -189,7 +189,7 @@ test("info has every field of Docker's API with the same value, except three tha
       .filter(([path, value]) => (changing.includes(path) ? !printed.has(path) : printed.get(path) !== value))
       .map(([path]) => path)
       .sort(),
-    [".Architecture", ".CgroupVersion", ".ServerVersion"],
+    [],
   );
   assert.equal(printed.get(".RootDir"), printed.get(".DockerRootDir"));
   assert.equal(printed.get(".Swarm.Raft.0.Leader"), true);

@@ -122,24 +122,20 @@ compare(
   },
 );
 
-compare(
-  "only shareable IPC can be joined",
-  async (api) => {
-    const seen: Record<string, unknown> = {};
-    let shareable = "";
-    for (const mode of ["", "private", "none", "shareable", "joined"]) {
-      const donor = await create(api, { IpcMode: mode === "joined" ? `container:${shareable}` : mode });
-      shareable = donor;
-      await api.ok(`POST /containers/${donor}/start`);
-      const { status, text } = await api.call(
-        `POST /containers/${await create(api, { IpcMode: `container:${donor}` })}/start`,
-      );
-      seen[mode] = { status, isExplained: text.includes("non-shareable IPC") };
-    }
-    return seen;
-  },
-  { "the default mode can be joined, with a warning": [/^\.\.(status: 204|isExplained: false)/] },
-);
+compare("only shareable IPC can be joined", async (api) => {
+  const seen: Record<string, unknown> = {};
+  let shareable = "";
+  for (const mode of ["", "private", "none", "shareable", "joined"]) {
+    const donor = await create(api, { IpcMode: mode === "joined" ? `container:${shareable}` : mode });
+    shareable = donor;
+    await api.ok(`POST /containers/${donor}/start`);
+    const { status, text } = await api.call(
+      `POST /containers/${await create(api, { IpcMode: `container:${donor}` })}/start`,
+    );
+    seen[mode] = { status, isExplained: text.includes("non-shareable IPC") };
+  }
+  return seen;
+});
 
 compare("a task's container reads back its service's settings", async (api) => {
   const seen: Record<string, Json> = {};

@@ -36,11 +36,13 @@ export function networkRequestOf({ config, name }: Stored): NetworkRequest {
   return { taskId: "", networks: [], ports: [], dnsServers: container.dnsServers, standalone };
 }
 
-/** Throws InvalidArgument if the container joins an IPC namespace that was declared private. */
+/** Throws InvalidArgument if the container joins a private IPC namespace. A task's is shared, because it has no choice. */
 export function checkSharedIpc({ directory }: EngineDeps, { config }: Stored): void {
   const ref = peerOf(config.options.ipc);
   const other = ref === undefined ? undefined : directory.find(ref).view();
-  if (other === undefined || !["private", "none"].includes(other.config.options.ipc)) return;
+  if (other === undefined) return;
+  const mode = other.config.options.ipc || (other.owner === "person" ? "private" : "shareable");
+  if (mode !== "private" && mode !== "none") return;
   throw invalid(
     `failed to join IPC namespace: container ${other.name}: non-shareable IPC (hint: use IpcMode:shareable for the donor container)`,
   );

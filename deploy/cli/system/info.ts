@@ -41,9 +41,6 @@ function infoJson(info: InfoResponse, docker: object, settings: ClusterSpec | un
   return merged(
     { ...hostInfoJson(info), ContainersRunning: info.containersRunning, ...docker },
     {
-      ServerVersion: info.version,
-      CgroupVersion: info.cgroupVersion,
-      Architecture: info.description?.platform?.architecture ?? "",
       RootDir: info.stateDir,
       StrictChecks: info.strictChecks,
       Swarm: {

@@ -10,7 +10,6 @@ export const CONTAINERS: WarningTable = {
     "build-proxy-ignored": "A build that needs the proxy fails.",
     "build-limits-ignored": "The limits do not change the image.",
     "default-paths-kept": "More paths are protected than requested, and a program that needs one of them fails.",
-    "ipc-shared": "The container gets the namespace that it asked for.",
   },
   limit: {
     "image-lookup-failed": "The registry is unreachable, and the user's digest or ID identifies the image without it.",

@@ -3,12 +3,7 @@
 import { type AgentComponents, type DockerHost, whyLiteral } from "../../../../agent/index.ts";
 import { SwarmError, hasReason, invalid, isSwarmError, notFound, rewrap } from "../../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../../proto/base/warning.ts";
-import {
-  type ContainerConfig,
-  type MachineOptions,
-  NetworkPlace,
-  type PublishedPort,
-} from "../../../../proto/gen/containers.ts";
+import { type ContainerConfig, NetworkPlace, type PublishedPort } from "../../../../proto/gen/containers.ts";
 import type { ContainerSpec } from "../../../../proto/gen/specs.ts";
 import { normalizeArchitecture } from "../../../../proto/model/image/architecture.ts";
 import {
@@ -55,7 +50,7 @@ async function createContainer(
       ),
     );
   const hosts = await withGateway(container.hosts, components);
-  warnings.push(...mountWarnings(container), ...ipcWarnings(options, components));
+  warnings.push(...mountWarnings(container));
   const ipc = options.ipc || (request.version < 40 ? "shareable" : "");
   const mounts = mountsForVersion(container.mounts, request.version);
   const args = await argumentsOf(body, container, components);
@@ -155,18 +150,6 @@ async function withGateway(hosts: readonly string[], components: AgentComponents
   if (!hosts.some(isGateway)) return hosts;
   const address = await components.localNetworks.hostGateway();
   return hosts.map((line) => (isGateway(line) ? line.replace(HOST_GATEWAY, address) : line));
-}
-
-/** The default mode reads as private, but stays joinable for scripts that rely on it. */
-function ipcWarnings({ ipc }: MachineOptions, { engine }: AgentComponents): WarningText[] {
-  const other = ipc.startsWith("container:") ? engine.find(ipc.slice("container:".length)).view() : undefined;
-  if (other?.owner !== "person" || other.config.options.ipc !== "") return [];
-  return [
-    asWarning(
-      "ipc-shared",
-      `Docker would not share the IPC namespace of ${other.name}: create that container with --ipc shareable`,
-    ),
-  ];
 }
 
 /** Says whose data a new container's binds of Docker's data directory will show. */
