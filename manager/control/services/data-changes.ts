@@ -9,7 +9,7 @@ import { Mount, Mount_Type, ServiceSpec } from "../../../proto/gen/specs.ts";
 import { PLANNED_DIGEST } from "../../../proto/model/image/project-files.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { DeploymentState, STACK_LABEL, UP_LABEL } from "../../../proto/model/service/stack.ts";
-import { directoryOfVolume, inFirstSlot, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
+import { inFirstSlot, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
 import { dataMountsOf, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import { deployedServices, liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -17,6 +17,7 @@ import { hasKeptVolumes, isKeptVolume, withKeptVolumesOf } from "../../../proto/
 import { isKeptCopy } from "../../../proto/model/volume/bound-file.ts";
 import { declaredCopy } from "../../../proto/model/volume/kept-copies.ts";
 import { privateCopiesOf } from "./private-copies.ts";
+import { bypassedHostPaths, bypassedVolumes, isProjectVolume } from "./bypassed-data.ts";
 import { leftVolumes } from "./left-volumes.ts";
 
 type Spec = NormalizedServiceSpec;
@@ -46,7 +47,8 @@ export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[],
     const changes = isUp(spec)
       ? renamed.flatMap((other) => changedMounts({ before: other, spec }))
       : bypassedVolumes(view, spec);
-    return changes.length > 0 ? changes : leftVolumes(view, spec, { earlier, staying });
+    if (changes.length > 0) return changes;
+    return [...bypassedHostPaths(view, spec), ...leftVolumes(view, spec, { earlier, staying })];
   });
 }
 
@@ -172,30 +174,12 @@ function seedsInUse({ before, spec }: Change): readonly string[] {
     .map(({ source }) => `service ${spec.name}: a copy of ${source} made while it runs may be inconsistent: ${fix}`);
 }
 
-/** Volumes outlive every record of the services that used them. */
-function bypassedVolumes(view: ReadTx, spec: Spec): readonly string[] {
-  const { mounts } = spec.task.container;
-  const lines = view.volumes.all().flatMap(({ hasData, homeOf, name, stale }) => {
-    if (!hasData || stale || !isProjectVolume(name, spec) || mounts.some(({ source }) => source === name)) return [];
-    const ending = cleanPath(directoryOfVolume({ name, stack: spec.labels[STACK_LABEL] ?? "" }) ?? "");
-    const isBound = dataMountsOf(mounts).some(({ source }) => ending !== "/" && source.endsWith(ending));
-    return isBound || homeOf.includes(spec.name)
-      ? [`service ${spec.name}: it does not mount volume ${name}, where "tsswarm up" stored its data`]
-      : [];
-  });
-  return [...new Set(lines)];
-}
-
 function isUp({ labels }: Spec): boolean {
   return UP_LABEL in labels;
 }
 
 function isAnonymous(name: string, { labels }: Spec): boolean {
   return isKeptAnonymous({ name, stack: labels[STACK_LABEL] ?? "" });
-}
-
-function isProjectVolume(name: string, spec: Spec): boolean {
-  return isAnonymous(name, spec) || directoryOfVolume({ name, stack: spec.labels[STACK_LABEL] ?? "" }) !== undefined;
 }
 
 /** The innermost mount that covers the path. */

@@ -32,7 +32,7 @@ export function servedCopiesFor(tx: ReadTx, service: NormalizedService, path: st
 }
 
 /** The service's homes at host paths, including those that it no longer mounts. */
-export function pathHomesOf(tx: ReadTx, { spec }: NormalizedService): Copies {
+export function pathHomesOf(tx: ReadTx, { spec }: Pick<NormalizedService, "spec">): Copies {
   return tx.volumes
     .byServiceName(spec.name)
     .filter(({ hasData, homeOf, name }) => isHostPath(name) && hasData && homeOf.includes(spec.name));

@@ -102,6 +102,17 @@ test("clients that cannot ask are rejected, even long after down", async (t) => 
   await assertAsks(project, "stackDeploy", /does not mount volume shop_dir.db/);
 });
 
+for (const path of ["db", "app.db"])
+  test(`up asks about the host path of ./${path} after a removal that left no record`, async (t) => {
+    const project = new BoundProject(t, { db: [`./${path}:/db`] }, { "app.db": "" });
+    const { cluster } = project;
+    await project.stackDeploy();
+    await cluster.remove();
+    cluster.fake.nowMs += 30 * 86_400_000;
+    cluster.until(() => cluster.fake.view.deployments.count() === 0);
+    await assertAsks(project, "tryUp", /\/db changes from host path \S+db to volume shop_(dir|file)/);
+  });
+
 test("a service rollback across the switch says where the data is", async (t) => {
   const project = new BoundProject(t, { db: ["./db:/db"] });
   await project.stackDeploy();
