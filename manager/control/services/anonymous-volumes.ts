@@ -17,7 +17,7 @@ import { fieldError } from "../validate/fields.ts";
 
 const PATHS_SHOWN_MAX = 3;
 
-/** Throws InvalidArgument for an unknown setting, and FailedPrecondition if a task would start without the data. */
+/** Throws InvalidArgument for an unknown setting, and FailedPrecondition if scaling would split the data. */
 export function checkAnonymousVolumes(
   view: ReadTx,
   spec: NormalizedServiceSpec,
@@ -26,10 +26,6 @@ export function checkAnonymousVolumes(
   const { anonymousVolumes: setting, name } = spec;
   if (setting !== undefined && setting !== "keep" && setting !== "discard")
     throw fieldError("anonymous_volumes", `it must be "keep" or "discard", not ${JSON.stringify(setting)}`);
-  // Until the upgrade is finished, the setting that the errors ask for cannot be stored.
-  if (!isMigrated(view, 5)) return;
-  // Several replicas have discarded their volumes all along, so scaling them down loses nothing new.
-  if (before === undefined || setting === "keep" || keepsAnonymousVolumes(before)) checkKeepable(spec);
   if (setting !== undefined || before === undefined || !isSingleReplica(before) || isSingleReplica(spec)) return;
   // A mount without a source gets its name once the task has started, which may be happening now.
   const pathsOf = ({ task }: NormalizedServiceSpec): readonly string[] =>
@@ -39,7 +35,8 @@ export function checkAnonymousVolumes(
       )
       .map(({ target }) => target);
   const paths = pathsOf(spec).filter((path) => pathsOf(before).includes(path));
-  if (paths.length === 0 || isGlobal(spec)) return;
+  // Until the upgrade is finished, the setting that this asks for cannot be stored.
+  if (paths.length === 0 || isGlobal(spec) || !isMigrated(view, 5)) return;
   throw preconditionError(
     `service ${name} keeps data in ${shortList(paths, PATHS_SHOWN_MAX)}, which added replicas would start without: ` +
       `run "tsswarm service update --anonymous-volumes keep ${name}" to give each replica its own, or use "discard" ` +
@@ -47,8 +44,17 @@ export function checkAnonymousVolumes(
   );
 }
 
-/** A volume with a `device` is exempt, because it either is a tmpfs or finds its data there again. */
-function checkKeepable(spec: NormalizedServiceSpec): void {
+/**
+ * Throws FailedPrecondition for an anonymous volume that should be kept but cannot be. One with a `device` is exempt,
+ * because it either is a tmpfs or finds its data there again.
+ */
+export function checkKeepable(
+  view: ReadTx,
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): void {
+  // Several replicas have discarded their volumes all along, so scaling them down loses nothing new.
+  if (before !== undefined && spec.anonymousVolumes !== "keep" && !keepsAnonymousVolumes(before)) return;
   const lost = spec.task.container.mounts.find(
     (mount) =>
       mount.type === Mount_Type.VOLUME &&
@@ -56,7 +62,7 @@ function checkKeepable(spec: NormalizedServiceSpec): void {
       !isKeepable(mount) &&
       (isPlugin(mount.volumeDriver) || !("device" in mount.volumeOptions)),
   );
-  if (lost === undefined || !keepsAnonymousVolumes(spec)) return;
+  if (lost === undefined || !keepsAnonymousVolumes(spec) || !isMigrated(view, 5)) return;
   throw preconditionError(
     `service ${spec.name}: the anonymous volume at ${lost.target} would be deleted with each task, because only a plain ` +
       'one at a fixed path can be kept: give the mount a source, or add "--anonymous-volumes discard" if the data is disposable',

@@ -12,6 +12,7 @@ import { whyUnreached } from "../../volumes/global-external.ts";
 import { checkSomeoneConverts } from "../validate/volume-options.ts";
 import { checkVolumeReplicas } from "../validate/volume-replicas.ts";
 import { checkOnlyWriter } from "./only-writer.ts";
+import { checkKeepable } from "./anonymous-volumes.ts";
 import type { ServiceStates } from "./service-states.ts";
 import { checkNotApart } from "./services-apart.ts";
 
@@ -23,6 +24,7 @@ export function checkData(states: ServiceStates, listed: readonly string[] = [])
   checkVolumesReached(states);
   checkVolumeReplicas(states);
   checkSomeoneConverts(states);
+  checkKeepable(states.after.view, states.after.service.spec, states.before.service?.spec);
 }
 
 /** Only a new mount is checked. On a node that a service gets later, its task waits for the volume. */

@@ -7,10 +7,15 @@ import { locationOf } from "../../../docker/compose/location.ts";
 import type { StackScope } from "../../../docker/compose/stack/scope.ts";
 import { RELATIVE } from "../../../docker/compose/types.ts";
 import { pathInProject, subpathOf } from "../../../docker/compose/up/layout.ts";
+import type { OperationClient } from "../../operation.ts";
 import { hasFiles } from "../stack/has-files.ts";
 
-/** Call it for a remote cluster. A path that the stack already mounts has its data on a node, so it stays. */
-export function checkAbsoluteBinds({ model, reading }: StackScope, deployed: readonly NormalizedService[]): void {
+/** A path that the stack already mounts has its data on a node, so it stays. */
+export async function checkAbsoluteBinds(
+  client: OperationClient,
+  { model, reading }: StackScope,
+  deployed: readonly NormalizedService[],
+): Promise<void> {
   const { directory, losses } = reading;
   if (directory === "/") return;
   const inUse = new Set(
@@ -20,7 +25,7 @@ export function checkAbsoluteBinds({ model, reading }: StackScope, deployed: rea
     const { bind, source = "", type } = mount;
     if (type !== "bind" || mount[RELATIVE] === true || bind?.create_host_path !== true) continue;
     if (subpathOf({ parent: directory, path: source }) === undefined || inUse.has(cleanPath(source))) continue;
-    if (hasFiles(source))
+    if ((await client.isRemote()) && hasFiles(source))
       losses.add(locationOf(mount), {
         setting: "absolute_binds",
         message: `${source} is a path on the task's node, which does not get your files: write ${pathInProject({ directory, path: source })} to send them`,

@@ -43,7 +43,7 @@ export async function loadForUp(
   const deployed = await deployedServices(client, stack);
   if (request.prune !== true) noteOrphans(written, deployed);
   // A pasted file has no project on this host.
-  if (request.files !== undefined && (await client.isRemote())) checkAbsoluteBinds(written, deployed);
+  if (request.files !== undefined) await checkAbsoluteBinds(client, written, deployed);
   const local = localPaths(project.reading.directory, project.paths, client.signal);
   const scanned = await scanBinds(client, { ...written, model, local }, { deployed, keep, replace });
   const scope = { ...written, model: scanned?.model ?? model };

@@ -230,6 +230,6 @@ test("a deployer may give a size and replicas to the stack's own volumes only", 
   await bench.update(sized("shop_data", "3G"), {}, bench.control);
   assert.equal(bench.service("shop_web").spec.task.container.mounts[0]?.volumeStack, "shop");
   bench.allow("volume=bank_data");
-  for (const source of ["bank_data", ""])
-    await assertDenied(bench.update(sized(source, "1G", source === "" ? "1" : "2")), /requires the admin role/);
+  for (const spec of [sized("bank_data", "1G"), { ...sized("", "1G", "1"), anonymousVolumes: "discard" }])
+    await assertDenied(bench.update(spec), /requires the admin role/);
 });
