@@ -81,11 +81,20 @@ export function checkCpus({ nanoCpus }: Resources): void {
     throw invalid(`range of CPUs is from 0.01 to ${count}.00, as there are only ${count} CPUs available`);
 }
 
-/** Throws InvalidArgument for a limit among `missing`, unless the container already has it with that value. */
+export interface KernelSupport {
+  /** The limits that the kernel cannot enforce. */
+  readonly missingLimits?: (() => readonly LimitKind[]) | undefined;
+  readonly isCgroupV2?: boolean | undefined;
+}
+
+/** Throws InvalidArgument for a limit that the kernel cannot enforce, unless the container already has it with that value. */
 export function checkEnforced(
   { after, before }: { readonly after: NormalizedConfig; readonly before?: NormalizedConfig },
-  missing: readonly LimitKind[] = [],
+  { isCgroupV2 = false, missingLimits }: KernelSupport,
 ): void {
+  if (isCgroupV2 && after.options.oomKillDisable && before?.options.oomKillDisable !== true)
+    throw invalid("the OOM killer cannot be disabled on cgroup v2: remove --oom-kill-disable, or use --oom-score-adj");
+  const missing = missingLimits?.() ?? [];
   const ofOptions = ({ options }: NormalizedConfig): LimitValues => ({
     memory: options.memoryReservationBytes,
     cpu: options.cpuShares + options.cpuQuotaUs + options.cpuPeriodUs,

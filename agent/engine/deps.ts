@@ -2,15 +2,15 @@
 
 import type { Random } from "../../proto/base/random.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
-import type { LimitKind } from "../../proto/base/limit-kinds.ts";
 import type { ContainerImage, ContainerDeps } from "../container/deps.ts";
 import type { LocalNetworks } from "../network/local/local-networks.ts";
 import type { LocalVolumes } from "../volume/local.ts";
+import type { KernelSupport } from "./config.ts";
 import type { ContainerIndex } from "./container-index.ts";
 import type { EventBus } from "./events.ts";
 import type { Execs } from "./live/execs.ts";
 
-export interface EngineOptions extends ContainerDeps {
+export interface EngineOptions extends ContainerDeps, KernelSupport {
   /** `<state>/engine`. It is separate from the tasks' directory, where anything without a task is removed. */
   readonly dir: string;
   readonly network: ContainerDeps["network"] &
@@ -18,8 +18,6 @@ export interface EngineOptions extends ContainerDeps {
   readonly volumes: LocalVolumes;
   /** Looks up a local image. Rejects with NotFound. */
   readonly image: (ref: string) => Promise<ContainerImage>;
-  /** The limits that the kernel cannot enforce. */
-  readonly missingLimits?: (() => readonly LimitKind[]) | undefined;
   readonly events: EventBus;
   readonly random: Random;
   /** Aborts when the daemon stops. Containers keep running. */

@@ -112,6 +112,7 @@ export function createContainers(options: SubsystemOptions, resources: Resources
     dir: join(stateDir, "engine"),
     network: localNetworks,
     missingLimits,
+    isCgroupV2: cgroups.version === "v2",
     image: (ref) => images.resolve(ref),
     events,
     random,

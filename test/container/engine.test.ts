@@ -16,7 +16,10 @@ import { makeTestBed } from "./support/tiny-root.ts";
 
 const bed = makeTestBed();
 let missing: readonly LimitKind[] = [];
-const { close, create, engine, run, volumes } = await openEngine(bed, "state", { missingLimits: () => missing });
+const { close, create, engine, run, volumes } = await openEngine(bed, "state", {
+  isCgroupV2: true,
+  missingLimits: () => missing,
+});
 const FORCE = { force: true, volumes: true };
 const IDLE = "exec sleep 600";
 
@@ -200,6 +203,7 @@ test("the next daemon removes build containers and keeps the files of a damaged 
 test("a new limit that the kernel cannot enforce is rejected, and a container that has one still works", async (t) => {
   const limits = Resources.create({ memoryBytes: 2 ** 26 });
   const existing = await create(IDLE, { limits });
+  await assert.rejects(create(IDLE, { limits, options: { oomKillDisable: true } }), /cannot be disabled on cgroup v2/);
   t.after(() => (missing = []));
   missing = ["swap"];
   await create(IDLE, { limits });

@@ -60,7 +60,7 @@ export async function createStandalone(
   };
   checkConfig(requested.config);
   // The limits of builds and restore tests are not the caller's to remove.
-  if (!requested.isOfBuild) checkEnforced({ after: requested.config }, deps.missingLimits?.());
+  if (!requested.isOfBuild) checkEnforced({ after: requested.config }, deps);
   checkNamespaces(deps, requested);
   directory.claimName(requested);
   countImages(deps, requested, 1);

@@ -37,7 +37,7 @@ export async function update(
   if (after.config.autoRemove && hasRestartPolicy(after))
     throw preconditionError("Restart policy cannot be updated because AutoRemove is enabled for the container");
   if (limits.nanoCpus !== container.stored.config.limits.nanoCpus) checkCpus(limits);
-  checkEnforced({ before: container.stored.config, after: after.config }, container.deps.missingLimits?.());
+  checkEnforced({ before: container.stored.config, after: after.config }, container.deps);
   const changed = changedResources({ before: container.stored.config, after: after.config });
   const resources = withStrictPids(changed, container.deps.strict);
   const { running } = container.live;

@@ -53,7 +53,10 @@ export interface TestEngine {
   readonly close: () => void;
 }
 
-interface Surroundings extends Pick<EngineOptions, "dockerPaths" | "missingLimits" | "storage" | "userns"> {
+interface Surroundings extends Pick<
+  EngineOptions,
+  "dockerPaths" | "isCgroupV2" | "missingLimits" | "storage" | "userns"
+> {
   readonly leasesOf?: (volumes: LocalVolumes) => EngineOptions["leases"];
   readonly shimPath?: string;
   /** Returns further images by name or ID. */
@@ -68,6 +71,7 @@ export async function openEngine(
     dockerPaths,
     find,
     leasesOf,
+    isCgroupV2,
     missingLimits,
     shimPath = defaultShimPath(),
     storage = defaultStorage,
@@ -82,6 +86,7 @@ export async function openEngine(
     storage,
     clock,
     dockerPaths,
+    isCgroupV2,
     missingLimits,
     logger,
     network,
