@@ -56,13 +56,10 @@ test("the example deploys without running, and becomes the DNS job", async () =>
   );
 });
 
-test("a wrong key is reported, and the right one gets a certificate through a CNAME", async () => {
-  const flags = ["--name=app", "--update-monitor=1ms", "--route=app.acme.test:80"];
-  const created = await lab.tsswarm("m1", ["service", "create", ...flags, DEMO]);
-  assert.equal(created.code, 0);
-  assert.match(
-    created.stderr,
-    /does not work yet.*\n.*failed to set app\.proofs\.acme\.test: .*service logs dns_update/,
+test("a wrong key fails the command, and the right one gets a certificate through a CNAME", async () => {
+  await assert.rejects(
+    create("app", "app.acme.test:80"),
+    /failed to set app\.proofs\.acme\.test: .*service logs dns_update/,
   );
   assert.match(await lab.run("why", "app"), /has no certificate: the DNS job failed/);
   const { stderr, stdout } = await lab.tsswarm("m1", ["service", "logs", "dns_update"]);

@@ -40,13 +40,11 @@ test("the ACME flags are stored and shown without the EAB key", async () => {
   assert.ok(!info.includes(EAB_KEY));
 });
 
-test("a host that the CA cannot reach keeps its service, and why explains it", async () => {
+test("a host that the CA cannot reach fails the command, and why explains it", async () => {
   const create = ["service", "create", "--name", "lost", "--route", "nowhere.example.com:80", DEMO];
   const { code, stderr } = await lab.tsswarm("m2", create);
-  assert.match(
-    `${code} ${stderr}`,
-    /^0 .*HTTPS does not work yet.*nowhere\.example\.com has no certificate: .*the CA reports/s,
-  );
+  assert.match(`${code} ${stderr}`, /^1 .*nowhere\.example\.com has no certificate: .*the CA reports/s);
+  assert.match(stderr, /the change is saved/);
   assert.match(await lab.run("why", "lost"), /^lost: nowhere\.example\.com has no certificate: .*next attempt at/);
   assert.match(await lab.run("route", "retry", "nowhere.example.com"), /^Retrying/);
   await lab.remove("lost");

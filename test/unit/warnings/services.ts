@@ -27,8 +27,6 @@ export const SERVICES: WarningTable = {
       "Another program has the port on some nodes, and publishing it fails if that is so on all of them.",
     "route-not-served":
       "The route needs a router or a resource that is missing now, and `route ls` shows that until it exists.",
-    "certificate-awaited":
-      "A CA issues a certificate only once DNS points at the cluster, which usually comes after the first deploy.",
     "certificate-chain":
       "Only the user has the missing intermediate, and clients that trust the CA directly do not need it.",
   },

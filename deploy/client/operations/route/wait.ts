@@ -30,8 +30,8 @@ interface Obstacle {
 
 interface RouteWait {
   readonly serviceIds: readonly string[];
-  /** What only causes a warning: a certificate that ACME has yet to issue, or anything but the service's own tasks. */
-  readonly tolerates?: "acme" | "cluster";
+  /** The user did not ask for these routes, so only trouble with the service's own tasks is a failure. */
+  readonly toleratesCluster?: boolean;
 }
 
 interface Outcome extends Routing {
@@ -56,7 +56,10 @@ export async function untilServed(
   if (failure !== undefined) throw notServed(failure);
 }
 
-/** Waits for the routes. Returns indented lines, each after a line break, if one is not served. */
+/**
+ * Waits for the routes. Returns indented lines, each after a line break, if one is not served. Throws FailedPrecondition
+ * if only ACME's certificates are missing: they come once the user's DNS records do, so the change must not be undone.
+ */
 export async function whyNotServed(
   client: OperationClient,
   request: RouteWait,
@@ -72,18 +75,11 @@ export async function whyNotServed(
     isAnnounced ||= isPending;
     return obstacles;
   });
-  if (failed.length > 0) return linesOf(failed);
+  if (failed.some(({ source }) => source !== "acme")) return linesOf(failed);
+  if (failed.length > 0) throw notServed(linesOf(failed));
   warnAboutDown(routers, onProgress);
-  const { acme, other } = Object.groupBy(tolerated, ({ source }) => (source === "acme" ? source : "other"));
-  if (acme !== undefined)
-    reportWarnings(onProgress, [
-      asWarning(
-        "certificate-awaited",
-        `WARNING: HTTPS does not work yet. The cluster keeps requesting the certificate, which needs the host's DNS records:${linesOf(acme)}`,
-      ),
-    ]);
-  if (other !== undefined)
-    reportWarnings(onProgress, [asWarning("node-trouble", `WARNING: routes are not served:${linesOf(other)}`)]);
+  if (tolerated.length > 0)
+    reportWarnings(onProgress, [asWarning("route-not-served", `WARNING: routes are not served:${linesOf(tolerated)}`)]);
   onProgress({ kind: "served", sites: sites.filter((each) => tolerated.every(({ site = each }) => site !== each)) });
   return undefined;
 }
@@ -114,11 +110,10 @@ function warnAboutDown(routers: readonly RouterStatus[], onProgress: OnProgress)
 
 function untilClear(
   client: OperationClient,
-  { serviceIds, tolerates }: RouteWait,
+  { serviceIds, toleratesCluster = false }: RouteWait,
   obstaclesIn: (routing: Routing) => readonly Obstacle[],
 ): Promise<Outcome> {
-  const isTolerated = ({ source }: Obstacle): boolean =>
-    source === "acme" ? tolerates !== undefined : source === undefined && tolerates === "cluster";
+  const isTolerated = ({ source }: Obstacle): boolean => toleratesCluster && source !== "tasks";
   let startedMs = 0;
   let failedMs: number | undefined;
   const read = (): Promise<Routing> => fetchRouting(client, serviceIds);
@@ -132,7 +127,7 @@ function untilClear(
     const isOverall = nowMs - startedMs >= LIMITS_MS.certificate;
     const overdue = obstacles.filter(({ kind }) => isOverall || nowMs - sinceMs[kind] >= LIMITS_MS[kind]);
     const failed = overdue.filter((each) => !isTolerated(each));
-    const isOver = failed.length > 0 || overdue.length === obstacles.length;
+    const isOver = failed.some(({ source }) => source !== "acme") || overdue.length === obstacles.length;
     return isOver ? { ...routing, failed, tolerated: overdue.filter(isTolerated) } : undefined;
   });
 }

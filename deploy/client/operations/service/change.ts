@@ -89,8 +89,7 @@ async function serveChange(
 ): Promise<void> {
   const { before, isRollback = false, service } = change;
   const changesRoutes = !isRollback && !equalValues(before?.spec.routes, service.spec.routes);
-  const tolerates = changesRoutes ? "acme" : "cluster";
-  const lines = await whyNotServed(client, { serviceIds: [service.id], tolerates }, onProgress);
+  const lines = await whyNotServed(client, { serviceIds: [service.id], toleratesCluster: !changesRoutes }, onProgress);
   if (lines === undefined) return;
   const setback = {
     kind: "blocked",

@@ -88,7 +88,7 @@ export async function followDeployment(
     request.routed ?? (await deployedServices(client, name)).flatMap(({ spec }) => (spec.routes ? spec.name : []));
   const services = steps.filter((step) => step.kind === StepKind.SERVICE && routed.includes(step.name));
   const serviceIds = services.map(({ objectId }) => objectId);
-  await untilServed(client, { serviceIds, tolerates: ignoresUnavailable ? "cluster" : "acme" }, onProgress);
+  await untilServed(client, { serviceIds, toleratesCluster: ignoresUnavailable }, onProgress);
   if (unchecked.length > 0) {
     const outcome = `Stack ${name} is ${changed ? "deployed" : "unchanged"}`;
     const fix = "Deploy again when the registry is reachable, or use --resolve-image changed to skip the lookup";

@@ -142,14 +142,15 @@ test("the wait fails with the reason", async () => {
     await assert.rejects(wait(120_000, scene), { code: "FailedPrecondition", message: reason });
 });
 
-test("a service's wait accepts a certificate that ACME has yet to issue, and no other", async () => {
-  const request = { serviceIds: ["s1"], tolerates: "acme" } as const;
+test("a missing certificate fails the wait, unless the routes were not part of the change", async () => {
   const certificate = { state: State.FAILED, message: "no DNS record" };
-  const output = await waitFor(request, 1_000, [{ certificate }]);
-  assert.match(output, /HTTPS does not work yet.*\n {2}a\.test has no certificate: no DNS record\n.*b\.test\/api\n$/);
-  await assert.rejects(waitFor(request, 1_000, [{ certificate, pending: ["n0"] }]), /has not confirmed/);
-  const own = { ...certificate, source: RouteConfig_Tls.SECRET };
-  await assert.rejects(waitFor(request, 1_000, [{ certificate: own }]), /has no certificate/);
+  await assert.rejects(
+    wait(1_000, { certificate }),
+    /change is saved.*\n {2}a\.test has no certificate: no DNS record$/,
+  );
+  await assert.rejects(wait(1_000, { certificate, pending: ["n0"] }), /has not confirmed/);
+  const output = await waitFor({ serviceIds: ["s1"], toleratesCluster: true }, 1_000, [{ certificate }]);
+  assert.match(output, /routes are not served:\n {2}a\.test has no certificate: no DNS record\n.*b\.test\/api\n$/);
 });
 
 test("the wait gives DNS-01 15 minutes, and the routers their time after it", async () => {
