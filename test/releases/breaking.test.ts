@@ -21,6 +21,8 @@ const ACCEPTED = [
   'RPC "RemoveNode" on service "Control" changed response type from "tsswarm.v1.RemoveResponse" to "tsswarm.v1.RemoveNodeResponse".',
   // The new type has every field of the old one, with the same numbers.
   'RPC "SetBackupSchedule" on service "Control" changed request type from "tsswarm.v1.BackupSchedule" to "tsswarm.v1.SetBackupScheduleRequest".',
+  // The number is reserved. It only decided whether a removal raised an alert, and a removal now asks instead.
+  'Previously present field "2" with name "hides_warning" on message "RefRequest" was deleted.',
 ];
 
 function breakingChanges(dir: string, release: EarlierRelease): readonly string[] {

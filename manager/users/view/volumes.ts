@@ -69,6 +69,7 @@ export const backupState: Mask<BackupState> = maskOf<BackupState>()(
       "stack",
       "runs",
       "failures",
+      "endedSilently",
     ] as const),
     ...(["origin", "needsListing", "legacyScheduleIds", "endedAtMs", "isNeglected", "isErrorPrivate"] as const),
   ],

@@ -41,12 +41,13 @@ export function syncStates(
       // A schedule that another one replaces, even for another destination, leaves no gap.
       const hasLost = growth < 0 && countOf(own) < countOf(schedulesIn(state));
       const endedAtMs = hasLost ? now : growth > 0 ? 0 : state.endedAtMs;
+      const endedSilently = endedAtMs === 0 ? undefined : state.endedSilently;
       const copies = tx.volumes.byName(volume);
       // Without a home, the volume belongs to standalone containers, which managers cannot see.
-      const mayBeUsed = !copies.some(isHome) && copies.some(({ stale }) => !stale);
+      const mayBeUsed = copies.some(isHome) ? endedSilently === true : copies.some(({ stale }) => !stale);
       const isNeglected = endedAtMs !== 0 && (volume === "" || mayBeUsed || isMounted(volume));
       const destinationId = tx.backupDestinations.byName(state.destinationName)[0]?.id ?? "";
-      const next = { ...withSchedules(state, own, now), destinationId, endedAtMs, isNeglected };
+      const next = { ...withSchedules(state, own, now), destinationId, endedAtMs, endedSilently, isNeglected };
       if (equalValues(next, state)) continue;
       if (!tx.fits(limit, [next])) return false;
       tx.backupStates[added.includes(state) ? "create" : "update"](next);

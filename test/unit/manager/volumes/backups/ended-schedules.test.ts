@@ -114,6 +114,16 @@ test("a confirmed removal alerts until someone decides about the volume", async 
   }
 });
 
+test("the alert that 0.4.0 raised for a Docker client's removal outlasts the upgrade", async (t) => {
+  const cluster = await database(t, [schedule("@daily", {})]);
+  await cluster.ok("backup data");
+  cluster.commit((tx) => tx.backupStates.update({ ...cluster.state("data"), endedSilently: true }));
+  await createControl(cluster.deps).removeService({ ref: "db" }, LOCAL);
+  cluster.newLeader();
+  await cluster.pass(60_000);
+  assert.match(JSON.stringify(backupScheduleEnded(cluster.state("data"))), /may still be in use/);
+});
+
 test("a deployer removes a service with a schedule without a question or an alert if its data is not in use", async (t) => {
   const cluster = await BackupCluster.open(t);
   const backups = { schedules: [schedule("@daily", {})] };
