@@ -5,16 +5,14 @@ import { isJob } from "../../proto/model/service/mode.ts";
 import { type NormalizedService, normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { Action, DeploymentState, type NormalizedStep, StepKind, StepState } from "../../proto/model/service/stack.ts";
 import { isPaused, isRollback } from "../../proto/model/service/update-plan.ts";
-import { RAN_WELL_MIN_MS, ranMs } from "../../proto/model/task/early-exit.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { compose, noteOf } from "../../proto/model/note.ts";
 import { slotsOf } from "../orchestrator/slots.ts";
 import { makesSameTasks } from "../control/services/last-working.ts";
-import { belongsTo } from "../control/stack/members.ts";
 import { undoFile } from "../control/stack/secrets.ts";
 import { restoreService } from "../control/stack/write-service.ts";
 import { stopTask } from "../orchestrator/new-task.ts";
-import { liveService, liveServices } from "../store/lookups.ts";
+import { liveService } from "../store/lookups.ts";
 import { discardFirstData } from "../volumes/first-data.ts";
 import { awaitedTakers, unreleasedText } from "./data-handover.ts";
 import { finish, hasStopped, release, removeService } from "./remove.ts";
@@ -73,31 +71,14 @@ function undoAtOnce(turn: Turn, step: NormalizedStep): void {
     });
 }
 
-/** A service that was ever ready keeps its data if the stack had other services, which may have stored their users' data there. */
 function undoCreation(turn: Turn, step: NormalizedStep): void {
   const { deployment, tx } = turn;
-  const sinceMs = deployment.meta.createdAtMs;
   const service = liveService(tx, step.objectId);
-  const isFirstDeploy = (): boolean =>
-    turn.steps().every(({ action, kind }) => kind !== StepKind.SERVICE || action === Action.CREATE) &&
-    !liveServices(tx).some(({ meta, spec }) => belongsTo(spec, deployment.stack) && meta.createdAtMs < sinceMs);
-  const isDisposable =
-    service !== undefined &&
-    ((currentStep(turn, step).state !== StepState.DONE && !mayHaveServed(turn, service)) || isFirstDeploy());
+  const isReady = currentStep(turn, step).state === StepState.DONE;
   write(turn, () => {
     removeService(turn, step, StepState.UNDONE);
-    if (isDisposable) discardFirstData(tx, service, sinceMs);
+    if (service !== undefined && !isReady) discardFirstData(tx, service, deployment.meta.createdAtMs);
   });
-}
-
-/** A step is no longer DONE once a task fails. Tasks that have left the history may have run until the oldest one came. */
-function mayHaveServed({ now, tx }: Turn, { id, meta }: NormalizedService): boolean {
-  return slotsOf(tx, id).some(({ tasks }) =>
-    tasks.some((task, index) => {
-      const forgottenMs = index === 0 && task.generation > 1 ? task.meta.createdAtMs - meta.createdAtMs : 0;
-      return Math.max(forgottenMs, ranMs({ ...task, endedAtMs: task.endedAtMs || now })) >= RAN_WELL_MIN_MS;
-    }),
-  );
 }
 
 function orFail(turn: Turn, step: NormalizedStep, action: () => void): void {

@@ -1,9 +1,10 @@
-// Deletes the anonymous volumes of a service whose creation is undone, because the next service of that name would
-// continue with them, such as a database that was initialized with the wrong password. Named volumes stay: the user may
-// have put data there.
+// Deletes the anonymous volumes of a service that never worked and whose creation is undone, because the next service of
+// that name would continue with them, such as a database that was initialized with the wrong password. Named volumes
+// stay: the user may have put data there.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
+import { RAN_WELL_MIN_MS, ranMs } from "../../proto/model/task/early-exit.ts";
 import { isNamedAnonymous } from "../../proto/model/volume/anonymous.ts";
 import { withMounts } from "../../proto/model/image/mounted-images.ts";
 import type { WriteTx } from "../store/tx.ts";
@@ -12,7 +13,7 @@ import { VolumeNames, currentAndPreviousMounts } from "./names.ts";
 
 /** Nodes date their volumes. One that seems older than this stays, although its record is new. */
 const CLOCK_SKEW_MS = 60_000;
-/** A creation can be undone much later, as after an outage or a long timeout. By then, the service may have real data. */
+/** A task that stays unhealthy for this long may be in use anyway, as after an outage or a long timeout. */
 const AGE_MAX_MS = 1_800_000;
 /** They are marked in the transaction that removes the service. */
 const COPIES_MAX = 150;
@@ -26,7 +27,7 @@ export function discardFirstData(tx: WriteTx, service: NormalizedService, sinceM
   const mounts = spec.task.container.mounts.filter(isNamedAnonymous);
   // Somebody has updated it, and may rely on its data.
   if (mounts.length === 0 || revision > 1) return;
-  if (tx.atMs - service.meta.createdAtMs > AGE_MAX_MS) return;
+  if (tx.atMs - service.meta.createdAtMs > AGE_MAX_MS || mayHaveServed(tx, service)) return;
   const [own, others] = [
     new VolumeNames(tx, () => [], [{ id, spec: withMounts(spec, mounts) }]),
     new VolumeNames(tx, currentAndPreviousMounts),
@@ -44,4 +45,13 @@ export function discardFirstData(tx: WriteTx, service: NormalizedService, sinceM
     if (count > COPIES_MAX) return;
     for (const copy of copies) tx.volumes.update({ ...copy, expiryId: id, stale: true, homeOf: [] });
   }
+}
+
+/** Tasks that have left the history may have run until the oldest remaining one was created. */
+function mayHaveServed(tx: WriteTx, { id, meta }: NormalizedService): boolean {
+  return tx.tasks.byService(id).some((task) => {
+    const isOldest = task.generation > 1 && tx.tasks.bySlot(task).every((each) => each.generation >= task.generation);
+    const forgottenMs = isOldest ? task.meta.createdAtMs - meta.createdAtMs : 0;
+    return Math.max(forgottenMs, ranMs({ ...task, endedAtMs: task.endedAtMs || tx.atMs })) >= RAN_WELL_MIN_MS;
+  });
 }

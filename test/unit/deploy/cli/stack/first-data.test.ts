@@ -91,10 +91,10 @@ for (const [command, db, app] of [
     return (await project[command]()).code;
   };
 
-  test(`a first deploy that is rolled back deletes its anonymous volumes, and no named one: ${command}`, async (t) => {
+  test(`a first deploy that is rolled back deletes only the anonymous volumes of what never worked: ${command}`, async (t) => {
     const { deleted, homes, project } = open(t);
     assert.equal(await deploy(project, { db: DB, app: FAILING }), 1);
-    assert.deepEqual([deleted(), homes()], [[app, db], ["shop_named"]]);
+    assert.deepEqual([deleted(), homes()], [[app], [db, "shop_named"]]);
   });
 
   test(`a volume that existed before the failed deploy stays: ${command}`, async (t) => {
