@@ -8,6 +8,7 @@ import type { ActivateWork, RetireWork } from "../../proto/gen/volume-jobs.ts";
 import { isExternal, kindOf } from "./backends.ts";
 import type { VolumeCatalog } from "./catalog.ts";
 import { checkMountable, isActivated, isSpare, isSupersededIn, retiredCopy } from "./copy-rules.ts";
+import { checkOwnDisk } from "./own-disk.ts";
 import { type CopyState, type VolumeRecord, copyOf } from "./record.ts";
 import type { CompleteCopy, StagedCopies } from "./staging.ts";
 import type { LockedVolume, StoredVolume, VolumeCopies } from "./types.ts";
@@ -64,7 +65,9 @@ export class LocalCopies implements VolumeCopies {
     this.#pins.add(pin);
     try {
       // The lock waits for a removal that has already begun.
-      return await use(await this.#catalog.withLock(name, () => Promise.try(() => this.find(name)), signal));
+      const volume = await this.#catalog.withLock(name, () => Promise.try(() => this.find(name)), signal);
+      await checkOwnDisk(volume);
+      return await use(volume);
     } finally {
       this.#pins.delete(pin);
     }

@@ -15,6 +15,7 @@ import { batchesOf } from "../../proto/rpc/pages.ts";
 import { hasLocalDevice, isFileServerType, localDeviceOf } from "../../proto/model/volume/host-path.ts";
 import { isExternal } from "./backends.ts";
 import type { LocalVolumes } from "./local.ts";
+import { noteOwnDisk } from "./own-disk.ts";
 import type { VolumeRecord } from "./record.ts";
 import type { Removal } from "./removals.ts";
 import { boundFileState } from "./bound-file.ts";
@@ -36,6 +37,7 @@ export class VolumeInventory {
   readonly #filled = new WeakSet<VolumeRecord>();
   /** The number of the check that last found the volume empty. */
   readonly #emptyAt = new WeakMap<VolumeRecord, number>();
+  readonly #noted = new WeakSet<VolumeRecord>();
   #checks = 0;
 
   constructor(volumes: LocalVolumes) {
@@ -48,6 +50,7 @@ export class VolumeInventory {
     const removals = new Map(this.#volumes.removals().map((removal) => [removal.name, removal]));
     const records = new Map(this.#volumes.named().map((record) => [record.name, record]));
     await this.#check([...records.values()], signal);
+    await this.#noteDisks([...records.values()].filter((record) => !this.#noted.has(record)));
     const disks = new Map<string, VolumeDisk | undefined>();
     for (const [name, record] of records) disks.set(name, await this.#volumes.diskOf(record));
     const devices = await deviceStorage([...records.values()]);
@@ -104,6 +107,15 @@ export class VolumeInventory {
         { name: record.name, shared: false, driver: "", sizeBytes: await this.#volumes.sizeBytes(record, signal) },
       ]);
     yield { frame: { $case: "exit", value: { code: 0 } } };
+  }
+
+  /** A container may have started before this daemon, and may next start after a reboot. */
+  async #noteDisks(records: readonly VolumeRecord[]): Promise<void> {
+    const mounts = records.length === 0 ? [] : await readHostMounts();
+    for (const record of records) {
+      this.#noted.add(record);
+      await noteOwnDisk(this.#volumes.stored(record), mounts);
+    }
   }
 
   /** Never opens a shared volume, because its file server may hang. */

@@ -17,6 +17,7 @@ import { VolumeContent, exists } from "./content.ts";
 import { LocalCopies } from "./copies.ts";
 import { checkMountable, diskOf, isPrunable, isSpare } from "./copy-rules.ts";
 import type { VolumePlugins } from "./plugins/plugins.ts";
+import { checkOwnDisk } from "./own-disk.ts";
 import { DATA, type VolumeRecord, copyOf, hasDataDir, isAnonymous } from "./record.ts";
 import { Refills } from "./refill.ts";
 import type { Removal } from "./removals.ts";
@@ -179,17 +180,17 @@ export class LocalVolumes {
 
   /** The size of the contents, or 0 for a mounted file system, whose data is not deleted with the volume. */
   async sizeBytes(record: VolumeRecord, signal: AbortSignal): Promise<number> {
-    return (await this.#catalog.backends.of(record)).sizeBytes(this.#stored(record), signal);
+    return (await this.#catalog.backends.of(record)).sizeBytes(this.stored(record), signal);
   }
 
   async hasData(record: VolumeRecord): Promise<boolean> {
-    return (await this.#catalog.backends.of(record)).hasData(this.#stored(record));
+    return (await this.#catalog.backends.of(record)).hasData(this.stored(record));
   }
 
   /** Undefined for a volume that has neither an epoch nor a size. */
   async diskOf(record: VolumeRecord): Promise<VolumeDisk | undefined> {
     if (kindOf(record) !== "sized") return record.copy === undefined ? undefined : diskOf(record);
-    return { ...diskOf(record), ...(await (await this.#catalog.backends.of(record)).describe?.(this.#stored(record))) };
+    return { ...diskOf(record), ...(await (await this.#catalog.backends.of(record)).describe?.(this.stored(record))) };
   }
 
   /** Removes the matching volumes that no container uses, and yields the size of each. */
@@ -408,6 +409,7 @@ export class LocalVolumes {
     const { path, record } = volume;
     if (stack !== undefined) checkStack(record, stack);
     checkMountable(record);
+    await checkOwnDisk(volume, use.options);
     if (record.copy?.unusedSinceMs !== undefined)
       await this.#catalog.save({ ...record, copy: { ...record.copy, unusedSinceMs: undefined } });
     const backend = await this.#catalog.backends.of(record);
@@ -483,7 +485,7 @@ export class LocalVolumes {
     return { ...record, mountpoint: this.dirOf(record.name), containers };
   }
 
-  #stored(record: VolumeRecord): StoredVolume {
+  stored(record: VolumeRecord): StoredVolume {
     return { record, path: this.#catalog.path(record.name) };
   }
 }

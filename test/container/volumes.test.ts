@@ -2,7 +2,7 @@
 // recovery by the next daemon.
 
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   chmodSync,
   chownSync,
@@ -23,6 +23,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { VolumeInventory } from "../../agent/volume/inventory.ts";
 import { LocalVolumes } from "../../agent/volume/local.ts";
 import type { VolumeUse } from "../../agent/volume/request.ts";
 import { VolumeTool } from "../../native/index.ts";
@@ -363,3 +364,38 @@ test("a volume whose directory has just vanished is created again, unless the ta
   const request = { containerId: "c", task: "c.1 (id)", uses: [use("db")], required: ["db"] };
   await assert.rejects(volumes.hold(request, bound()), /is missing from this node/);
 });
+
+for (const kind of ["data directory", "device"] as const)
+  test(`a container does not start while the disk at a volume's ${kind} is not mounted`, async (t) => {
+    const dir = `bare-${kind.replace(" ", "-")}`;
+    const volumes = await open(dir);
+    const disk = join(bed.base, kind === "device" ? "bare-disk" : `${dir}/db/_data`);
+    const options = kind === "device" ? { type: "none", o: "bind", device: disk } : {};
+    await volumes.create(use("db", { options }), bound());
+    mkdirSync(disk, { recursive: true });
+    const mount = (): unknown => execFileSync("mount", ["-t", "tmpfs", "tmpfs", disk]);
+    const unmount = (): unknown => spawnSync("umount", [disk]);
+    t.after(unmount);
+    const run = (change?: Partial<VolumeUse>): Promise<string> =>
+      hold(volumes, "a", use("db", change)).finally(() => volumes.forget("a", bound()));
+    const bare = /volume db has its files on \S+, which is not mounted on this node: mount it, or delete (\S+) /;
+
+    // The report covers a container that was started before the disk was known.
+    for (const notice of [() => new VolumeInventory(volumes).take(bound()), run]) {
+      mount();
+      await notice();
+      unmount();
+      await new VolumeInventory(volumes).take(bound());
+      await assert.rejects(run(), bare);
+      await assert.rejects(run({ readOnly: true }), bare);
+      const backup = volumes.copies.pinned({ name: "db", reason: "a backup" }, () => Promise.resolve(), bound());
+      await assert.rejects(backup, bare);
+      // For a mount that declares its device, the leader decides.
+      if (kind === "device") await run({ options });
+      mount();
+      await run();
+      unmount();
+      rmSync(bare.exec(await run().catch(String))?.[1] ?? "");
+      await run();
+    }
+  });

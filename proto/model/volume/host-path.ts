@@ -42,7 +42,7 @@ export function isOnHost({ hostStorage }: Pick<VolumeCopy, "hostStorage">): bool
 }
 
 /** Whether a path that is now on the mount at `current` shows what is beneath its earlier mount point. */
-export function isUnmounted({ mountPoint }: PathMount, current: string): boolean {
+export function isUnmounted({ mountPoint }: Pick<PathMount, "mountPoint">, current: string): boolean {
   return mountPoint !== current && isWithin(mountPoint, current);
 }
 
