@@ -1,6 +1,11 @@
-// Finds the stacks that must move together, because a network or a volume does not span two clusters. Pure.
+// Finds the stacks that must move together, because a network or a volume does not span two clusters, and a
+// host path takes no second writer later. Pure.
 
+import { cleanPath } from "../../../proto/base/path.ts";
 import { PREDEFINED_NETWORKS } from "../../../proto/model/network/driver.ts";
+import { isTemplate } from "../../../proto/model/task/template.ts";
+import { dataTitle, isHostPath } from "../../../proto/model/volume/host-path.ts";
+import { isSystemPath } from "../../../proto/model/volume/storage.ts";
 import { Fields } from "../../docker/json/fields.ts";
 import { type DockerNetwork, type DockerService, networkIdsOf, stackOf } from "../docker-types.ts";
 
@@ -40,10 +45,17 @@ function linksOf(service: DockerService, networks: readonly DockerNetwork[]): re
   const attached = networkIdsOf(service)
     .flatMap((id) => networks.find(({ Id }) => Id === id)?.Name ?? [])
     .filter((name) => !PREDEFINED_NETWORKS.includes(name));
-  const volumes = task
-    .object("ContainerSpec")
-    .objects("Mounts")
+  const mounts = task.object("ContainerSpec").objects("Mounts");
+  const paths = mounts
+    .filter((mount) => mount.string("Type") === "bind" && !mount.boolean("ReadOnly"))
+    .map((mount) => mount.string("Source"))
+    .filter((path) => isHostPath(path) && !isSystemPath(path) && !isTemplate(path));
+  const volumes = mounts
     .filter((mount) => mount.string("Type") === "volume" && mount.string("Source") !== "")
     .map((mount) => mount.string("Source").replace(/\{\{\s*\.(Service|Task)\.Name\s*\}\}/g, () => Spec.Name));
-  return [...attached.map((name) => `network ${name}`), ...volumes.map((name) => `volume ${name}`)];
+  return [
+    ...attached.map((name) => `network ${name}`),
+    ...volumes.map((name) => `volume ${name}`),
+    ...paths.map((path) => dataTitle(cleanPath(path))),
+  ];
 }

@@ -116,6 +116,17 @@ test("stacks are grouped through networks and volumes, but not through the host'
   );
 });
 
+test("stacks that write to one host path move together, because the later one would be a second writer", () => {
+  const stacksOn = (Source: string, ReadOnly = false) =>
+    groupsOf(
+      ["a_web", "b_web"].map((name) => service(name, { Mounts: [{ Type: "bind", Source, Target: "/x", ReadOnly }] })),
+      NETWORKS,
+    ).map(({ shared, stacks }) => [...stacks, ...shared].join());
+  assert.deepEqual(stacksOn("/srv/media/"), ["a,b,host path /srv/media"]);
+  assert.deepEqual(stacksOn("/srv/media", true), ["a", "b"]);
+  assert.deepEqual(stacksOn("/var/run/docker.sock"), ["a", "b"]);
+});
+
 test("a service stops first if it writes data, also in Docker's directory, or is on the host's network", () => {
   const bind = (Source: string, ReadOnly = false) => ({ Mounts: [{ Type: "bind", Source, Target: "/x", ReadOnly }] });
   const stopsFirst = (options: Options) => plan(service("s_app", options)).stopsFirst;
