@@ -1,6 +1,7 @@
 // Finds data that two services would both write to, although one of them expects to be its only writer.
 
 import type { Mount } from "../../proto/gen/specs.ts";
+import { HostStorage } from "../../proto/gen/volumes.ts";
 import type { NormalizedNode, NormalizedService, NormalizedServiceSpec } from "../../proto/model/objects.ts";
 import { peakReplicas } from "../../proto/model/service/autoscale.ts";
 import { isJob } from "../../proto/model/service/mode.ts";
@@ -78,6 +79,8 @@ function writesInSlot(spec: NormalizedServiceSpec, slot: number): readonly Write
 function collide(tx: ReadTx, pair: readonly Write[]): boolean {
   if (pair.some(({ mount }) => isShareable(mount))) return false;
   if (pair.every(({ mount, spec }) => exclusiveMounts(spec, [mount]).length === 0)) return false;
+  if (pair.some(({ key }) => tx.volumes.byName(key).some(({ hostStorage }) => hostStorage === HostStorage.SOCKET)))
+    return false;
   const [outer = "", inner = ""] = pair.map(({ mount }) => mount.volumeSubpath).sort();
   if (outer !== "" && !`${inner}/`.startsWith(`${outer}/`)) return false;
   if (pair.some(({ key, mount }) => isOnFileServer(mount) || tx.volumes.byName(key).some(({ shared }) => shared)))

@@ -4,6 +4,7 @@ import { isWithin } from "../../../proto/base/path.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isPerSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -34,6 +35,11 @@ export function accessesOf(spec: NormalizedServiceSpec): readonly Write[] {
   const accesses = expandedMounts(spec);
   ACCESSES.set(spec, accesses);
   return accesses;
+}
+
+/** The writable ones, at any scale. Jobs are meant to work on other services' data. */
+export function writableMountsOf(spec: NormalizedServiceSpec | undefined): readonly Write[] {
+  return spec === undefined || isJob(spec) ? [] : accessesOf(spec).filter(({ mount }) => !mount.readOnly);
 }
 
 function expandedMounts(spec: NormalizedServiceSpec): readonly Write[] {

@@ -10,11 +10,12 @@ import { isPerNode } from "../../../proto/model/volume/storage.ts";
 import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { VolumeNames } from "../../volumes/names.ts";
+import { earlierOverlaps } from "../../volumes/shared-before.ts";
 import { type Overlap, type Write, overlapsOf } from "../../volumes/shared-data.ts";
 import { removedSpecs } from "../services/data-changes.ts";
 import { looksRenamed } from "../services/second-writer.ts";
 import { isRestoredAside } from "../stack/expiry.ts";
-import { type Neighbors, accessesOf, addedAccesses, isOwnVolume, ownerTitle } from "./neighbors.ts";
+import { type Neighbors, accessesOf, addedAccesses, isOwnVolume, ownerTitle, writableMountsOf } from "./neighbors.ts";
 
 export function checkVolumeOwners(neighbors: Neighbors, specs: readonly NormalizedServiceSpec[]): void {
   const added = addedAccesses(neighbors, specs).filter(({ mount }) => !mount.readOnly);
@@ -73,10 +74,11 @@ function formerWriter(view: ReadTx, { key, spec }: Write): string | undefined {
 /** A file cannot show that another stack uses its path, so only multi-writer declares that they share it. */
 function checkPath({ view }: Neighbors, write: Write, all: readonly Write[]): void {
   const theirs = all.filter(({ mount, spec }) => !mount.readOnly && !isJob(spec));
-  const [found] = isJob(write.spec) ? [] : overlapsOf(view, { ours: [write], theirs }).filter(mayBeOnOneServer);
+  const overlaps = isJob(write.spec) ? [] : overlapsOf(view, { ours: [write], theirs }).filter(mayBeOnOneServer);
+  const found = overlaps.find((overlap) => !earlierOverlaps(view, overlap, writableMountsOf).some(mayBeOnOneServer));
   if (found !== undefined)
     throw preconditionError(
-      `service ${write.spec.name}: ${ownerTitle(found.theirs.spec)} writes to ${write.key} with service ${found.theirs.spec.name}, and two writers can corrupt the data: choose another path, or list the mount under x-tsswarm.shared_volumes if this is safe`,
+      `service ${write.spec.name}: ${ownerTitle(found.theirs.spec)} writes to ${write.key} with service ${found.theirs.spec.name}, and two writers can corrupt the data: choose another path, make the mount read-only, or list the mount under x-tsswarm.shared_volumes if this is safe`,
     );
 }
 

@@ -3,11 +3,11 @@
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
-import { isJob } from "../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { deployedServices } from "../../store/lookups.ts";
+import { earlierOverlaps } from "../../volumes/shared-before.ts";
 import { type Overlap, type Write, overlapsOf, without, writesOf } from "../../volumes/shared-data.ts";
-import { accessesOf, isOwnVolume } from "../ownership/neighbors.ts";
+import { isOwnVolume, writableMountsOf } from "../ownership/neighbors.ts";
 import { isSameDatabase, isSameProgram, secondWriterText } from "./second-writer.ts";
 import type { ServiceStates } from "./service-states.ts";
 
@@ -26,21 +26,24 @@ export function checkOnlyWriter(
   const overlaps = overlapsOf(view, { ours: started, theirs });
   reject(overlaps.find(isSameDatabase), "both are database servers");
   reject(
-    overlaps.find((overlap) => writesOfStacks(overlap).length < 2 && isSameProgram(overlap)),
+    overlaps
+      .filter((overlap) => writesOfStacks(overlap).length < 2 && isSameProgram(overlap))
+      .find((overlap) => !earlierOverlaps(before.view, overlap, writesOf).some(isSameProgram)),
     "both have the same image and command",
   );
-  reject(overlapsOf(view, { ours: mounted, theirs }).find(isAcrossStack), "only one of them belongs to a stack");
+  reject(
+    overlapsOf(view, { ours: mounted, theirs })
+      .filter(isAcrossStack)
+      .find((overlap) => !earlierOverlaps(before.view, overlap, writableMountsOf).some(isAcrossStack)),
+    "only one of them belongs to a stack",
+  );
 }
 
 function reject(overlap: Overlap | undefined, why: string): void {
   if (overlap === undefined) return;
   throw preconditionError(
-    `${secondWriterText(overlap)}: ${why}, so run "tsswarm service rm ${overlap.theirs.spec.name}" or scale it to 0 first, or mount other data; if this is safe, add the mount option multi-writer (in a stack file, x-tsswarm.shared_volumes)`,
+    `${secondWriterText(overlap)}: ${why}, so make the mount read-only, mount other data, or first run "tsswarm service rm ${overlap.theirs.spec.name}" or scale it to 0; if this is safe, add the mount option multi-writer (in a stack file, x-tsswarm.shared_volumes)`,
   );
-}
-
-function writableMountsOf(spec: Write["spec"] | undefined): readonly Write[] {
-  return spec === undefined || isJob(spec) ? [] : accessesOf(spec).filter(({ mount }) => !mount.readOnly);
 }
 
 function writesOfStacks({ ours, theirs }: Overlap): readonly Write[] {

@@ -2,9 +2,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { reportHostPaths } from "../../../../manager/dispatcher/host-path-reports.ts";
+import { addRevision } from "../../../../manager/store/revisions.ts";
+import { Service } from "../../../../proto/gen/objects.ts";
 import { type ContainerSpec, Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
-import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { HostStorage } from "../../../../proto/gen/volumes.ts";
+import { type NormalizedServiceSpec, normalizeService } from "../../../../proto/model/objects.ts";
 import { STACK_LABEL, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { LOCAL, refusal } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
@@ -29,13 +33,41 @@ class Cluster extends StackCluster {
     if (name === undefined) await this.control.createService({ spec: specs[0] }, LOCAL);
     else await this.send({ ...StackSpec.create({ name }), services });
     this.until(() => this.fake.view.deployments.all().every(hasEnded));
+    this.#wait();
+  }
+
+  async down(stack: string): Promise<void> {
+    await this.control.removeStack({ stack, requestId: "" }, LOCAL);
+    this.until(() => this.fake.view.deployments.all().every(hasEnded));
+    this.#wait();
+  }
+
+  /** Adds the service unchecked, as `migrate` and 0.4.0 do. */
+  async inherit(spec: NormalizedServiceSpec): Promise<void> {
+    const name = spec.labels[STACK_LABEL];
+    if (name === undefined) {
+      const service = normalizeService(Service.create({ id: spec.name, spec, specVersion: 1 }));
+      this.fake.commit((tx) =>
+        tx.services.create(addRevision(tx, service, { id: `r-${spec.name}`, author: "", action: "" })),
+      );
+    } else
+      await this.send(
+        { ...StackSpec.create({ name }), services: [{ ...StackService.create(), spec }] },
+        { isTakeover: true },
+      );
+    this.until(() => this.fake.view.deployments.all().every(hasEnded));
+    this.#wait();
+  }
+
+  #wait(): void {
     this.fake.settle();
+    this.fake.nowMs += 1_000;
   }
 
   async change(spec: NormalizedServiceSpec): Promise<void> {
     const { id, meta } = this.service(spec.name);
     await this.control.updateService({ id, version: meta.version, spec }, LOCAL);
-    this.fake.settle();
+    this.#wait();
   }
 }
 
@@ -110,4 +142,51 @@ test("a rollback does not return a writer to data that its successor has taken",
   await cluster.add(app("copy", VOLUME));
   const { id, meta } = cluster.service("wiki");
   await assert.rejects(cluster.control.updateService({ id, version: meta.version, rollbackTo: 0 }, LOCAL), rejected);
+});
+
+test("identical services that have run together can each be scaled to 0 and back", async () => {
+  const cluster = await running(app("wiki", PATH));
+  await cluster.inherit(app("copy", PATH));
+  for (const replicas of [0, 1]) await cluster.change(app("copy", PATH, {}, replicas));
+  for (const replicas of [0, 1])
+    for (const name of ["copy", "wiki"]) await cluster.change(app(name, PATH, {}, replicas));
+});
+
+test("a stopped service cannot return beside its successor", async () => {
+  const cluster = await running(app("wiki", PATH));
+  await cluster.change(app("wiki", PATH, {}, 0));
+  await cluster.add(app("copy", PATH));
+  await assert.rejects(cluster.change(app("wiki", PATH)), rejected);
+});
+
+test("a stack that shared data can be removed and deployed again, but not beside its successor", async () => {
+  for (const [ours, theirs] of [
+    [app("shop_app", PATH), app("blog_files", PATH, WORKER)],
+    [app("shop_app", PATH), app("files", PATH, WORKER)],
+    [app("shop_app", { ...VOLUME, volumeLabels: { [STACK_LABEL]: "shop" } }), app("backup", VOLUME, WORKER)],
+  ] as const) {
+    const cluster = await running(ours);
+    await cluster.inherit(theirs);
+    await cluster.down("shop");
+    await cluster.add(ours);
+    const other = await running(ours);
+    await other.down("shop");
+    await other.add(theirs);
+    await assert.rejects(other.add(ours), rejected);
+  }
+});
+
+test("a socket is no data, whatever its name", async () => {
+  const cluster = await running(app("shop_app", PATH));
+  const paths = [{ path: PATH.source, storage: HostStorage.SOCKET }];
+  await reportHostPaths(cluster.fake.store, { sessionId: "", paths }, () => "n1");
+  for (const name of ["blog_app", "tool"]) await cluster.add(app(name, PATH, WORKER));
+});
+
+test("a backup or log shipper beside a stack is told that it may read", async () => {
+  const cluster = await running(app("shop_app", PATH));
+  for (const name of ["backup", "logs_shipper"]) {
+    await assert.rejects(cluster.add(app(name, PATH, WORKER)), /read-only/);
+    await cluster.add(app(name, { ...PATH, readOnly: true }, WORKER));
+  }
 });
