@@ -7,6 +7,7 @@ import { isIngressPort } from "../../../proto/model/network/port.ts";
 import type { NormalizedNode, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { meetsConstraints, parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { isGlobal, replicasOf } from "../../../proto/model/service/mode.ts";
+import { type LimitKind, enforcementAdvice, limitKindsIn, limitValuesOf } from "../../../proto/base/limit-kinds.ts";
 import { Fields } from "../../docker/json/fields.ts";
 import { readServiceSpec } from "../../docker/json/swarm/read-service.ts";
 import { type DockerService, type DockerTask, isRunning } from "../docker-types.ts";
@@ -50,7 +51,18 @@ export function checkPlacement({ hosts }: Swarm, { after, before, hasData, tasks
   );
   const names = (some: readonly DockerHost[]): string => some.map((host) => host.name).join(", ");
   const constraints = before.task.placement.constraints.join(", ") || "none";
-  if (lost.length > 0 && (hasData || hasHostPort || isGlobal(after) || allowed.length === 0))
+  const needsItsNodes = hasData || hasHostPort || isGlobal(after);
+  const limits = limitKindsIn(limitValuesOf(after.task.limits));
+  const unenforced = ({ node }: DockerHost): LimitKind | undefined =>
+    limits.find((kind) => node.description.limitSupport?.missing.includes(kind) === true);
+  for (const host of needsItsNodes || allowed.every((each) => unenforced(each) !== undefined) ? used : []) {
+    const kind = unenforced(host);
+    if (kind !== undefined)
+      findings.obstacles.add(
+        `${name}: it runs on ${host.name}, which cannot enforce its ${kind} limit: ${enforcementAdvice(kind, host.name)}, or remove the limit in Docker`,
+      );
+  }
+  if (lost.length > 0 && (needsItsNodes || allowed.length === 0))
     findings.obstacles.add(
       `${name}: it runs on ${names(lost)}, where tsswarm would not place it (constraints: ${constraints}): give the node the same availability, role and labels in both clusters`,
     );

@@ -70,6 +70,23 @@ function plan(found: ReturnType<typeof service>, tasks = [task(found.ID, "b")], 
   return { ...planService({ swarm: swarmOf(tasks), cluster: { volumePolicy } }, found, findings), findings };
 }
 
+test("a limit that Docker ignores is an obstacle if the service needs that node", () => {
+  const obstacles = (lacking: readonly string[], options: Options = {}): string => {
+    const found = service("a_web", options);
+    Object.assign(found.Spec.TaskTemplate, { Resources: { Limits: { MemoryBytes: 2 ** 28 } } });
+    const [swarm, findings] = [swarmOf([task(found.ID, "b")]), new Findings()];
+    for (const host of swarm.hosts.filter(({ name }) => lacking.includes(name)))
+      host.node = { ...host.node, description: { ...host.node.description, limitSupport: { missing: ["memory"] } } };
+    planService({ swarm, cluster: { volumePolicy: "wait" } }, found, findings);
+    return [...findings.obstacles].join();
+  };
+  const obstacle = /a_web: it runs on b, which cannot enforce its memory limit: .*cgroup_enable=memory/;
+  assert.match(obstacles(["a", "b"]), obstacle);
+  assert.match(obstacles(["b"], { Mounts: [volume("data")] }), obstacle);
+  assert.equal(obstacles(["b"]), "");
+  assert.equal(obstacles(["a"], { Mounts: [volume("data")] }), "");
+});
+
 test("a log driver that tsswarm lacks is a loss", () => {
   const found = service("a_web");
   assert.deepEqual([...plan(found).findings.losses], []);
