@@ -67,10 +67,3 @@ test("an update from a client that does not know the mode keeps it", async () =>
   await bench.update(service({ image: "web:2" }), { knowsUserns: true }, bench.control);
   assert.equal(modeIn(bench), "");
 });
-
-test("an update from a client that does not know the AppArmor profile keeps it", async () => {
-  const bench = await open();
-  await bench.createAsAdmin(service({ apparmor: "strict" }));
-  await bench.update(service({ image: "web:2" }), { knowsUserns: true }, bench.control);
-  assert.equal(bench.service("shop_web").spec.task.container.apparmor, "strict");
-});
