@@ -68,10 +68,10 @@ export function changeOf(draft: Draft, requested: OrderedService): ServiceChange
 function withSameImage(spec: NormalizedServiceSpec, { spec: { task: had } }: NormalizedService): NormalizedServiceSpec {
   const { container, placement } = spec.task;
   if (imageWithDigest(container) !== imageWithDigest(had.container)) return spec;
-  const { image, imageDigest, localImage } = had.container;
+  const { image, imageDigest, localImage, pinsLater } = had.container;
   const task = {
     ...spec.task,
-    container: { ...container, image, imageDigest, localImage },
+    container: { ...container, image, imageDigest, localImage, pinsLater },
     placement: { ...placement, imagePlatforms: had.placement.imagePlatforms },
   };
   return { ...spec, task };

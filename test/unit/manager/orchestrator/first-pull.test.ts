@@ -6,9 +6,11 @@ import { test } from "node:test";
 import { firstPull, taskStatus } from "../../../../manager/dispatcher/node-writes.ts";
 import { Cluster, ContainerStatus } from "../../../../proto/gen/objects.ts";
 import { ResolveImageResponse } from "../../../../proto/gen/local.ts";
+import { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { LEVEL } from "../../../../proto/model/levels.ts";
 import { type NormalizedTask, normalizeCluster } from "../../../../proto/model/objects.ts";
 import { runCommand } from "../../../support/cli/run-command.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { UpdateCluster } from "../../../support/clusters/update-cluster.ts";
 
 const [ONE = "", TWO = ""] = ["ab", "cd"].map((hex) => `sha256:${hex.repeat(32)}`);
@@ -88,4 +90,18 @@ test("a stack's service is pinned too, and deploying it again replaces no task",
   reportPull(cluster, 1, ONE);
   await deploy(2);
   assert.deepEqual(digestsOf(cluster), [undefined, ONE]);
+});
+
+test("a failed lookup does not run a job again that was deployed without a pin, as by 0.4.0", async () => {
+  const cluster = new StackCluster();
+  cluster.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1", migratedLevel: LEVEL }))));
+  const mode = { $case: "replicatedJob", value: { maxConcurrent: 1, totalCompletions: 1 } } as const;
+  const deploy = async (pinsLater?: true): Promise<readonly string[]> => {
+    const spec = { name: "seed", mode, task: { container: { image: "once:1", pinsLater } } };
+    await cluster.deploy(StackSpec.fromPartial({ name: "shop", services: [{ spec }] }));
+    return cluster.fake.tasksOf(cluster.service("seed").id).map(({ id }) => id);
+  };
+  const first = await deploy();
+  assert.equal(first.length, 1);
+  assert.deepEqual(await deploy(true), first);
 });
