@@ -13,6 +13,7 @@ import { isJob } from "../../proto/model/service/mode.ts";
 import { meetsPlacement } from "../../proto/model/service/placement.ts";
 import { Action, type NormalizedStep, StepState, isRemoval, stepTitle } from "../../proto/model/service/stack.ts";
 import { volumeErrorOf } from "../../proto/model/volume/wait.ts";
+import { type Scope, changesRouting, prunesPortHolder } from "./reach-check.ts";
 import { type ServiceProgress, serviceProgressOf } from "./service-progress.ts";
 import { isRetried, shortfallNote } from "./unchanged.ts";
 import {
@@ -30,16 +31,28 @@ interface Trouble {
   readonly text: string;
   /** No change to another service can end it. */
   readonly isCertain: boolean;
-  readonly running?: number;
+  readonly running?: number | undefined;
+}
+
+interface Subject {
+  readonly now: UnixMs;
+  readonly scope: Scope;
+  readonly service: NormalizedService;
+  readonly step: NormalizedStep;
 }
 
 /** Call it once all steps are planned. Throws FailedPrecondition. */
 export function checkAvailable(draft: Draft, reports: NodeReports, now: UnixMs): void {
   const isIgnored = draft.ignored.includes(IGNORE_UNAVAILABLE);
+  const steps = draft.steps.map(({ step }) => step);
+  const scope = {
+    prunes: prunesPortHolder(draft.real, steps),
+    reroutes: changesRouting(steps, ({ objectId, service }) => [liveService(draft.real, objectId)?.spec, service]),
+  };
   for (const [index, planned] of draft.steps.entries()) {
     const { step } = planned;
     const service = isRemoval(step) ? undefined : liveService(draft.real, step.objectId);
-    const trouble = service && troubleOf(draft.real, reports, { now, service, step });
+    const trouble = service && troubleOf(draft.real, reports, { now, scope, service, step });
     if (trouble === undefined) continue;
     if (isIgnored) draft.warnings.push(asWarning("unavailable-ignored", trouble.text));
     else if (trouble.isCertain)
@@ -52,26 +65,23 @@ export function checkAvailable(draft: Draft, reports: NodeReports, now: UnixMs):
   }
 }
 
-function troubleOf(
-  view: ReadTx,
-  reports: NodeReports,
-  { now, service, step }: { readonly now: UnixMs; readonly service: NormalizedService; readonly step: NormalizedStep },
-): Trouble | undefined {
+function troubleOf(view: ReadTx, reports: NodeReports, { now, scope, service, step }: Subject): Trouble | undefined {
   const { spec } = service;
   const after = step.service === undefined ? spec : normalizeServiceSpec(step.service);
   const ports = ingressPortsOf(spec).filter((port) => ingressPortsOf(after).includes(port));
   const staysRouted = routesOf(spec).length > 0 && routesOf(after).length > 0;
   const unreachable = (why: string): string => `${stepTitle(step)} cannot be reached: ${why}`;
   const closed = closedPort(view, reports, ports) ?? (staysRouted ? routerProblem(reports) : undefined);
-  if (closed !== undefined) return { text: unreachable(closed), isCertain: true };
-  if (step.action !== Action.KEEP) return undefined;
-  const progress = serviceProgressOf(view, service);
-  if (progress.ready < progress.wanted && (!isJob(spec) || progress.failure !== undefined)) {
+  if (closed !== undefined) return { text: unreachable(closed), isCertain: !scope.prunes };
+  const progress = step.action === Action.KEEP ? serviceProgressOf(view, service) : undefined;
+  if (progress !== undefined && progress.ready < progress.wanted && (!isJob(spec) || progress.failure !== undefined)) {
     const text = asMessage(shortfallNote(step, service, progress)).message;
     return { text, isCertain: staysDown(view, service, progress), running: progress.ready };
   }
   const problem = routeProblem(view, reports, { now, service });
-  return problem === undefined ? undefined : { text: unreachable(problem), isCertain: false };
+  return problem === undefined
+    ? undefined
+    : { text: unreachable(problem), isCertain: !scope.reroutes, running: progress?.ready };
 }
 
 /** A task that keeps crashing or lacks resources does not count, because this deploy may be the fix. */

@@ -2,15 +2,24 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { equalValues } from "../../proto/base/equal.ts";
+import type { ServiceSpec } from "../../proto/gen/specs.ts";
 import { compose, quoted } from "../../proto/model/note.ts";
 import { normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { routesOf } from "../../proto/model/routes/routes.ts";
-import { Action, type NormalizedStep, StepState, isRemoval, stepTitle } from "../../proto/model/service/stack.ts";
+import {
+  Action,
+  type NormalizedStep,
+  StepKind,
+  StepState,
+  isRemoval,
+  stepTitle,
+} from "../../proto/model/service/stack.ts";
 import { HOST_DRIVER } from "../../proto/model/network/driver.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { failedDeployment } from "../control/stack/deployments.ts";
 import { liveService } from "../store/lookups.ts";
 import { type Turn, updateDeployment } from "./turn.ts";
+import { failedForUnchanged } from "./unchanged.ts";
 import {
   type NodeReports,
   closedPort,
@@ -30,10 +39,15 @@ interface Obstacle {
   readonly limitMs: number;
 }
 
+export interface Scope {
+  readonly prunes: boolean;
+  readonly reroutes: boolean;
+}
+
 export class ReachCheck {
   readonly #reports: NodeReports;
-  /** By deployment ID. It is not stored, because a new leader must first get its own reports. */
-  readonly #sinceMs = new Map<string, UnixMs>();
+  /** By deployment ID, and then by an obstacle's limit. It is not stored, because a new leader must first get reports. */
+  readonly #sinceMs = new Map<string, Map<number, UnixMs>>();
 
   constructor(reports: NodeReports) {
     this.#reports = reports;
@@ -43,14 +57,21 @@ export class ReachCheck {
   passes(turn: Turn): boolean {
     const { deployment, now } = turn;
     const steps = turn.steps();
-    const prunes = steps.some((step) => step.action === Action.REMOVE && mayHoldPorts(turn.tx, step));
-    const obstacles = steps.flatMap((step) => this.#obstacle(turn, step, prunes) ?? []);
+    const scope = {
+      prunes: prunesPortHolder(turn.tx, steps),
+      reroutes: changesRouting(steps, ({ objectId, specBefore }) => [specBefore, liveService(turn.tx, objectId)?.spec]),
+    };
+    const obstacles = steps.flatMap((step) => this.#obstacle(turn, step, scope) ?? []);
     if (obstacles.length === 0) return true;
-    const waitedMs = now - this.#sinceMs.getOrInsert(deployment.id, now);
-    const lasting = obstacles.find(({ limitMs }) => waitedMs >= limitMs);
+    const sinceMs = this.#sinceMs.getOrInsert(deployment.id, new Map());
+    const lasting = obstacles.find(({ limitMs }) => now - sinceMs.getOrInsert(limitMs, now) >= limitMs);
     if (lasting !== undefined) {
       const reason = compose(`${stepTitle(lasting.step)} cannot be reached: `, quoted(lasting.text));
-      updateDeployment(turn, failedDeployment(deployment, reason, now));
+      const isKept = lasting.step.action === Action.KEEP;
+      updateDeployment(
+        turn,
+        isKept ? failedForUnchanged(turn, lasting.step, reason) : failedDeployment(deployment, reason, now),
+      );
     }
     return false;
   }
@@ -59,8 +80,8 @@ export class ReachCheck {
     this.#sinceMs.delete(deploymentId);
   }
 
-  /** The ports and routers that a service already used were checked before the deployment began. */
-  #obstacle({ now, tx }: Turn, step: NormalizedStep, prunes: boolean): Obstacle | undefined {
+  /** The ports, routers and routes that a service already used were checked before the deployment began. */
+  #obstacle({ now, tx }: Turn, step: NormalizedStep, { prunes, reroutes }: Scope): Obstacle | undefined {
     const service = isRemoval(step) || step.state === StepState.SKIPPED ? undefined : liveService(tx, step.objectId);
     if (service === undefined) return undefined;
     const { spec } = service;
@@ -71,14 +92,33 @@ export class ReachCheck {
     const text =
       closedPort(tx, reports, added) ??
       (needsRouters ? routerProblem(reports) : undefined) ??
-      routeProblem(tx, reports, { now, service });
+      (reroutes ? routeProblem(tx, reports, { now, service }) : undefined);
     if (text !== undefined) return { step, text, limitMs: PROBLEM_MS };
     const unconfirmed = needsRouters ? unconfirmedRoute(reports, service) : undefined;
     return unconfirmed === undefined ? undefined : { step, text: unconfirmed, limitMs: CONFIRM_MS };
   }
 }
 
+type Routed = Pick<ServiceSpec, "routes"> | undefined;
+
+/** Whether the steps may break or fix a route, which can name secrets, configs and another service's route. */
+export function changesRouting(
+  steps: readonly NormalizedStep[],
+  versionsOf: (step: NormalizedStep) => readonly [before: Routed, after: Routed],
+): boolean {
+  return steps.some((step) => {
+    // Pruning comes after this check, so it has no effect on it.
+    if (step.action === Action.KEEP || step.action === Action.REMOVE || step.kind === StepKind.NETWORK) return false;
+    const [before, after] = versionsOf(step);
+    return step.kind !== StepKind.SERVICE || !equalValues(before?.routes, after?.routes);
+  });
+}
+
 /** A service is pruned only after this check, and until then it may be the program that has a port. */
+export function prunesPortHolder(tx: ReadTx, steps: readonly NormalizedStep[]): boolean {
+  return steps.some((step) => step.action === Action.REMOVE && mayHoldPorts(tx, step));
+}
+
 function mayHoldPorts(tx: ReadTx, { objectId }: NormalizedStep): boolean {
   const spec = liveService(tx, objectId)?.spec;
   const isHost = (target: string): boolean => (tx.networks.get(target)?.spec.driver ?? target) === HOST_DRIVER;

@@ -39,7 +39,7 @@ export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
   updateStep(turn, step, { state: StepState.STARTED, message: standingNote(service, progress) });
   if (turn.isOverdue || (progress.failure !== undefined && !awaitsRetry(turn, progress.failure))) {
     const failedTaskId = (progress.failure ?? progress.trouble)?.taskId ?? "";
-    updateDeployment(turn, { ...failed(turn, step, shortfallNote(step, service, progress)), failedTaskId });
+    updateDeployment(turn, { ...failedForUnchanged(turn, step, shortfallNote(step, service, progress)), failedTaskId });
   }
   return false;
 }
@@ -56,7 +56,7 @@ function standingNote(service: NormalizedService, progress: ServiceProgress): No
 }
 
 /** A service that was unavailable before the deploy is no reason to put old versions on data that may be converted. */
-function failed(turn: Turn, { runningBefore }: NormalizedStep, reason: Note): NormalizedDeployment {
+export function failedForUnchanged(turn: Turn, { runningBefore }: NormalizedStep, reason: Note): NormalizedDeployment {
   const { deployment, now } = turn;
   if (runningBefore === undefined) return failedDeployment(deployment, reason, now);
   const advice = `\nIt was unavailable before this deploy. To deploy anyway, add --ignore ${IGNORE_UNAVAILABLE}.`;

@@ -2,9 +2,18 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
-import { Mount_Type, type ServiceSpec } from "../../../../proto/gen/specs.ts";
+import { routeEntries } from "../../../../manager/routing/entries.ts";
+import { Cluster, NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import {
+  ClusterSpec,
+  VolumePolicy,
+  Mount_Type,
+  NodeSpec_Availability,
+  RestartPolicy_Condition,
+  type ServiceSpec,
+} from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
+import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
@@ -18,6 +27,11 @@ const SERVING = { statuses: () => [ROUTER], pendingNodeIds: () => [], failures: 
 
 function service(name: string, image: string, more: object = {}): StackService {
   return StackService.create({ spec: { name, task: { container: { image } }, ...more } as ServiceSpec });
+}
+
+function database(image: string): StackService {
+  const mounts = [{ type: Mount_Type.VOLUME, source: "data", target: "/data" }];
+  return service("db", "", { task: { container: { image, mounts } } });
 }
 
 function stack(...services: readonly StackService[]): StackSpec {
@@ -67,11 +81,9 @@ test("a deploy that makes an unchanged service crash is rolled back, whatever it
 
 test("a service that was crashing before is no reason to put an old image on converted data", async () => {
   const cluster = new StackCluster();
-  const mounts = [{ type: Mount_Type.VOLUME, source: "data", target: "/data" }];
-  const db = (image: string) => service("db", "", { task: { container: { image, mounts } } });
-  await cluster.deploy(stack(db("good:1")));
-  await cluster.deploy(stack(db("good:1"), service("app", "sick:1")), { noRollback: true });
-  const { reason, state } = await cluster.deploy(stack(db("good:2"), service("app", "sick:1")));
+  await cluster.deploy(stack(database("good:1")));
+  await cluster.deploy(stack(database("good:1"), service("app", "sick:1")), { noRollback: true });
+  const { reason, state } = await cluster.deploy(stack(database("good:2"), service("app", "sick:1")));
   assert.deepEqual([state, imageOf(cluster, "db")], [FAILED, "good:2"]);
   assert.match(reason, /stay in effect, because the new image of db has started on its data/);
 });
@@ -112,4 +124,89 @@ test("a new route that is not served rolls the deploy back, and a broken router 
   const next = stack(service("web", "good:2", ROUTE));
   await assertRejected(cluster, next, /router host1: port 80 is in use/);
   assert.equal((await cluster.deploy(next, IGNORE)).state, COMPLETE);
+});
+
+test("a route that was broken before rejects a deploy that cannot fix it, and rolls back no converted data", async () => {
+  const cluster = new StackCluster();
+  const web = (image: string) => service("web", image, ROUTE);
+  cluster.fake.routers = SERVING;
+  await cluster.deploy(stack(database("good:1"), web("good:1")));
+  const isWeb = (routeId: string): boolean => routeEntries(cluster.service("web")).some(({ id }) => id === routeId);
+  cluster.fake.routers = { ...SERVING, failures: (id) => (isWeb(id) ? [{ nodeId: "n1", message: "bad key" }] : []) };
+  await assertRejected(cluster, stack(database("good:2"), web("good:1")), /web cannot be reached: bad key/);
+  await assertRejected(cluster, stack(database("good:1"), web("good:2")), /web cannot be reached: bad key/);
+  assert.equal((await cluster.deploy(stack(database("good:1"), web("good:2")), IGNORE)).state, COMPLETE);
+  // It could be the service that the route's forward-auth lacks.
+  const login = service("login", "good:1", { routes: { routes: [{ hosts: ["login.test"], port: 80 }] } });
+  const { state } = await cluster.deploy(stack(database("good:2"), web("good:2"), login));
+  assert.deepEqual([state, imageOf(cluster, "db")], [FAILED, "good:2"]);
+});
+
+test("a deploy may prune the service that has the routers' port", async () => {
+  const cluster = new StackCluster();
+  const web = service("web", "good:1", ROUTE);
+  cluster.fake.routers = SERVING;
+  await cluster.deploy(stack(web, service("proxy", "good:1", PORT)));
+  cluster.fake.routers = { ...SERVING, statuses: () => [{ ...ROUTER, error: "port 80 is in use" }] };
+  assert.equal((await cluster.deploy(stack(web), { prune: true })).state, COMPLETE);
+});
+
+test("a new leader waits for its own reports before it judges a route", async () => {
+  const cluster = new StackCluster();
+  const { fake } = cluster;
+  const waitFor = (ms: number, endMs = fake.nowMs + ms): void => cluster.until(() => fake.nowMs >= endMs);
+  fake.routers = { ...SERVING, pendingNodeIds: () => ["n1"] };
+  await cluster.send(stack(service("web", "good:1", ROUTE)));
+  waitFor(40_000);
+  fake.newLeader();
+  waitFor(40_000);
+  fake.routers = SERVING;
+  assert.equal(cluster.finish().state, COMPLETE);
+});
+
+test("a router that reports late still gets time to try again", async () => {
+  const cluster = new StackCluster();
+  const { fake } = cluster;
+  const waitFor = (ms: number, endMs = fake.nowMs + ms): void => cluster.until(() => fake.nowMs >= endMs);
+  fake.routers = { ...SERVING, pendingNodeIds: () => ["n1"] };
+  await cluster.send(stack(service("web", "good:1", ROUTE)));
+  waitFor(30_000);
+  fake.routers = { ...SERVING, statuses: () => [{ ...ROUTER, error: "port 80 is in use" }] };
+  waitFor(5_000);
+  fake.routers = SERVING;
+  assert.equal(cluster.finish().state, COMPLETE);
+});
+
+test("a finished setup script and a stopped service hold up no deploy, even without their node", async () => {
+  const cluster = new StackCluster();
+  const restart = { condition: RestartPolicy_Condition.NONE };
+  const task = { container: { image: "once:1" }, restart, composeLifecycle: true };
+  const stopped = service("stopped", "good:1", { mode: { $case: "replicated", value: { replicas: 0 } } });
+  const deploy = (image: string) =>
+    cluster.deploy(stack(service("setup", "", { task }), stopped, service("web", image)));
+  assert.equal((await deploy("good:1")).state, COMPLETE);
+  assert.equal((await deploy("good:2")).state, COMPLETE);
+  const [{ id, nodeId } = assert.fail()] = cluster.fake.tasksOf(cluster.service("setup").id);
+  cluster.fake.setState(nodeId, NodeStatus_State.DOWN);
+  cluster.fake.settle();
+  assert.equal((await deploy("good:3")).state, COMPLETE);
+  assert.deepEqual(
+    cluster.fake.tasksOf(cluster.service("setup").id).map((each) => each.id),
+    [id],
+  );
+});
+
+test("a service that its data keeps running on a drained node is available", async () => {
+  const cluster = new StackCluster();
+  const spec = ClusterSpec.create({ onVolumeUnavailable: VolumePolicy.WAIT });
+  cluster.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1", spec }))));
+  const deploy = (db: string, web: string) => cluster.deploy(stack(database(db), service("web", web)));
+  await deploy("good:1", "good:1");
+  const [{ id, nodeId } = assert.fail()] = cluster.fake.running(cluster.service("db").id);
+  cluster.fake.setAvailability(nodeId, NodeSpec_Availability.DRAIN);
+  cluster.fake.settle();
+  assert.equal((await deploy("good:1", "good:2")).state, COMPLETE);
+  assert.equal((await deploy("good:2", "good:2")).state, ROLLED_BACK);
+  assert.equal((await deploy("good:1", "good:3")).state, COMPLETE);
+  assert.deepEqual(cluster.running()["db"], [id]);
 });
