@@ -41,6 +41,7 @@ import { checkNotRenamed, renameWarnings } from "./second-writer.ts";
 import { checkServiceData } from "./check-data.ts";
 import { serviceWithCounts } from "./counts.ts";
 import { endedByRemoval } from "./ended-protection.ts";
+import { forgottenPaths } from "./forgotten-paths.ts";
 import { checkedScaling } from "./autoscale.ts";
 import { checkAgainstCluster, preparedSpec, warningsOf } from "./prepare.ts";
 import { resolveReferences } from "./references.ts";
@@ -157,7 +158,8 @@ export async function removeService(
   const { id, spec } = findService(store.view(), ref);
   await store.update((tx) => {
     const service = findService(tx, id);
-    checkLossesConfirmed(endedByRemoval(tx, service.spec), { command: "service rm", confirmed });
+    const losses = [...endedByRemoval(tx, service.spec), ...forgottenPaths(tx, (each) => each.id === id)];
+    checkLossesConfirmed(losses, { command: "service rm", confirmed });
     tx.services.update({ ...service, pendingDelete: true });
     if (undoesCreate === true) discardFirstData(tx, service, service.meta.createdAtMs);
   });

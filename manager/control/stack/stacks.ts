@@ -16,7 +16,7 @@ import { normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { routedDrainMs } from "../../../proto/model/routes/drain.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
-import { Action, DeploymentState, hasEnded } from "../../../proto/model/service/stack.ts";
+import { Action, DeploymentState, hasEnded, isRemoval } from "../../../proto/model/service/stack.ts";
 import { updatePlanOf } from "../../../proto/model/service/update-plan.ts";
 import { coded } from "../../../proto/model/note.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
@@ -34,6 +34,7 @@ import { checkedCredentials } from "../services/credentials.ts";
 import { checkConfirmed, dataChanges, dataRecordOf, summaryOf } from "../services/data-changes.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { endedByStackRemoval, endedProtection } from "../services/ended-protection.ts";
+import { forgottenPaths } from "../services/forgotten-paths.ts";
 import type { ServiceDeps } from "../services/services.ts";
 import { checkName } from "../validate/names.ts";
 import { checkNumber, checkText } from "../validate/fields.ts";
@@ -41,7 +42,7 @@ import { DEPLOY_TIMEOUT_MS, deploymentOf, failedDeployment, newStep, withFailure
 import { Draft } from "./draft.ts";
 import { fingerprintsOf } from "./drift.ts";
 import { addStackVersion, checkReplaces } from "./versions.ts";
-import { labelled, membersOf } from "./members.ts";
+import { belongsTo, labelled, membersOf } from "./members.ts";
 import { planStack } from "./plan.ts";
 import { nextDeployment, submitDeployment } from "./submit.ts";
 import { checkVolumeDrivers } from "./volume-drivers.ts";
@@ -105,6 +106,7 @@ export async function* deployStack(
   const changesIn = (view: ReadTx): readonly string[] => [
     ...dataChanges(view, stack.name, specs),
     ...endedProtection({ view, planned: draft.view }, stack.name),
+    ...forgottenPaths(view, ({ id }) => draft.steps.some(({ step }) => isRemoval(step) && step.objectId === id)),
   ];
   const plan = async (): Promise<void> => {
     await planStack(draft, stack, options);
@@ -174,8 +176,12 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
     await submitDeployment(store, (tx) => {
       if (request.expire === true) expireNow(tx, info);
       const command = request.expire === true ? "stack expire" : "stack rm";
-      checkLossesConfirmed(endedByStackRemoval(tx, stack), { command, confirmed: request.confirmedLosses });
       const keepsData = !hasExpired(expiryOf(tx, stack));
+      const losses = [
+        ...endedByStackRemoval(tx, stack),
+        ...forgottenPaths(tx, ({ spec }) => keepsData && belongsTo(spec, stack)),
+      ];
+      checkLossesConfirmed(losses, { command, confirmed: request.confirmedLosses });
       const members = membersOf(tx, stack);
       const other = deploymentOf(tx, { stack, requestId: "" });
       if (other !== undefined && !hasEnded(other))

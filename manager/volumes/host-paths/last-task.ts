@@ -11,9 +11,16 @@ import { hasStarted, usesOf } from "../uses.ts";
 
 /** Whether deleting the task would lose the home of a host path. */
 export function isOnlyRecord(tx: ReadTx, task: NormalizedTask): boolean {
+  return pathsRecordedBy(tx, task).length > 0;
+}
+
+/** The host paths whose homes only this task tells. */
+export function pathsRecordedBy(tx: ReadTx, task: NormalizedTask): readonly string[] {
   const service = task.spec.container.mounts.length === 0 ? undefined : liveService(tx, task.serviceId);
-  if (service === undefined || tx.nodes.get(task.nodeId) === undefined) return false;
-  return usesOf(service, task).some(({ isOwner, name }) => isOwner && isOnlyRecordOf(tx, { service, task }, name));
+  if (service === undefined || tx.nodes.get(task.nodeId) === undefined) return [];
+  return usesOf(service, task).flatMap(({ isOwner, name }) =>
+    isOwner && isOnlyRecordOf(tx, { service, task }, name) ? name : [],
+  );
 }
 
 interface Writer {

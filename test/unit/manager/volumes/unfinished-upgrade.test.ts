@@ -2,12 +2,22 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createControl } from "../../../../manager/control/create-control.ts";
+import { systemClock } from "../../../../proto/base/clock.ts";
+import { seededRandom } from "../../../../proto/base/random.ts";
+import { parseAutoscale } from "../../../../proto/fields/autoscale.ts";
 import { ContainerStatus } from "../../../../proto/gen/objects.ts";
 import { Mount, Mount_Type, NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { StackSpec } from "../../../../proto/gen/stacks.ts";
+import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { stackMessages } from "../../../../proto/rpc/stack-messages.ts";
 import { LEVEL, VERSION } from "../../../../proto/model/levels.ts";
+import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import { declaredMounts } from "../../../../proto/model/volume/anonymous.ts";
+import { AutoscaleSimulation } from "../../../support/clusters/autoscale-simulation.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { VolumeCluster } from "../../../support/clusters/volume-cluster.ts";
 
 const FILES = { path: "./app.db", stack: "shop", content: "c", privateCopy: true };
@@ -80,6 +90,12 @@ const STOPS: Readonly<Record<string, (cluster: Upgrading, task: NormalizedTask) 
     );
     cluster.bringBack(nodeId);
   },
+  "a forced drain": (cluster, { nodeId }) => {
+    cluster.setAvailability(nodeId, NodeSpec_Availability.DRAIN, { force: true });
+    cluster.settle();
+    assert.deepEqual(cluster.running("db"), []);
+    cluster.setAvailability(nodeId, NodeSpec_Availability.ACTIVE);
+  },
   "a drain": (cluster, { nodeId }) => {
     cluster.setAvailability(nodeId, NodeSpec_Availability.DRAIN);
     cluster.settle();
@@ -132,6 +148,26 @@ test("scaling down keeps a replica's changed private copy", () => {
   cluster.settle();
   assert.equal(cluster.running("web")[1]?.nodeId, second.nodeId);
 });
+
+for (const isFinished of [false, true])
+  test(`the autoscaler keeps each replica's changed private copy, ${isFinished ? "after" : "during"} the upgrade`, () => {
+    const cluster = new Upgrading();
+    if (isFinished) cluster.finish();
+    cluster.exempt.add("web");
+    const autoscale = parseAutoscale("min=1,max=2,requests=100", "the policy");
+    cluster.start("web", [COPY], { replicas: 2, autoscale });
+    const nodesOf = (): readonly string[] => cluster.running("web").map(({ nodeId }) => nodeId);
+    const before = nodesOf();
+    for (const task of cluster.running("web")) cluster.reportData(task);
+    const simulation = new AutoscaleSimulation(cluster, "web");
+    simulation.run(400, { requests: 10 });
+    assert.equal(nodesOf().length, 1);
+    cluster.crowd(before.find((id) => !nodesOf().includes(id)) ?? assert.fail());
+    simulation.run(30, { requests: 400 });
+    assert.deepEqual(nodesOf(), before);
+    for (const { spec } of cluster.running("web"))
+      assert.match(spec.container.mounts[0]?.source ?? "", /^web_copy\.\w+\.\{\{\.Task\.Slot\}\}$/);
+  });
 
 test("scaling up names the first replica's anonymous volume", () => {
   const cluster = new Upgrading();
@@ -195,4 +231,29 @@ test("a host path without replicas gets its home when the upgrade finishes, and 
   assert.equal(cluster.view.services.get("gone"), undefined);
   cluster.finish();
   assert.deepEqual([cluster.copies(BIND.source), cluster.tasksOf("db")], [[`${nodeId}: db`], []]);
+});
+
+test("a removal that would forget where a host path's data is needs a confirmation until the upgrade finishes", async () => {
+  const cluster = new Upgrading();
+  const control = createControl({
+    store: cluster.store,
+    clock: systemClock,
+    random: seededRandom(1),
+    members: () => [],
+    playOut: () => Promise.resolve([]),
+    rotateTokens: (rootCa) => rootCa,
+  });
+  const remove = (ref: string) => control.removeService({ ref }, LOCAL);
+  cluster.start("db", [BIND], { labels: { [STACK_LABEL]: "shop" } });
+  const rejection = /service db.* \/srv\/db .*finish the upgrade first/;
+  await assert.rejects(remove("db"), rejection);
+  await assert.rejects(control.removeStack({ stack: "shop", requestId: "" }, LOCAL), rejection);
+  const services = [{ spec: { name: "web", task: { container: { image: "web:1" } } } }];
+  const pruning = stackMessages(StackSpec.fromPartial({ name: "shop", services }), { prune: true, dryRun: true });
+  assert.match((await collectPages(control.deployStack(pruning, LOCAL))).dataChanges ?? "", rejection);
+  cluster.start("pinned", [{ ...BIND, source: "/srv/pinned" }], { constraints: ["node.id==a"] });
+  cluster.start("reader", [{ ...BIND, source: "/srv/read", readOnly: true }]);
+  for (const name of ["pinned", "reader"]) await remove(name);
+  cluster.finish();
+  await remove("db");
 });
