@@ -25,7 +25,10 @@ export function withEffectiveDigest(requested: NormalizedServiceSpec, earlier: E
   const { image, imageDigest, pinsLater: given } = requested.task.container;
   const had = earlier.before?.task.container;
   const isKept = imageDigest === undefined && had?.image === image && had.pinsLater === true;
-  const pinsLater = ((given === true || isKept) && imageDigestOf(spec.task.container) === undefined) || undefined;
+  // Gaining only this setting would count as a change, which runs a finished job again.
+  const isGiven =
+    given === true && (had?.image !== image || had.pinsLater === true || imageDigestOf(had) !== undefined);
+  const pinsLater = ((isGiven || isKept) && imageDigestOf(spec.task.container) === undefined) || undefined;
   return pinsLater === given
     ? spec
     : { ...spec, task: { ...spec.task, container: { ...spec.task.container, pinsLater } } };

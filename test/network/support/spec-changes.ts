@@ -136,8 +136,8 @@ function containerChanges({ digests, platform }: LabFacts): readonly Change[] {
     "task.container.imageDigest": digests[tag],
   });
   return [
+    { path: "task.container.pinsLater", value: true, with: { "task.container.image": "docker.io/tsswarm/demo:1" } },
     { path: "task.container.image", value: "tsswarm/demo:2" },
-    { path: "task.container.pinsLater", value: true },
     { path: "task.container.imageDigest", value: digests[2], with: { "task.placement.imagePlatforms.0": platform } },
     // These change only with the image.
     { path: "task.container.localImage.node", value: "m1", with: image(1) },

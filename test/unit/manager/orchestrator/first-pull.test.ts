@@ -4,12 +4,14 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { firstPull, taskStatus } from "../../../../manager/dispatcher/node-writes.ts";
+import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
 import { Cluster, ContainerStatus } from "../../../../proto/gen/objects.ts";
 import { ResolveImageResponse } from "../../../../proto/gen/local.ts";
 import { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { LEVEL } from "../../../../proto/model/levels.ts";
 import { type NormalizedTask, normalizeCluster } from "../../../../proto/model/objects.ts";
 import { runCommand } from "../../../support/cli/run-command.ts";
+import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { UpdateCluster } from "../../../support/clusters/update-cluster.ts";
 
@@ -104,4 +106,15 @@ test("a failed lookup does not run a job again that was deployed without a pin, 
   const first = await deploy();
   assert.equal(first.length, 1);
   assert.deepEqual(await deploy(true), first);
+
+  // Docker's API writes each service on its own.
+  const { id, meta, spec } = cluster.service("seed");
+  const task = { ...spec.task, container: { ...spec.task.container, imageDigest: "", pinsLater: true } };
+  const update = UpdateServiceRequest.create({ id, version: meta.version, spec: { ...spec, task } });
+  await cluster.control.updateService(update, LOCAL);
+  cluster.fake.settle();
+  assert.deepEqual(
+    cluster.fake.tasksOf(id).map((each) => each.id),
+    first,
+  );
 });
