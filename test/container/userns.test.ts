@@ -137,6 +137,7 @@ test("capabilities cover the container's network, but not its mounts or the host
   ];
   const container = await node.run("sleep 100", {
     container: { ...PRIVATE, tty: true, capabilityAdd: ["ALL"], mounts },
+    options: { ipc: "shareable" },
   });
   const allowed =
     "ip addr add 10.9.9.9/32 dev lo; ping -c1 127.0.0.1 >/dev/null; hostname x; touch /bind/open/f /dev/console";
