@@ -27,13 +27,13 @@ const lazyBuiltins: Plugin = {
   },
 };
 
-/** Generated codecs are a large part of every daemon, and their variables' names add nothing to a stack trace. */
-const shortCodecs: Plugin = {
-  name: "short-codecs",
+/** Generated codecs and gRPC are a large part of every daemon, and their variables' names add nothing to a stack trace. */
+const shortVariables: Plugin = {
+  name: "short-variables",
   setup(bundler) {
-    bundler.onLoad({ filter: /\/proto\/gen\/[^/]+\.ts$/ }, async ({ path }) => {
+    bundler.onLoad({ filter: /\/proto\/gen\/[^/]+\.ts$|\/@grpc\/grpc-js\/.+\.js$/ }, async ({ path }) => {
       const options = {
-        loader: "ts",
+        loader: path.endsWith(".ts") ? "ts" : "js",
         minifyIdentifiers: true,
         sourcemap: "inline",
         sourcefile: basename(path),
@@ -58,7 +58,7 @@ export async function bundleDaemon(common: BuildOptions): Promise<void> {
     format: "esm",
     // grpc-js requires it only for the channelz and ORCA services, whose .proto files are not bundled either.
     external: [...(common.external ?? []), "@grpc/proto-loader"],
-    plugins: [lazyBuiltins, shortCodecs],
+    plugins: [lazyBuiltins, shortVariables],
     minifyWhitespace: true,
     minifySyntax: true,
     // Node prints the source line of an uncaught exception.
