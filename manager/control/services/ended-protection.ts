@@ -66,19 +66,28 @@ export function endedByUpdate(view: ReadTx, { before: old, spec }: Change): read
   return lossesOf(view, isOurs, { before, after: before.map((each) => (isOurs(each) ? spec : each)) });
 }
 
-/** The same for the removal of one service. */
+/**
+ * The same for the removal of one service. `docker stack rm` removes a stack's services one by one and cannot ask, so the
+ * stack's own readers and jobs do not count. If they stay, an alert reports the ended schedule.
+ */
 export function endedByRemoval(view: ReadTx, spec: Spec): readonly string[] {
-  if (dataMountsOf(spec.task.container.mounts).length === 0) return [];
-  return lossesWithout(view, ({ name }) => name === spec.name);
+  const volumes = dataMountsOf(spec.task.container.mounts).map(({ source }) => source);
+  if (volumes.length === 0) return [];
+  const stack = spec.labels[STACK_LABEL];
+  const counts = (other: Spec): boolean =>
+    other.name === spec.name ||
+    stack === undefined ||
+    other.labels[STACK_LABEL] !== stack ||
+    volumes.some((volume) => writersOf([other], volume).length > 0);
+  return lossesWithout(view, specsIn(view).filter(counts), ({ name }) => name === spec.name);
 }
 
 /** The same for the removal or expiry of a stack. */
 export function endedByStackRemoval(view: ReadTx, stack: string): readonly string[] {
-  return lossesWithout(view, ({ labels }) => labels[STACK_LABEL] === stack);
+  return lossesWithout(view, specsIn(view), ({ labels }) => labels[STACK_LABEL] === stack);
 }
 
-function lossesWithout(view: ReadTx, isOurs: (spec: Spec) => boolean): readonly string[] {
-  const before = specsIn(view);
+function lossesWithout(view: ReadTx, before: readonly Spec[], isOurs: (spec: Spec) => boolean): readonly string[] {
   return lossesOf(view, isOurs, { before, after: before.filter((each) => !isOurs(each)) });
 }
 

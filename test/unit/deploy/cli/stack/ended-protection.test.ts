@@ -105,6 +105,18 @@ for (const [noun, settings] of [
     }
   });
 
+  test(`docker stack rm removes the writer with the ${noun} before its stack's reader and job`, async (t) => {
+    const project = await deployed(t, "db:/db", `db: ${settings}`);
+    const seed = { volumes: ["db:/db"], deploy: { mode: "replicated-job" } };
+    project.edit({ db: ["db:/db"], report: ["db:/db:ro"], seed }, `volumes: {db: ${settings}}`);
+    await project.up();
+    const { client, fake } = project.cluster;
+    for (const { id } of ["db", "report", "seed"].map((key) => project.cluster.service(`shop_${key}`)))
+      await client.removeService({ ref: id }, LOCAL);
+    fake.settle();
+    assert.deepEqual(fake.view.services.all(), []);
+  });
+
   test(`an expiry pauses instead of ending the ${noun} of a volume that another service uses`, async (t) => {
     const project = await deployed(t, "db:/db", `db: ${settings}`);
     const { cluster } = project;
