@@ -18,7 +18,9 @@ test("a writer and a global reader wait for their disk, and a copy of the writer
   await lab.create("reader", "--mode=global", ...flags, `${mount},readonly`, "tsswarm/demo:1");
   await Promise.all([lab.untilRunning("db", 1), lab.untilRunning("reader", 1)]);
   await assert.rejects(lab.create("copy", ...writer), /service db also writes to host path/);
-  await lab.until((view) => view.nodes().find(({ pathMounts }) => pathMounts.length > 0));
+  await lab.until((view) =>
+    view.nodes().find(({ description, pathMounts }) => description.hostname === "w1" && pathMounts.length > 0),
+  );
 
   await lab.stop("w1");
   await lab.start("w1");

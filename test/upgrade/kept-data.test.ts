@@ -69,7 +69,7 @@ test("bound files and anonymous volumes outlive their tasks while a manager of t
   assert.doesNotMatch(await mixed.current("m1", "volume", "ls", "-q"), /idle/);
 });
 
-test("a service with a host path scales to 0 and back meanwhile, and can be removed at 0", async () => {
+test("a service with a host path scales to 0 and back meanwhile, and its removal asks first", async () => {
   const mount = `--mount=type=bind,src=${dir},dst=/data`;
   await mixed.current(
     "m1",
@@ -87,7 +87,8 @@ test("a service with a host path scales to 0 and back meanwhile, and can be remo
   for (const replicas of [0, 1]) await mixed.current("m1", "service", "scale", `host=${replicas}`);
   assert.equal(await nodeOf(), before);
   await mixed.current("m1", "service", "scale", "host=0");
-  await lab.remove("host");
+  await assert.rejects(lab.run("service", "rm", "host"), /finish the upgrade first/);
+  await lab.run("service", "rm", "--yes", "host");
 });
 
 test("the earlier release takes over again, and replaces no task", async () => {
