@@ -89,6 +89,7 @@ test("a service with a host path scales to 0 and back meanwhile, and its removal
   await mixed.current("m1", "service", "scale", "host=0");
   await assert.rejects(lab.run("service", "rm", "host"), /finish the upgrade first/);
   await lab.run("service", "rm", "--yes", "host");
+  await lab.until((view) => (view.service("host") === undefined && view.tasks("host").length === 0 ? true : undefined));
 });
 
 test("the earlier release takes over again, and replaces no task", async () => {
