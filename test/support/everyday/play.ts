@@ -46,8 +46,6 @@ class Player {
   /** Whether a command has seen the current spec run. */
   #isWorking = false;
   #lastNode: string | undefined;
-  /** The versions before detached changes that no task has started with. */
-  #beforeUnstarted: readonly (readonly [NormalizedServiceSpec | undefined, Settings])[] = [];
 
   constructor(sequence: Sequence, bed: Testbed) {
     this.#sequence = sequence;
@@ -77,14 +75,7 @@ class Player {
     const isChanged = !isDeepStrictEqual(before, this.#spec);
     if (code === 0 || isChanged)
       this.#isWorking = code === 0 && (isChanged ? step.isDetached !== true && replicasIn(this.#spec) > 0 : wasWorking);
-    // A deploy that fails, also a detached one, returns to the last version that worked.
-    const restored = this.#beforeUnstarted.find(
-      ([spec]) => code !== 0 && isChanged && isDeepStrictEqual(spec, this.#spec),
-    );
-    if (accesses.some(({ phase }) => phase === "start")) this.#beforeUnstarted = [];
-    else if (code === 0 && isChanged && step.isDetached === true)
-      this.#beforeUnstarted = [...this.#beforeUnstarted, [before, this.#settings]];
-    if (code === 0 || isChanged) this.#settings = restored?.[1] ?? action.settings ?? this.#settings;
+    if (code === 0 || isChanged) this.#settings = action.settings ?? this.#settings;
     if (action.node !== undefined) {
       const inspected = await this.#bed.tsswarm(["node", "inspect", "--format={{.Spec.Availability}}", action.node]);
       const isDrained = code === 0 || this.#drained.has(action.node);
@@ -102,7 +93,7 @@ class Player {
     this.occurred.push(`${step.command} ${code === 0 ? "succeeded" : "failed"}`);
     if (code === 0) this.#checkHappened(step, action, accesses);
     else if (!accesses.some(({ phase }) => phase === "crash"))
-      assert.ok(!isChanged || restored !== undefined, "the command failed, but changed the service");
+      assert.ok(!isChanged, "the command failed, but changed the service");
     // A deploy returns to the last version that worked.
     else if (action.words[0] !== "service" && before !== undefined && (replicasIn(before) === 0 || wasWorking))
       assert.ok(!isChanged, "the rollback did not restore the service");
