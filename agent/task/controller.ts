@@ -1,6 +1,6 @@
 // Controls one task's container through a ContainerUnit, and adds what is specific to tasks: an unhealthy container is
 // stopped (health.ts), traffic is drained before a stop (stopper.ts), and a capsule is saved after the exit.
-// agent/exec/step.ts chooses the next step.
+// creator.ts creates the container, and agent/exec/step.ts chooses the next step.
 
 import { containerIdOf } from "../../proto/base/container-id.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -10,7 +10,6 @@ import { type ContainerStatus, ContainerStatus_Health } from "../../proto/gen/ob
 import type { ContainerSpec, PortConfig } from "../../proto/gen/specs.ts";
 import type { Capsule, StreamFrame, StreamOpen } from "../../proto/gen/streams.ts";
 import { REDIS_DRIVER, logLimits, withLogDefault } from "../../proto/model/task/log-driver.ts";
-import { type ServiceImage, mountedImageOf } from "../../proto/model/image/mounted-images.ts";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { taskName } from "../../proto/model/task/name.ts";
@@ -18,46 +17,35 @@ import { TaskState, isTerminal } from "../../proto/model/task/state.ts";
 import type { ReportProgress } from "../../proto/model/task/status.ts";
 import type { FoundContainer } from "../container/adopt.ts";
 import { containerUsage } from "../container/disk-usage.ts";
-import type { HealthCheck } from "../container/health/config.ts";
 import type { HealthResult } from "../container/health/log.ts";
 import { readLogAttributes } from "../container/logs/attributes.ts";
-import { imageIdsOf, withMountedImages } from "../container/image-mounts.ts";
-import type { ContainerImage } from "../container/deps.ts";
-import { ContainerUnit, withoutAlreadyExists } from "../container/unit.ts";
+import { ContainerUnit } from "../container/unit.ts";
 import type { TaskContainer } from "../engine/task-container.ts";
 import { healthView } from "../engine/view.ts";
 import type { Controller, ReportPorts, ReportSlowStart } from "../exec/executor.ts";
-import { isPlaceholder } from "../../proto/model/volume/move.ts";
-import { mountsAtStart, untilUnmounted, usesBlockDevice } from "./block-volumes.ts";
+import { untilUnmounted, usesBlockDevice } from "./block-volumes.ts";
 import { runningCapsule, saveCapsule } from "./capsule.ts";
 import { taskContainerSource } from "./engine-view.ts";
 import type { TaskFiles } from "./secrets/task-files.ts";
+import { TaskCreator } from "./creator.ts";
 import type { TaskDeps } from "./deps.ts";
 import { PortWatch } from "./port-watch.ts";
-import { withSeeds } from "./seeds.ts";
 import { TaskHealth } from "./health.ts";
 import { TaskStopper } from "./stopper.ts";
 import { serveStream } from "./streams.ts";
-import { mayHaveTrial, needsTrial, withoutNetworks } from "./trial.ts";
 import { isSidecar } from "./sidecar-rules.ts";
 import type { Sidecars } from "./sidecars.ts";
 import { OneOffRelay } from "./one-off.ts";
 import { statusOf } from "./status.ts";
-import { IMAGE_VOLUMES_MAX, declaredVolumes } from "../../proto/model/image/volumes.ts";
+import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
 import { changedCopiesOf, keepPrivateCopies, startKeepingCopies } from "./private-copies.ts";
 import { anonymousPathsOf, keepAnonymousVolumes, startKeeping } from "./anonymous-volumes.ts";
-
-interface CreateOptions {
-  readonly task: NormalizedTask;
-  readonly report: ReportProgress;
-  readonly isTrial?: boolean;
-}
 
 export class ContainerController implements Controller {
   readonly #deps: TaskDeps;
   readonly #unit: ContainerUnit;
   readonly #engineView: TaskContainer | undefined;
-  readonly #files: TaskFiles;
+  readonly #creator: TaskCreator;
   readonly #sidecars: Sidecars;
   /** Undefined without routes. */
   readonly #ports: PortWatch | undefined;
@@ -66,10 +54,6 @@ export class ContainerController implements Controller {
   readonly #onClose: (controller: ContainerController) => void;
   readonly #stopper: TaskStopper;
   readonly #health: TaskHealth;
-  /** Set for a prepared task whose container is created only at start (see block-volumes.ts and trial.ts). */
-  #readyImage: ContainerImage | undefined;
-  #imageVolumes: readonly string[];
-  #pulledDigest: string | undefined;
 
   constructor(options: {
     readonly deps: TaskDeps;
@@ -82,12 +66,10 @@ export class ContainerController implements Controller {
     readonly making: Semaphore;
     readonly onClose: (controller: ContainerController) => void;
   }) {
-    const { found, making, deps, task } = options;
+    const { deps, files, found, imageVolumes, making, sidecars, task } = options;
     this.#deps = deps;
-    this.#files = options.files;
-    this.#sidecars = options.sidecars;
+    this.#sidecars = sidecars;
     this.#task = task;
-    this.#imageVolumes = options.imageVolumes ?? [];
     startKeeping(this.#deps, task, found.record);
     this.#ports = task.routeTargets && new PortWatch(deps, task);
     this.#onClose = options.onClose;
@@ -126,6 +108,7 @@ export class ContainerController implements Controller {
       this.#sidecars.changed();
     };
     this.#health = new TaskHealth({ ...shared, clock: deps.clock, stopper: this.#stopper, onChange }, found.health);
+    this.#creator = new TaskCreator({ ...shared, deps, files, imageVolumes, sidecars, health: this.#health });
     this.#engineView = deps.engine?.show({
       ...taskContainerSource(task, deps.node),
       config: () => taskContainerSource(this.#task, deps.node).config(),
@@ -151,7 +134,7 @@ export class ContainerController implements Controller {
 
   /** The images in use. Empty before the task has them and after it has exited. */
   get imageIds(): readonly string[] {
-    return this.#readyImage === undefined ? this.#unit.imageIds : imageIdsOf(this.#readyImage);
+    return this.#creator.imageIds;
   }
 
   /** The latest health check results. Empty after a daemon restart, until the next check. */
@@ -186,19 +169,8 @@ export class ContainerController implements Controller {
     this.#engineView?.reconfigured();
   }
 
-  async prepare(signal: AbortSignal, report: ReportProgress = ignored): Promise<void> {
-    const { kind } = this.#unit.existing;
-    if (kind === "created" || kind === "running" || kind === "ended") {
-      throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already created`);
-    }
-    const image = await this.#image(report, signal);
-    if (isPlaceholder(this.#task) || mountsAtStart(this.#deps, this.#task)) this.#readyImage = image;
-    else if (needsTrial(this.#task)) {
-      await this.#create(image, { task: withoutNetworks(this.#task), report, isTrial: true }, signal);
-      this.#readyImage = image;
-      await this.#unit.discard(signal);
-    } else if (isSidecar(this.#task)) this.#readyImage = image;
-    else await this.#create(image, { task: this.#task, report }, signal);
+  prepare(signal: AbortSignal, report: ReportProgress = ignored): Promise<void> {
+    return this.#creator.prepare(report, signal);
   }
 
   start(signal: AbortSignal, report: ReportPorts = ignored, onSlow: ReportSlowStart = ignored): Promise<void> {
@@ -225,9 +197,9 @@ export class ContainerController implements Controller {
   status(): { readonly container: ContainerStatus | undefined; readonly ports: readonly PortConfig[] } {
     const paths = [
       ...changedCopiesOf({ task: this.#task, unit: this.#unit }),
-      ...anonymousPathsOf(this.#deps, this.#task, this.#imageVolumes),
+      ...anonymousPathsOf(this.#deps, this.#task, this.#creator.imageVolumes),
     ];
-    return statusOf(this.#unit, this.#health.now, paths.slice(0, IMAGE_VOLUMES_MAX), this.#pulledDigest);
+    return statusOf(this.#unit, this.#health.now, paths.slice(0, IMAGE_VOLUMES_MAX), this.#creator.pulledDigest);
   }
 
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
@@ -276,7 +248,7 @@ export class ContainerController implements Controller {
     try {
       await step;
     } finally {
-      this.#readyImage = undefined;
+      this.#creator.releaseImage();
       const { kind } = this.#unit.existing;
       if (kind === "ended" || kind === "lost")
         await keepPrivateCopies(this.#deps, { task: this.#task, unit: this.#unit }, signal);
@@ -285,32 +257,8 @@ export class ContainerController implements Controller {
     }
   }
 
-  async #create(
-    image: ContainerImage,
-    { task, report, isTrial = false }: CreateOptions,
-    signal: AbortSignal,
-  ): Promise<void> {
-    this.#imageVolumes = declaredVolumes(image.config).paths;
-    this.#pulledDigest = image.pulledDigest;
-    const isJoining = task.spec.networkOf !== undefined && !isTrial;
-    const joins = isJoining ? { network: await this.#sidecars.join(task.id, signal) } : {};
-    const create = (): Promise<HealthCheck | undefined> =>
-      this.#files.provide(
-        task,
-        { make: (request) => this.#unit.make({ ...request, isTrial, joins }, image, signal), report },
-        signal,
-      );
-    this.#health.created(await (isTrial ? create() : this.#sidecars.create(task.id, create, signal)));
-  }
-
   async #start(report: ReportPorts, onSlow: ReportSlowStart, signal: AbortSignal): Promise<void> {
-    const isUnmade = this.#unit.existing.kind === "none" || this.#unit.existing.kind === "half";
-    // #readyImage is lost if the daemon restarted after the task was prepared.
-    const isDeferred = mayHaveTrial(this.#task) || mountsAtStart(this.#deps, this.#task);
-    if (isUnmade && (this.#readyImage !== undefined || isDeferred || isSidecar(this.#task))) {
-      const image = this.#readyImage ?? (await this.#image(ignored, signal));
-      await this.#create(image, { task: this.#task, report: ignored }, signal);
-    }
+    if (this.#creator.isDeferred) await this.#creator.createDeferred(ignored, signal);
     const { existing } = this.#unit;
     const checked = (this.#health.record ?? this.#ports) !== undefined && this.#task.status.state < TaskState.RUNNING;
     if (checked && existing.kind === "running") return this.#untilReady(report, onSlow, signal);
@@ -344,21 +292,6 @@ export class ContainerController implements Controller {
         return this.#unit.release({ kind: "ended", exit: undefined });
       case "running":
         await this.#stopper.stop(existing.container, signal);
-    }
-  }
-
-  /** Runs outside the limit on concurrent creations, so that a slow pull does not block other tasks. */
-  async #image(report: ReportProgress, signal: AbortSignal): Promise<ContainerImage> {
-    try {
-      const { serviceId, spec } = this.#task;
-      const provide = (wanted: ServiceImage): Promise<ContainerImage> =>
-        this.#deps.images.provide({ ...wanted, serviceId }, report, signal);
-      const own = await withSeeds(await provide(spec.container), { ...this.#deps, task: this.#task }, provide);
-      const image = await withMountedImages(own, spec.container.mounts, (mount) => provide(mountedImageOf(mount)));
-      report({ message: "preparing" });
-      return image;
-    } catch (error) {
-      throw withoutAlreadyExists(error);
     }
   }
 

@@ -1,46 +1,32 @@
 // This node's volumes. A volume is created on request or on first use, and cannot be removed while a container uses it.
-// Anonymous volumes are removed with their container. reporter.ts reports the named ones to the cluster.
+// Anonymous volumes are removed with their container. mounts.ts mounts them, and reporter.ts reports the named ones.
 
 import { join } from "node:path";
 import { type StorageDriver, VolumeTool } from "../../native/index.ts";
 import { type SwarmError, errorText, isSwarmError, preconditionError } from "../../proto/base/errors.ts";
 import type { Notifier } from "../../proto/base/notifier.ts";
 import type { VolumeDisk } from "../../proto/gen/volumes.ts";
-import { STACK_LABEL } from "../../proto/model/service/stack.ts";
-import { checkDriverOptions, checkVolumeDriver, isPlugin } from "../../proto/model/volume/drivers.ts";
-import { VOLUME_DRIVER, checkVolumeName } from "../../proto/model/volume/volume.ts";
+import { VOLUME_DRIVER } from "../../proto/model/volume/volume.ts";
 import { because } from "../../proto/base/reason.ts";
 import { type BackendLoaders, VolumeBackends, kindOf } from "./backends.ts";
 import type { SizedVolumes } from "./btrfs/sized-volumes.ts";
 import { type CatalogOptions, REMOVED, TMP, VolumeCatalog } from "./catalog.ts";
-import { VolumeContent, exists } from "./content.ts";
+import { VolumeContent } from "./content.ts";
 import { LocalCopies } from "./copies.ts";
-import { checkMountable, diskOf, isPrunable, isSpare } from "./copy-rules.ts";
+import { diskOf, isPrunable, isSpare } from "./copy-rules.ts";
+import { ensureVolume } from "./ensure.ts";
+import { VolumeMounts } from "./mounts.ts";
 import type { VolumePlugins } from "./plugins/plugins.ts";
-import { checkOwnDisk } from "./own-disk.ts";
-import { DATA, type VolumeRecord, copyOf, hasDataDir, isAnonymous } from "./record.ts";
+import { DATA, type VolumeRecord, isAnonymous } from "./record.ts";
 import { Refills } from "./refill.ts";
 import type { Removal } from "./removals.ts";
-import {
-  type HoldRequest,
-  type VolumeRequest,
-  type VolumeUse,
-  anonymous,
-  anonymousVolumeName,
-  checkNoFailover,
-  checkSameDriver,
-  checkSameOptions,
-  checkStack,
-  mayBeOnPlugin,
-} from "./request.ts";
+import { type HoldRequest, type VolumeRequest, anonymous, checkNoFailover, checkSameOptions } from "./request.ts";
 import { ReplicaGate } from "./replica-gate.ts";
 import { STAGED, StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
 import { type VolumeUser, VolumeUsers } from "./users.ts";
 import { type KeepRequest, keepAnonymous } from "./keep-anonymous.ts";
 import { type KeepCopyRequest, keepCopy } from "./keep-copy.ts";
-import { FILE_LABEL } from "../../proto/model/volume/bound-file.ts";
-import { updateBoundFile } from "./bound-file.ts";
 
 export interface LocalVolumesOptions extends CatalogOptions {
   readonly backends?: Pick<BackendLoaders, "sized">;
@@ -71,7 +57,7 @@ export class LocalVolumes {
   readonly plugins: VolumePlugins | undefined;
   readonly #options: LocalVolumesOptions;
   readonly #catalog: VolumeCatalog;
-  readonly #content: VolumeContent;
+  readonly #mounts: VolumeMounts;
   readonly #users: VolumeUsers;
   readonly #refills: Refills;
   #sized: Promise<SizedVolumes> | undefined;
@@ -79,7 +65,7 @@ export class LocalVolumes {
   constructor(options: LocalVolumesOptions) {
     this.#options = options;
     this.tool = new VolumeTool(options);
-    this.#content = new VolumeContent({ tool: this.tool, clock: options.clock });
+    const content = new VolumeContent({ tool: this.tool, clock: options.clock });
     const { plugins } = options;
     const loaders: BackendLoaders = {
       sized: () => this.sized(),
@@ -87,7 +73,7 @@ export class LocalVolumes {
       ...(plugins && { plugin: async () => new (await import("./plugins/backend.ts")).PluginBackend(plugins) }),
     };
     this.plugins = plugins;
-    this.#catalog = new VolumeCatalog(options, new VolumeBackends(this.#content, loaders));
+    this.#catalog = new VolumeCatalog(options, new VolumeBackends(content, loaders));
     this.#users = new VolumeUsers(join(options.dir, USERS));
     this.gate = new ReplicaGate(options);
     this.changed = this.#catalog.changed;
@@ -98,6 +84,14 @@ export class LocalVolumes {
       clock: options.clock,
       staging: this.staging,
       users: this.#users,
+    });
+    this.#mounts = new VolumeMounts({
+      catalog: this.#catalog,
+      content,
+      refills: this.#refills,
+      users: this.#users,
+      volumes: this,
+      ensure: (request, containerId, signal) => this.#ensure(request, containerId, signal),
     });
   }
 
@@ -241,35 +235,16 @@ export class LocalVolumes {
     this.#users.keep(user);
   }
 
-  /**
-   * Prepares a container's volumes and holds them until `forget`. Returns the directories to mount, in the order of
-   * `uses`. After a failure, `release` and `forget` still clean up.
-   */
-  async hold(
-    { containerId, isOneOff, required = [], task, uses }: HoldRequest,
-    signal: AbortSignal,
-  ): Promise<readonly string[]> {
-    if (uses.length === 0) return [];
-    const named = uses.map((use) =>
-      use.name === "" ? anonymous(use, anonymousVolumeName(containerId, use.target)) : use,
-    );
-    const volumes = named.map(({ name }) => name);
-    if (this.#users.isStandalone(containerId)) this.copies.checkUnreserved(volumes);
-    // A user interrupts backups and blocks removal, so a denied task must not become one. #prepare checks again.
-    for (const { name, stack } of named) {
-      const record = this.#catalog.get(name)?.record;
-      if (record !== undefined && stack !== undefined) checkStack(record, stack);
-    }
-    const written = named.flatMap(({ name, readOnly }) => (readOnly === true ? [] : name));
-    await this.#users.put({ containerId, task, volumes, written, isOneOff, hasEnded: false });
-    for (const name of required) await this.#withLock(name, () => this.#require(name), signal);
-    for (const name of volumes) await this.#passGate(name, signal);
-    const dirs = [];
-    for (const [index, use] of named.entries()) {
-      const owner = uses[index]?.name === "" ? containerId : "";
-      dirs.push(await this.#withLock(use.name, () => this.#prepare(use, { containerId, owner }, signal), signal));
-    }
-    return dirs;
+  hold(request: HoldRequest, signal: AbortSignal): Promise<readonly string[]> {
+    return this.#mounts.hold(request, signal);
+  }
+
+  release(containerId: string, signal: AbortSignal): Promise<void> {
+    return this.#mounts.release(containerId, signal);
+  }
+
+  unmountUnused(signal: AbortSignal): Promise<void> {
+    return this.#mounts.unmountUnused(signal);
   }
 
   /** Gives a container's anonymous volume a name, so that it outlives the container. Idempotent. */
@@ -287,30 +262,6 @@ export class LocalVolumes {
   keepCopy(request: KeepCopyRequest, signal: AbortSignal): Promise<void> {
     const ensure = (): Promise<StoredVolume> => this.#ensure({ ...request, driver: "", options: {} }, "", signal);
     return this.#withLock(request.name, () => keepCopy({ users: this.#users, ensure }, request, signal), signal);
-  }
-
-  /** Unmounts the volumes that only this exited container was using. Idempotent. */
-  async release(containerId: string, signal: AbortSignal): Promise<void> {
-    const user = this.#users.get(containerId);
-    if (user === undefined || user.hasEnded) return;
-    this.#users.leave(containerId);
-    await Promise.all([...new Set(user.volumes)].map((name) => this.#unmountIfUnused({ name, containerId }, signal)));
-    await this.#users.put({ ...user, hasEnded: true });
-    // The leader must learn of the files before it places a task that needs them.
-    if (user.volumes.length > 0) this.changed.raise();
-  }
-
-  /**
-   * Unmounts volumes that the previous daemon had mounted for a copy or an export, and mounts those that have a size.
-   * Call it once all users are known.
-   */
-  async unmountUnused(signal: AbortSignal): Promise<void> {
-    const mounted = this.#catalog.all().filter((record) => kindOf(record) !== "directory");
-    // Concurrently, because one unresponsive server or plugin must not delay the others.
-    const results = await Promise.allSettled(
-      mounted.map(({ name }) => this.#open(name, signal).then(() => this.#unmountIfUnused({ name }, signal))),
-    );
-    for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
   /**
@@ -348,124 +299,9 @@ export class LocalVolumes {
     return this.#catalog.withLock(name, action, signal);
   }
 
-  /** Throws FailedPrecondition if the volume is missing and was not removed on request. */
-  async #require(name: string): Promise<void> {
-    checkVolumeName(name);
-    await this.#catalog.reread(name);
-    const volume = this.#catalog.get(name);
-    if (volume === undefined ? this.#catalog.removals.wasRequested(name) : await hasDataDir(volume.path)) return;
-    this.changed.raise();
-    throw preconditionError(
-      `volume ${name} holds the data of this task but is missing from this node: restore ${this.#catalog.path(name)}, or run "tsswarm volume ls --cluster" on a manager for the other remedies`,
-    );
-  }
-
-  /** It waits without the volume's lock, which retiring the copy needs. */
-  async #passGate(name: string, signal: AbortSignal): Promise<void> {
-    const volume = this.#catalog.get(name);
-    if (volume === undefined || kindOf(volume.record) !== "sized") return;
-    checkMountable(volume.record);
-    if (await (await this.sized()).isReplicated(volume)) await this.gate.pass(volume.record, signal);
-  }
-
-  #open(name: string, signal: AbortSignal): Promise<void> {
-    const open = async (): Promise<void> => {
-      const volume = this.#catalog.get(name);
-      if (volume !== undefined) await (await this.#catalog.backends.of(volume.record)).open?.(volume, signal);
-      if (volume?.record.growth === undefined) return;
-      const { settleGrowth } = await import("./btrfs/growth.ts");
-      await this.#catalog.save(await settleGrowth(await (await this.sized()).pool(volume, signal), volume.record));
-    };
-    return this.#withLock(name, open, signal);
-  }
-
-  #unmountIfUnused(
-    { containerId, name }: { readonly name: string; readonly containerId?: string },
-    signal: AbortSignal,
-  ): Promise<void> {
-    const unmount = async (): Promise<void> => {
-      const volume = this.#catalog.get(name);
-      if (volume !== undefined && !isAnonymous(volume.record)) this.changed.raise();
-      if (volume === undefined) return;
-      const backend = await this.#catalog.backends.of(volume.record);
-      if (containerId !== undefined) await backend.unmountFor?.(volume, containerId, signal);
-      if (this.#users.needsMounted(name)) return;
-      await backend.unmount(volume, signal);
-      if (copyOf(volume.record).state === "retired") await backend.retire?.(volume, signal);
-    };
-    return this.#withLock(name, unmount, signal);
-  }
-
-  /** Returns the directory to mount. */
-  async #prepare(
-    use: VolumeUse,
-    { containerId, owner }: { readonly containerId: string; readonly owner: string },
-    signal: AbortSignal,
-  ): Promise<string> {
-    const { image, name, origin, stack, subpath = "" } = use;
-    const labels = stack === undefined ? use.labels : { ...use.labels, [STACK_LABEL]: stack };
-    const fileSeed = FILE_LABEL in labels ? use.seed : undefined;
-    const volume = await this.#ensure({ ...use, labels, ...(fileSeed && { seed: undefined }) }, owner, signal);
-    const { path, record } = volume;
-    if (stack !== undefined) checkStack(record, stack);
-    checkMountable(record);
-    await checkOwnDisk(volume, use.options);
-    if (record.copy?.unusedSinceMs !== undefined)
-      await this.#catalog.save({ ...record, copy: { ...record.copy, unusedSinceMs: undefined } });
-    const backend = await this.#catalog.backends.of(record);
-    await backend.mount(volume, signal);
-    const mountpoint = await backend.mountFor?.(volume, containerId, signal);
-    if (mountpoint !== undefined && mountpoint !== record.mountpoint)
-      await this.#catalog.save({ ...record, mountpoint });
-    const data = mountpoint ?? join(path, DATA);
-    const { isMounted } = backend;
-    if (fileSeed !== undefined) await updateBoundFile(data, fileSeed, signal);
-    const isShared = this.#users.of(name).some((user) => !user.hasEnded && user.containerId !== containerId);
-    const blocker = this.#users.unmanaged(name)?.task;
-    if (origin !== undefined) await this.#refills.follow({ name, origin, isShared, blocker }, signal);
-    if (use.createsSubpath === true && subpath !== "") await this.tool.createSubpath({ data, subpath }, signal);
-    await this.#content.fill(
-      record,
-      { path, data, scratch: this.#catalog.temporary(), image, subpath, isMounted },
-      signal,
-    );
-    return data;
-  }
-
-  /** Creates the volume if needed. As in Docker, an existing volume keeps its labels and options. */
-  async #ensure(request: VolumeRequest, containerId: string, signal: AbortSignal): Promise<StoredVolume> {
-    const { driver, labels, name, options, seed } = request;
-    checkVolumeDriver(driver);
-    // The directory may have vanished since the last rescan.
-    const known = this.#catalog.get(name);
-    if (known !== undefined && !(await exists(known.path))) await this.#catalog.reread(name);
-    const existing = this.#catalog.get(name);
-    if (existing !== undefined) {
-      checkSameDriver(existing.record, driver);
-      // The plugin may have lost it, or it was removed through another node.
-      if (isPlugin(driver)) await (await this.#catalog.backends.of(existing.record)).create(existing, signal);
-      return existing;
-    }
-    const fields = { name, labels, options, containerId };
-    if (seed !== undefined) {
-      const { stageSeed } = await import("./seed.ts");
-      const deps = { volumes: this };
-      return this.staging.createVolume((id) => stageSeed(deps, { id, seed, template: fields }, signal), signal);
-    }
-    if (isPlugin(driver)) {
-      checkDriverOptions(driver, options);
-      return this.#catalog.create({ ...fields, driver }, signal);
-    }
-    const owner = mayBeOnPlugin(request) ? await this.#ownerOf(name, signal) : undefined;
-    return this.#catalog.create(owner === undefined ? fields : { ...fields, driver: owner }, signal);
-  }
-
-  async #ownerOf(name: string, signal: AbortSignal): Promise<string | undefined> {
-    const owner = await this.plugins?.ownerOf(name, signal);
-    const plugins = this.plugins?.silent().join(", ") ?? "";
-    if (owner === undefined && plugins !== "")
-      this.#options.logger.warn("creating a local volume while plugins do not respond", { volume: name, plugins });
-    return owner;
+  #ensure(request: VolumeRequest, containerId: string, signal: AbortSignal): Promise<StoredVolume> {
+    const deps = { catalog: this.#catalog, logger: this.#options.logger, volumes: this };
+    return ensureVolume(deps, { request, containerId }, signal);
   }
 
   async #removeVolume(volume: StoredVolume, signal: AbortSignal): Promise<void> {

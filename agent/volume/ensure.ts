@@ -1,0 +1,59 @@
+// Creates a volume unless it exists: empty, from a seed or through a plugin.
+
+import type { Logger } from "../../proto/base/log.ts";
+import { checkDriverOptions, checkVolumeDriver, isPlugin } from "../../proto/model/volume/drivers.ts";
+import { VolumeCatalog } from "./catalog.ts";
+import { exists } from "./content.ts";
+import type { LocalVolumes } from "./local.ts";
+import { type VolumeRequest, checkSameDriver, mayBeOnPlugin } from "./request.ts";
+import type { StoredVolume } from "./types.ts";
+
+interface EnsureDeps {
+  readonly catalog: VolumeCatalog;
+  readonly logger: Logger;
+  readonly volumes: LocalVolumes;
+}
+
+/** Call it under the volume's lock. As in Docker, an existing volume keeps its labels and options. */
+export async function ensureVolume(
+  deps: EnsureDeps,
+  { containerId, request }: { readonly request: VolumeRequest; readonly containerId: string },
+  signal: AbortSignal,
+): Promise<StoredVolume> {
+  const { catalog, volumes } = deps;
+  const { driver, labels, name, options, seed } = request;
+  checkVolumeDriver(driver);
+  // The directory may have vanished since the last rescan.
+  const known = catalog.get(name);
+  if (known !== undefined && !(await exists(known.path))) await catalog.reread(name);
+  const existing = catalog.get(name);
+  if (existing !== undefined) {
+    checkSameDriver(existing.record, driver);
+    // The plugin may have lost it, or it was removed through another node.
+    if (isPlugin(driver)) await (await catalog.backends.of(existing.record)).create(existing, signal);
+    return existing;
+  }
+  const fields = { name, labels, options, containerId };
+  if (seed !== undefined) {
+    const { stageSeed } = await import("./seed.ts");
+    return volumes.staging.createVolume((id) => stageSeed({ volumes }, { id, seed, template: fields }, signal), signal);
+  }
+  if (isPlugin(driver)) {
+    checkDriverOptions(driver, options);
+    return catalog.create({ ...fields, driver }, signal);
+  }
+  const owner = mayBeOnPlugin(request) ? await ownerOf(deps, name, signal) : undefined;
+  return catalog.create(owner === undefined ? fields : { ...fields, driver: owner }, signal);
+}
+
+async function ownerOf(
+  { logger, volumes }: EnsureDeps,
+  name: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const owner = await volumes.plugins?.ownerOf(name, signal);
+  const plugins = volumes.plugins?.silent().join(", ") ?? "";
+  if (owner === undefined && plugins !== "")
+    logger.warn("creating a local volume while plugins do not respond", { volume: name, plugins });
+  return owner;
+}
