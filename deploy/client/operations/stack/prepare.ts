@@ -7,6 +7,7 @@ import {
   type NormalizedServiceSpec,
   normalizeServiceSpec,
 } from "../../../../proto/model/objects.ts";
+import { missingVolumes } from "../../../../proto/rpc/missing-volumes.ts";
 import type { ServiceBuild } from "../../../docker/compose/stack/builds.ts";
 import { withRequiredSources } from "../../../docker/compose/stack/relative-binds.ts";
 import { relativeBinds } from "../../../docker/compose/up/binds.ts";
@@ -19,7 +20,7 @@ import { allowedStack } from "./allow.ts";
 import { consentedBuilds } from "./build-consent.ts";
 import { deployedServices } from "./deployed.ts";
 import type { ExpiryOptions } from "./expiry.ts";
-import { externalVolumesOf, missingVolumes } from "./external-volumes.ts";
+import { externalVolumesOf, volumeListOf } from "./external-volumes.ts";
 import { hasFiles } from "./has-files.ts";
 import { type StackSource, loadStack, readProject } from "./load.ts";
 import { storedSourceOf } from "./stored-source.ts";
@@ -65,7 +66,7 @@ export async function prepareStack(
   const external = externalVolumesOf(project.model).filter(({ key }) => mounted.includes(key));
   const current =
     relativeBinds(services).length + external.length > 0 ? await deployedServices(client, request.name) : [];
-  for (const { at, message } of await missingVolumes(client, external, current))
+  for (const { at, message } of await missingVolumes(volumeListOf(client), external, current))
     project.reading.losses.add(at, { setting: "external", message });
   const model = withRequiredSources(project.model, { deployed: current, hasFiles });
   const loaded = loadStack({ ...request, build: request.build !== undefined }, onProgress, { ...project, model });

@@ -2,11 +2,12 @@
 
 import { equalValues } from "../../../../proto/base/equal.ts";
 import type { DeployOptions } from "../../../../proto/gen/stacks.ts";
+import { missingVolumes } from "../../../../proto/rpc/missing-volumes.ts";
 import type { StackScope } from "../../../docker/compose/stack/scope.ts";
 import { locateObstacle, withoutObstacles } from "../../../docker/compose/up/obstacles.ts";
 import type { OperationClient } from "../../operation.ts";
 import type { ExpiryOptions } from "../stack/expiry.ts";
-import { externalVolumesOf, missingVolumes } from "../stack/external-volumes.ts";
+import { externalVolumesOf, volumeListOf } from "../stack/external-volumes.ts";
 import type { PreparedStack } from "../stack/prepare.ts";
 import { sendStack } from "../stack/send.ts";
 import type { LoadedProject } from "./load.ts";
@@ -43,6 +44,6 @@ export async function addPlanObstacles(
 }
 
 export async function addMissingVolumes(client: OperationClient, { deployed, scope }: LoadedProject): Promise<void> {
-  for (const { at, message } of await missingVolumes(client, externalVolumesOf(scope.model), deployed))
+  for (const { at, message } of await missingVolumes(volumeListOf(client), externalVolumesOf(scope.model), deployed))
     scope.obstacles.add(at, message);
 }

@@ -29,6 +29,7 @@ import type { Backend, Routes } from "../route.ts";
 import { knowsApi52 } from "../server/versions.ts";
 import { mutationRoute, versionOf } from "./request.ts";
 import { changedSpec } from "./changed-spec.ts";
+import { checkExternalVolumes } from "./external-volumes.ts";
 import { networksById } from "./networks-by-id.ts";
 import { withRequestedOrders, withUnsetOrders, withoutPlaceholder } from "./orders.ts";
 import { imageVolumesOf, withImagePinned } from "./pinned.ts";
@@ -71,6 +72,7 @@ function listedJson(counted: ServiceWithCounts, { query }: ApiRequest): Json {
 async function create(request: ApiRequest, backend: Backend): Promise<ApiResponse> {
   const body = await request.json();
   checkOutputOnly(body);
+  await checkExternalVolumes(body, { request, backend });
   const { spec: requested, warnings: ofImage } = await withImagePinned(readServiceSpec(body), { request, backend });
   const ignored = [...serviceWarnings(body), ...ofImage];
   const offered = offerRequestCredentials(requested, request);
@@ -92,6 +94,7 @@ async function update(request: ApiRequest, backend: Backend): Promise<ApiRespons
   const before = normalizeService(await control.getService({ ref: request.ref }, request));
   const { id, spec: stored } = before;
   checkOutputOnly(body, stored);
+  await checkExternalVolumes(body, { request, backend, before });
   const merged = changedSpec({ stored, requested, knowsSwap: knowsApi52(request) });
   const changed = withProfiles(merged, { stored, requested, version: request.version });
   const counted = withAutoscaledCount({ body, spec: changed }, stored);
