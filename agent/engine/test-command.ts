@@ -25,7 +25,7 @@ export function testCommandRunner({ clock, engine, images }: TestCommandDeps): R
   return async ({ container: spec = ContainerSpec.create(), limits, serviceId, timeoutMs }, dir, signal) => {
     const image = await images.provide({ ...spec, serviceId }, () => undefined, signal);
     const config = configOf({ ...spec, image: image.id }, limits, dir);
-    const container = await engine.create({ name: "", owner: "build", config }, signal);
+    const container = await engine.create({ name: "", owner: "build", isPlaced: true, config }, signal);
     await using held = new AsyncDisposableStack();
     held.defer(() => container.remove({ force: true, volumes: true }));
     let output = Buffer.alloc(0);

@@ -36,6 +36,8 @@ export interface CreateRequest {
   readonly volumesFrom?: readonly string[];
   /** Defaults to "person", a user's standalone container. */
   readonly owner?: Exclude<Owner, "task">;
+  /** The managers chose this node, so they have decided which of the limits it must enforce. */
+  readonly isPlaced?: boolean;
 }
 
 export type TerminalSize = NonNullable<ExecOptions["size"]>;

@@ -8,6 +8,9 @@ import { after, test } from "node:test";
 import { openCgroups } from "../../native/index.ts";
 import { RestartRule_Condition as Condition } from "../../proto/gen/containers.ts";
 import { HealthConfig, Mount, Mount_Type, Resources } from "../../proto/gen/specs.ts";
+import { RestoreTestCommand } from "../../proto/gen/volume-jobs.ts";
+import { testCommandRunner } from "../../agent/engine/test-command.ts";
+import { systemClock } from "../../proto/base/clock.ts";
 import type { LimitKind } from "../../proto/base/limit-kinds.ts";
 import { WRITTEN } from "../support/storage-driver.ts";
 import { spinUntil } from "../support/time/spin-until.ts";
@@ -213,7 +216,12 @@ test("a new limit that the kernel cannot enforce is rejected, and a container th
   await assert.rejects(create(IDLE, { limits }), rejection);
   await assert.rejects(create(IDLE, { options: { memoryReservationBytes: 2 ** 26 } }), rejection);
   await assert.rejects(create(IDLE, { options: { cpus: "0" } }), /cpuset limit cannot be enforced/);
-  await create(IDLE, { limits, owner: "build" }).then((container) => container.remove(FORCE));
+  await assert.rejects(create(IDLE, { limits, owner: "build" }), rejection);
+  await create(IDLE, { owner: "build" }).then((container) => container.remove(FORCE));
+  // The managers let a service of 0.4.0 run here without its limit, so its backups can be tested here too.
+  const images = { provide: () => Promise.resolve({ id: "sha256:1", config: {}, layers: [] }) };
+  const command = RestoreTestCommand.create({ container: { command: ["sh", "-c", ":"] }, limits, timeoutMs: 60_000 });
+  await testCommandRunner({ clock: systemClock, engine, images })(command, bed.base, NEVER);
   await existing.start();
   await existing.update((config) => ({ ...config, limits: { ...limits, pids: 50 } }));
   const raised = existing.update((config) => ({ ...config, limits: { ...limits, memoryBytes: 2 ** 27 } }));

@@ -59,8 +59,7 @@ export async function createStandalone(
     idMap: idMapFor(request.config.container?.usernsMode ?? "", deps.userns),
   };
   checkConfig(requested.config);
-  // The limits of builds and restore tests are not the caller's to remove.
-  if (!requested.isOfBuild) checkEnforced({ after: requested.config }, deps);
+  if (request.isPlaced !== true) checkEnforced({ after: requested.config }, deps);
   checkNamespaces(deps, requested);
   directory.claimName(requested);
   countImages(deps, requested, 1);

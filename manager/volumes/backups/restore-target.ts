@@ -1,6 +1,7 @@
 // Chooses the node that a volume is restored on, and the services whose home it becomes.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
+import type { LimitKind } from "../../../proto/base/limit-kinds.ts";
 import { shortList } from "../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
@@ -8,6 +9,7 @@ import type { NodeNeeds } from "../../../proto/gen/volumes.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { chooseAmong } from "../../placement/choose.ts";
+import { rejectedByLimit, unenforcedOn } from "../../placement/limits.ts";
 import type { LoadBook } from "../../placement/load-book.ts";
 import type { NodeLoad } from "../../placement/node-load.ts";
 import { placementRequestOf } from "../../placement/request.ts";
@@ -50,6 +52,8 @@ export interface RestoreRequest {
   readonly isSeed?: boolean;
   /** Those of the deployer who requests it. */
   readonly limits?: NodeNeeds | undefined;
+  /** The resource limits of a restore test's command. */
+  readonly enforced?: readonly LimitKind[] | undefined;
 }
 
 /** Like `placeRestore`, but throws FailedPrecondition. */
@@ -141,7 +145,12 @@ function bestOf(
   return best.toSorted((a, b) => countOn(a) - countOn(b) || (a.node.id < b.node.id ? -1 : 1))[0];
 }
 
-function whyUnusable(node: NormalizedNode, { isSeed = false, isSized }: RestoreRequest): string | undefined {
+function whyUnusable(
+  node: NormalizedNode,
+  { enforced = [], isSeed = false, isSized }: RestoreRequest,
+): string | undefined {
   if (node.status.state !== NodeStatus_State.READY) return `node ${nodeName(node)} is not ready: wait for it`;
+  const [unfit] = unenforcedOn(node, enforced).map((kind) => rejectedByLimit(node, kind));
+  if (unfit !== undefined) return `node ${nodeName(node)} cannot run the command (${unfit.message}): ${unfit.remedy}`;
   return whyUnsupported(node, isSeed ? undefined : "restic") ?? (isSized ? whyUnsupported(node, "btrfs") : undefined);
 }

@@ -7,12 +7,14 @@ import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { sizedOptionsOf } from "../../../proto/model/volume/sized.ts";
 import type { NewId } from "../../pass.ts";
+import { requiredLimits } from "../../placement/limits.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { noDestinationText, whyLocked } from "../backups/jobs.ts";
 import { type RestoreRequest, placeRestore, restoreTargetOf } from "../backups/restore-target.ts";
 import { currentCopies } from "../backups/source.ts";
 import { type VolumeOwner, ownersOf } from "../backups/users.ts";
 import type { NewJob } from "../jobs.ts";
+import { plannedTask } from "../placement/slots.ts";
 import { commandOwnerOf, testCommandOf } from "./command.ts";
 import type { TestKey } from "./runs.ts";
 
@@ -50,6 +52,7 @@ export function planTest(tx: ReadTx, request: TestRequest, newId: NewId): TestPl
     node: request.node,
     isSized,
     limits: request.limits,
+    enforced: owner && requiredLimits(tx, plannedTask(owner, "")),
   });
   const hostname = nodeName(node);
   const value = {

@@ -11,7 +11,7 @@ import { visibleObject } from "../../../../../manager/users/view/visible.ts";
 import { BackupSchedule, RestoreTestSpec } from "../../../../../proto/gen/backup-specs.ts";
 import { RegistryCredential } from "../../../../../proto/gen/objects.ts";
 import { Recovery } from "../../../../../proto/gen/recovery.ts";
-import { ContainerSpec, Mount, Mount_Type, NamespaceMode } from "../../../../../proto/gen/specs.ts";
+import { ContainerSpec, Mount, Mount_Type, NamespaceMode, Resources } from "../../../../../proto/gen/specs.ts";
 import { User, UserRole } from "../../../../../proto/gen/users.ts";
 import { type RestoreTestWork, VolumeJobStatus_State } from "../../../../../proto/gen/volume-jobs.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
@@ -153,6 +153,27 @@ test("a scratch copy obeys the service's constraints, and its node gets the imag
   assert.equal(new CredentialSet("b").changes(cluster.view).length, 0);
   await pending(cluster, "--node b -- check");
   assert.equal(new CredentialSet("b").changes(cluster.view).length, 1);
+});
+
+test("a command runs only on a node that enforces the limits that its service requires", async (t) => {
+  const limits = Resources.create({ memoryBytes: 2 ** 26 });
+  const limited = async (unfit: readonly string[]): Promise<BackupCluster> => {
+    const cluster = await backedUp(t);
+    cluster.updateService("shop_db", (spec) => ({ ...spec, task: { ...spec.task, limits } }));
+    const limitSupport = { missing: ["memory"] };
+    for (const id of unfit)
+      cluster.changeNode(id, (node) => ({ ...node, description: { ...node.description, limitSupport } }));
+    return cluster;
+  };
+  const some = await limited(["a", "b"]);
+  await some.fails(`${TEST} --node b -- check`, /cannot enforce the memory limit.*cgroup_enable=memory/);
+  assert.match(await some.ok(`${TEST} -- check`), /on host-c\./);
+  const all = await limited(["a", "b", "c"]);
+  await all.fails(`${TEST} -- check`, /cannot enforce the memory limit/);
+  await all.ok(TEST);
+  const service = all.view.services.byName("shop_db")[0] ?? assert.fail();
+  all.commit((tx) => tx.services.update({ ...service, optionalLimits: limits }));
+  assert.match(await all.ok(`${TEST} -- check`), /on host-a\./);
 });
 
 test("a test survives a new leader and a slow command, and delays no backup", async (t) => {
