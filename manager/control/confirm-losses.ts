@@ -1,4 +1,4 @@
-// Makes a call fail until its user has agreed that it ends backups or replicas, or removes backups.
+// Makes a call fail until its user has agreed that it hides data, ends backups or replicas, or removes backups.
 
 import { SwarmError } from "../../proto/base/errors.ts";
 import { because } from "../../proto/base/reason.ts";

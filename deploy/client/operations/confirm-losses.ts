@@ -1,10 +1,10 @@
-// Repeats a call that would end backups or replicas, or remove backups, once the user has agreed to that.
+// Repeats a call that would hide data, end backups or replicas, or remove backups, once the user has agreed to that.
 
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { reasonFields } from "../../../proto/base/reason.ts";
 
 export interface Confirmable {
-  /** Asked before data loses backups or replicas, and throws to refuse. Without it, such a change fails. */
+  /** Asked before data is hidden or loses backups or replicas, and throws to refuse. Without it, such a change fails. */
   readonly confirm?: ((question: string) => Promise<void>) | undefined;
 }
 
@@ -20,7 +20,7 @@ export async function confirmingLosses<T>(
   } catch (error) {
     const losses = isSwarmError(error) ? reasonFields(error.reason, "protection-ends")?.losses : undefined;
     if (losses === undefined || confirm === undefined) throw error;
-    await confirm(`This changes how data is protected:\n${losses}`);
+    await confirm(`This changes where data is stored or how it is protected:\n${losses}`);
     return send(losses);
   }
 }

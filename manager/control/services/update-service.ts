@@ -51,6 +51,7 @@ import { spreadWarnings, withDeclaredSharing } from "./split-data.ts";
 import { checkUnlistedSidecars } from "./sidecars.ts";
 import { changedMounts, checkNotSwitched } from "./data-changes.ts";
 import { endedByUpdate } from "./ended-protection.ts";
+import { withUncoveredVolumes } from "./uncovered-volumes.ts";
 import { renewForService } from "../stack/expiry.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 
@@ -107,7 +108,11 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     const after = changedService(tx, before, { ...change, spec, canary, splitsTraffic });
     const changed = withRequestedCanary(tx, { before, after }, request);
     if (canary > 0 || splitsTraffic) checkCanaryBase(tx, changed);
-    const losses = endedByUpdate(tx, { before: before.spec, spec: changed.spec });
+    const specs = { before: before.spec, spec: changed.spec };
+    const hidden = changedMounts(specs);
+    // The user never named these volumes, and so may not know that a new mount hides their data.
+    const asks = !change.isRollback && spec.anonymousVolumes !== "discard";
+    const losses = [...(asks ? hidden : []), ...endedByUpdate(tx, specs)];
     const command = change.isRollback ? "service rollback" : "service update";
     if (request.isPlan !== true) checkLossesConfirmed(losses, { command, confirmed: request.confirmedLosses });
     renewForService(tx, spec);
@@ -119,7 +124,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     const service = findService(tx, before.id);
     const warnings = [
       ...ignored,
-      ...changedMounts({ before: before.spec, spec: service.spec }),
+      ...(asks ? [] : hidden),
       ...endedCanaryWarnings({ before, after: service }),
       ...renameWarnings(tx, { before: before.spec, spec: service.spec }),
       ...checkUnlistedSidecars(tx, { before: before.spec, spec: service.spec }),
@@ -234,7 +239,8 @@ function changedService(
   }: Change & { readonly canary: number; readonly splitsTraffic?: boolean },
 ): NormalizedService {
   // An earlier revision, or a deploy that was planned earlier, may lack a volume that is kept by now.
-  const spec = withKeptVolumesOf(withGatheredReplicas(service, checkedScaling(requested, service.spec)), service.spec);
+  const kept = withKeptVolumesOf(withGatheredReplicas(service, checkedScaling(requested, service.spec)), service.spec);
+  const spec = withUncoveredVolumes(tx, { before: service.spec, spec: kept, isRollback });
   const { task } = service.spec;
   const { updateStatus: status } = service;
   if (!isRollback && hasSameSettings(spec, service.spec)) {

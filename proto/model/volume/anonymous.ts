@@ -103,13 +103,17 @@ export function withoutKeptVolumes<Spec extends ServiceSpec>(spec: Spec): Spec {
   return withKeptVolumesOf(spec, undefined);
 }
 
-/** Gives a spec the kept volumes and copies of the one that it replaces, and no others. */
+/**
+ * Gives a spec the kept volumes and copies of the one that it replaces. Its own volumes stay where that one has none, so
+ * that a rollback finds those that another mount hid.
+ */
 export function withKeptVolumesOf<Spec extends ServiceSpec>(spec: Spec, before: ServiceSpec | undefined): Spec {
   const { task } = spec;
   if (task?.container === undefined) return spec;
   const { mounts } = task.container;
   const earlier = before?.task?.container?.mounts ?? [];
-  const kept = spec.anonymousVolumes === "discard" ? [] : earlier.filter(isKeptVolume);
+  const isDropped = before === undefined || spec.anonymousVolumes === "discard";
+  const kept = isDropped ? [] : [...earlier, ...mounts].filter(isKeptVolume);
   const hasCopies = mounts.some((mount) => isKeptCopy(mount) || isKeepableCopy(mount));
   if (kept.length === 0 && !hasKeptVolumes(spec) && !hasCopies) return spec;
   const container = { ...task.container, mounts: withKeptMounts(withKeptCopies(mounts, earlier), kept) };

@@ -35,7 +35,7 @@ export const VOLUMES: WarningTable = {
       "Both services name the data, as an app and its cron job do. A copy of a service, or a writer that no file declares, is rejected.",
     "anonymous-volume-per-task":
       "A service that is created with several replicas keeps Docker's meaning, in which each task has a new volume.",
-    "mount-changes": "The update names another mount for the path, and the earlier volume is kept.",
+    "mount-changes": "The user rolls back or has declared the data disposable, and the earlier volume is kept.",
     "deploy-asks-first": "The deploy fails unless the user confirms exactly these changes.",
     "chosen-copy": "The user named the copy or backup to use.",
     "failover-risk":

@@ -203,3 +203,49 @@ test("a move that began before the volume had a name fails instead of leaving it
     [[id, [false, true]]],
   );
 });
+
+for (const mount of ["src=named,dst=/data", "type=bind,src=/srv/db,dst=/data", "type=tmpfs,dst=/data"])
+  test(`an update asks before another mount hides it, and a rollback returns to it: ${mount}`, async () => {
+    const { ok, places, run } = await created();
+    const first = places();
+    const { code, err, out } = await run(`update -d --mount-add ${mount} db`);
+    assert.match(`${code} ${out}${err}`, /^1 .*\/data changes from volume db_anon.* its data stays behind.*--yes/s);
+    assert.deepEqual(places(), first);
+    await ok(`update -d --yes --mount-add ${mount} db`);
+    assert.notDeepEqual(places(), first);
+    await ok("rollback -d db");
+    assert.deepEqual(places(), first);
+  });
+
+test("data that is declared disposable is hidden without a question", async () => {
+  const { ok } = await created();
+  await ok("update -d --anonymous-volumes discard --mount-add src=named,dst=/data db");
+});
+
+for (const flags of ["", "--mount dst=/data"])
+  for (const change of ["--yes --mount-add src=named,dst=/data", "--anonymous-volumes discard --force"])
+    test(`a revision from before it had a name gets it back: ${flags} ${change}`, async () => {
+      const { ok, places } = await created(flags);
+      const first = places();
+      await ok(`update -d ${change} db`);
+      assert.notDeepEqual(places(), first);
+      await ok("rollback -d --to 1 db");
+      assert.deepEqual(places(), first);
+    });
+
+test("it returns when the mount that hid it is removed", async () => {
+  const { ok, places } = await created();
+  const first = places();
+  await ok("update -d --yes --mount-add src=named,dst=/data db");
+  await ok("update -d --mount-rm /data db");
+  assert.deepEqual(places(), first);
+});
+
+test("the previous spec retains a hidden volume while the service keeps another", async () => {
+  const { cluster, fake, ok } = await created();
+  reportAnonymousVolumes(fake, "/logs");
+  const { mounts } = cluster.service("db").spec.task.container;
+  assert.equal(mounts.filter(isKeptVolume).length, 2);
+  await ok("update -d --yes --mount-add src=named,dst=/data db");
+  assert.deepEqual(cluster.service("db").previousSpec?.task.container.mounts, mounts);
+});
