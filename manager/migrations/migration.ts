@@ -51,6 +51,7 @@ export function everyServiceSpec(change: Change<NormalizedServiceSpec>): Changes
       ...step,
       service: step.service && ofStep(step.service, view),
       specBefore: step.specBefore && ofStep(step.specBefore, view),
+      specInterrupted: step.specInterrupted && ofStep(step.specInterrupted, view),
     }),
   };
 }

@@ -29,8 +29,10 @@ export function* imageNeeds(
     for (const revision of view.revisions.byService(id))
       yield* needsOf(view, { current: undefined, earlier: revision.spec }).filter(({ container }) => container.files);
   }
-  for (const { service, specBefore } of activeDeploymentSteps(view))
+  for (const { service, specBefore, specInterrupted } of activeDeploymentSteps(view)) {
     yield* needsOf(view, { current: service, earlier: specBefore });
+    yield* needsOf(view, { current: undefined, earlier: specInterrupted });
+  }
   for (const job of view.volumeJobs.all()) {
     const seed = seedOf(job);
     if (seed) yield { service: job.volume, stack: seed.files?.stack, container: seedImageOf(seed), forRollback: false };

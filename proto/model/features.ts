@@ -85,6 +85,13 @@ export const FEATURES: readonly Feature[] = [
     fields: ["Node.description.limitSupport?"],
     otherwise: "store",
   },
+  // An older manager drops it, and rolls back as it always did.
+  {
+    level: 5,
+    what: "an update that a deploy has interrupted",
+    fields: ["DeploymentStep.specInterrupted?", "DeploymentStep.pauseInterrupted?"],
+    otherwise: "store",
+  },
   { level: 5, what: "limits that nodes may ignore", fields: ["Service.optionalLimits?"], otherwise: "refuse" },
   {
     level: 5,

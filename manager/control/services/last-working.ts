@@ -7,8 +7,14 @@ import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/mo
 import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { sameRouteTargets } from "../../../proto/model/routes/targets.ts";
 import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
-import { TaskState, wantsToRun } from "../../../proto/model/task/state.ts";
-import { currentPlan, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
+import { TaskState, isFailed, wantsToRun } from "../../../proto/model/task/state.ts";
+import {
+  currentPlan,
+  isCompleted,
+  isPaused,
+  isUpdateHeld,
+  isUpdateInProgress,
+} from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
@@ -24,6 +30,13 @@ export function lastWorkingSpec(tx: ReadTx, service: NormalizedService, now: Uni
 export function specAfterFailedDeploy(tx: ReadTx, service: NormalizedService, now: UnixMs): NormalizedServiceSpec {
   const isStopped = replicasOf(service.spec) === 0 && service.spec.autoscale === undefined;
   return isStopped ? service.spec : lastWorkingSpec(tx, service, now);
+}
+
+/** Whether the current spec can return after a failed deploy without harm: it is paused, or has not failed so far. */
+export function mayReturn(tx: ReadTx, { id, specVersion, updateStatus: status }: NormalizedService): boolean {
+  if ((status?.canary ?? 0) > 0) return false;
+  if (isPaused(status)) return true;
+  return !tx.tasks.byService(id).some((task) => task.specVersion === specVersion && isFailed(task.status.state));
 }
 
 export function makesSameTasks(a: NormalizedServiceSpec, b: NormalizedServiceSpec): boolean {

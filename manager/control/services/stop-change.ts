@@ -48,7 +48,7 @@ function withoutIdleReplicas(deps: RollbackDeps, tx: WriteTx, { earlier, service
 }
 
 /** An unplaced successor would replace its running task whenever a node becomes available. Returns their number. */
-function withdrawSuccessors(tx: WriteTx, { id }: NormalizedService): number {
+export function withdrawSuccessors(tx: WriteTx, { id }: NormalizedService): number {
   const waiting = tx.tasks.byService(id).filter(({ cause, desiredState, replaces, status }) => {
     const old = cause === UPDATE_CAUSE ? tx.tasks.get(replaces) : undefined;
     return wantsToRun(desiredState) && status.state < TaskState.ASSIGNED && old !== undefined && isServing(old);

@@ -4,19 +4,29 @@
 import { equalValues } from "../../../proto/base/equal.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { UpdateServiceRequest, UpdateServiceResponse } from "../../../proto/gen/control.ts";
+import { UpdateStatus } from "../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { newId } from "../../../proto/model/ids.ts";
-import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
+import {
+  type NormalizedService,
+  type NormalizedServiceSpec,
+  normalizeServiceSpec,
+} from "../../../proto/model/objects.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
 import { isUpdateHeld, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { wasAssigned } from "../../orchestrator/slots.ts";
+import { activeDeploymentSteps } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
+import type { WriteTx } from "../../store/tx.ts";
 import { authorOf } from "../author.ts";
 import { checkServiceOwnership } from "../ownership/check.ts";
 import { checkVersion } from "../versions.ts";
 import { makesSameTasks } from "./last-working.ts";
 import { hasNewImageOnData } from "./new-image.ts";
-import { stoppedChange, withoutRun } from "./stop-change.ts";
+import { stoppedChange, withdrawSuccessors, withoutRun } from "./stop-change.ts";
+import { paused } from "./steer-update.ts";
 import { checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, commitService, findService } from "./services.ts";
 import { withEarlierSpec, withSpec } from "./update-service.ts";
@@ -43,20 +53,39 @@ export function undoChange(
     const known = (sent: ServiceSpec | undefined): NormalizedServiceSpec | undefined =>
       sent && older.find((revision) => equalValues(revision.spec, normalizeServiceSpec(sent)))?.spec;
     const replacesTasks = !makesSameTasks(earlier.spec, service.spec);
+    const isPausedAgain = replacesTasks && undo?.wasPaused === true && !hasReachedNode(tx, service);
     // A version that a pause or a canary held back must not reach all tasks.
-    const working =
-      replacesTasks && undo?.workingSpec ? (known(undo.workingSpec) ?? workingSpecOf(service)) : undefined;
+    const held = replacesTasks && !isPausedAgain ? undo?.workingSpec : undefined;
+    const working = held && (known(held) ?? workingSpecOf(service));
     const spec = checkedRollback(deps, tx, { service, to: working ?? earlier.spec });
     checkServiceOwnership(tx, spec);
     if (hasNewImageOnData(tx, service, spec))
       throw preconditionError(
         `the new image has started on the service's data: if the old image can still read it, run "tsswarm service rollback ${spec.name}"`,
       );
-    const changed = replacesTasks ? withoutRun(tx, withEarlierSpec(tx, service, spec)) : withSpec(tx, service, spec);
+    // A version that has never run stays an ordinary update, which can still fail and be rolled back.
+    const isRollback =
+      replacesTasks && !isPausedAgain && (isJob(spec) || makesSameTasks(spec, workingSpecOf(service) ?? spec));
+    const changed = isRollback ? withoutRun(tx, withEarlierSpec(tx, service, spec)) : withSpec(tx, service, spec);
+    if (replacesTasks) keepDeploying(tx, changed);
     const { updateStatus: status } = service;
     const isMidUpdate = !replacesTasks && (isUpdateInProgress(status) || isUpdateHeld(status));
     const previousSpec = known(undo?.previousSpec) ?? (isMidUpdate ? changed.previousSpec : undefined);
-    tx.services.update(addRevision(tx, { ...changed, previousSpec }, revision));
+    const updateStatus = isPausedAgain
+      ? paused(UpdateStatus.create(), "as before a failed change")
+      : changed.updateStatus;
+    if (isPausedAgain) withdrawSuccessors(tx, service);
+    tx.services.update(addRevision(tx, { ...changed, previousSpec, updateStatus }, revision));
     return { service: findService(tx, service.id), warnings: [] };
   });
+}
+
+function hasReachedNode(tx: WriteTx, { id, specVersion }: NormalizedService): boolean {
+  return tx.tasks.byService(id).some((task) => task.specVersion === specVersion && wasAssigned(task));
+}
+
+/** A deployment that waits for the service would take the undo for a rollback of its own version, and fail. */
+function keepDeploying(tx: WriteTx, { id, specVersion }: NormalizedService): void {
+  for (const step of activeDeploymentSteps(tx))
+    if (step.objectId === id && step.specVersion > 0) tx.deploymentSteps.update({ ...step, specVersion });
 }

@@ -64,7 +64,13 @@ function* messages(
   changed: readonly NormalizedStep[],
   deployment: NormalizedDeployment | undefined,
 ): Generator<DeploymentProgress, void> {
-  const brief = changed.map((step) => ({ ...withoutPayload(step), specBefore: undefined, backups: undefined }));
+  const brief = changed.map((step) => ({
+    ...withoutPayload(step),
+    specBefore: undefined,
+    specInterrupted: undefined,
+    pauseInterrupted: undefined,
+    backups: undefined,
+  }));
   for (const steps of batchesOf(brief, DeploymentStep)) yield { steps, deployment: undefined, warnings: [] };
   if (deployment !== undefined) yield { steps: [], deployment, warnings: undoneSchedules(view, deployment) };
 }

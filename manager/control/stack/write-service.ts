@@ -21,6 +21,7 @@ import {
   StepState,
 } from "../../../proto/model/service/stack.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
+import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -28,8 +29,8 @@ import { serviceWithCounts } from "../services/counts.ts";
 import { checkClaims } from "../services/networks.ts";
 import { resolveReferences } from "../services/references.ts";
 import { promoted, staysPaused } from "../services/steer-update.ts";
-import { specAfterFailedDeploy } from "../services/last-working.ts";
-import { whyNoRollback } from "../services/rollback-checks.ts";
+import { mayReturn, makesSameTasks, specAfterFailedDeploy } from "../services/last-working.ts";
+import { checkedRollback, whyNoRollback } from "../services/rollback-checks.ts";
 import { withEarlierSpec, withSpec } from "../services/update-service.ts";
 import { checkAgainstCluster } from "../services/prepare.ts";
 import { takeMaintenance } from "./take-maintenance.ts";
@@ -51,7 +52,10 @@ export function withRollbackSpec(tx: WriteTx, step: NormalizedStep): NormalizedS
   const to = withRetentionOf(specAfterFailedDeploy(tx, service, tx.atMs), { as: service.spec });
   const specBefore = to === service.spec || whyNoRollback({}, tx, { service, to }) === undefined ? to : service.spec;
   const runningBefore = runningTasks < desiredTasks ? runningTasks : undefined;
-  return { ...step, specBefore, runningBefore, backups: service.spec.backups };
+  const remembered = { ...step, specBefore, runningBefore, backups: service.spec.backups };
+  if (specBefore === service.spec || !mayReturn(tx, service)) return remembered;
+  const pauseInterrupted = isPaused(service.updateStatus) ? service.updateStatus : undefined;
+  return { ...remembered, specInterrupted: service.spec, pauseInterrupted };
 }
 
 /** Returns the step with the fields needed to track and undo it. */
@@ -81,6 +85,16 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
   checkClaims(tx, service.id, spec);
   put(writer, takeMaintenance(tx, writer.deployment.id, service), "stack rollback");
   return service.id;
+}
+
+/** Brings back the update that the deployment had interrupted, unless a user has replaced the restored version. */
+export function restoreInterrupted(writer: Writer, step: NormalizedStep): void {
+  const { tx } = writer;
+  const service = liveService(tx, step.objectId);
+  if (service === undefined || !makesSameTasks(service.spec, normalizeServiceSpec(step.specBefore))) return;
+  const spec = checkedRollback({}, tx, { service, to: normalizeServiceSpec(step.specInterrupted) });
+  const changed = withSpec(tx, service, spec);
+  put(writer, { ...changed, updateStatus: step.pauseInterrupted ?? changed.updateStatus }, "interrupted update");
 }
 
 function existing(view: ReadTx, { objectId }: NormalizedStep): NormalizedService {

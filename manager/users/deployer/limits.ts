@@ -147,9 +147,13 @@ function currentUse(review: Review, measure: Measure): ReadonlyMap<string, numbe
     const extra = peakExtraTasks(service) * measure.perTask(spec.task);
     for (const each of [spec, specStillNeeded(service)]) raise(spec.name, useOf(view, each, measure) + extra);
   }
-  for (const { meta, objectId, service, specBefore } of activeDeploymentSteps(view)) {
+  for (const { meta, objectId, service, specBefore, specInterrupted } of activeDeploymentSteps(view)) {
     const old = service && view.services.get(objectId);
-    for (const spec of [service, specBefore ?? (old && specAfterFailedDeploy(view, old, meta.createdAtMs))])
+    for (const spec of [
+      service,
+      specInterrupted,
+      specBefore ?? (old && specAfterFailedDeploy(view, old, meta.createdAtMs)),
+    ])
       if (spec !== undefined && review.owns(spec)) raise(spec.name, useOf(view, normalizeServiceSpec(spec), measure));
   }
   return uses;

@@ -206,6 +206,8 @@ export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
     file: fileSpec,
     service: serviceSpec,
     specBefore: serviceSpec,
+    specInterrupted: omitted,
+    pauseInterrupted: omitted,
     maintenance: omitted,
     backups: omitted,
   },

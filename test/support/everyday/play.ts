@@ -92,8 +92,7 @@ class Player {
       this.#check(access, access.phase === "stop" ? Math.max(most, replicasIn(before)) : most);
     this.occurred.push(`${step.command} ${code === 0 ? "succeeded" : "failed"}`);
     if (code === 0) this.#checkHappened(step, action, accesses);
-    else if (!accesses.some(({ phase }) => phase === "crash"))
-      assert.ok(!isChanged, "the command failed, but changed the service");
+    else if (!accesses.some(({ phase }) => phase === "crash")) assert.deepEqual(this.#spec, before);
     // A deploy returns to the last version that worked.
     else if (action.words[0] !== "service" && before !== undefined && (replicasIn(before) === 0 || wasWorking))
       assert.ok(!isChanged, "the rollback did not restore the service");

@@ -77,13 +77,14 @@ async function undo(client: OperationClient, change: StoredChange): Promise<stri
   const { before, service } = change;
   const control = await client.control();
   const workingSpec = before && isUpdateHeld(before.updateStatus) ? workingSpecOf(before) : undefined;
+  const wasPaused = isPaused(before?.updateStatus) && before.updateStatus.canary === 0;
   try {
     const isUndone = await unlessChanged(client, service, async (current) => {
       if (before === undefined)
         await confirmingLosses(UNDOING, (confirmedLosses) =>
           control.removeService({ ref: service.id, confirmedLosses, undoesCreate: true }, { signal: client.signal }),
         );
-      else await send(client, current, { previousSpec: before.previousSpec, workingSpec });
+      else await send(client, current, { previousSpec: before.previousSpec, workingSpec, wasPaused });
       return true;
     });
     if (isUndone === undefined) return CHANGED_AGAIN;

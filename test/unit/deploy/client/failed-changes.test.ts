@@ -75,7 +75,11 @@ test("a job that has failed is kept, and one that cannot start never runs", asyn
   assert.ok(!cluster.fake.tasksOf(cluster.web.id).some(({ desiredState }) => wantsToRun(desiredState)));
 });
 
-for (const line of ["service scale web=3", "service update --replicas 3 --env-add A=1 --no-resolve-image web"])
+for (const line of [
+  "service scale web=3",
+  "service update --replicas 3 --env-add A=1 --no-resolve-image web",
+  "service update --constraint-add node.labels.zone==x web",
+])
   test(`a blocked ${line} is undone, and keeps the target of a rollback`, async () => {
     const cluster = await crowded();
     const { previousSpec, spec } = cluster.web;
@@ -230,6 +234,21 @@ test("an undo does not spread a version that a canary held back", async () => {
   assert.match((await run(cluster, "service update --replicas 3 --env-add A=1 web")).err, /was undone/);
   cluster.pass(60);
   assert.equal(cluster.images(), "good:1 good:1");
+});
+
+test("a change that reached no node leaves an earlier update paused", async () => {
+  const cluster = await crowded();
+  await cluster.update([image("good:2")]);
+  cluster.pass(1);
+  assert.equal((await run(cluster, "service pause web")).code, 0);
+  const { spec } = cluster.web;
+  const images = cluster.images();
+  assert.match((await run(cluster, "service update --constraint-add node.labels.zone==x web")).err, /was undone/);
+  cluster.pass(60);
+  assert.deepEqual([cluster.web.spec, cluster.images()], [spec, images]);
+  assert.equal((await run(cluster, "service resume web")).code, 0);
+  cluster.pass(60);
+  assert.equal(cluster.images(), "good:2 good:2");
 });
 
 test("a paused update stays, and the service can be scaled and labeled meanwhile", async () => {

@@ -9,6 +9,7 @@ import { awaitsScaleDown } from "../../../../../proto/model/routes/scale-down.ts
 import { isJob, replicasOf } from "../../../../../proto/model/service/mode.ts";
 import { slotLabel, taskName } from "../../../../../proto/model/task/name.ts";
 import { TaskState, wantsToRun } from "../../../../../proto/model/task/state.ts";
+import { hasTaskReason } from "../../../../../proto/model/task/status.ts";
 import {
   isPaused,
   isRollback,
@@ -60,7 +61,7 @@ export function serviceProgress(
     countText,
     summary: [`overall progress: ${isBack ? "rolling back update: " : ""}${countText}`],
     slots: slotViews(shown, { service, wanted, last: TaskState.RUNNING }),
-    mayBeIdle: isUpdateInProgress(service.updateStatus),
+    mayBeIdle: isUpdateInProgress(service.updateStatus) && !fitsNowhere(slots, tasks),
     outcome: outcomeOf({
       service: judged,
       slots,
@@ -68,6 +69,14 @@ export function serviceProgress(
       isThere: !isUnmade && !awaitsScaleDown(service, running) && running >= wanted,
     }),
   };
+}
+
+/** Whether no new task has found a node, and no stopping task is about to make room. */
+function fitsNowhere(slots: TasksBySlot, tasks: readonly NormalizedTask[]): boolean {
+  const isUnplaced = ({ status }: NormalizedTask): boolean => hasTaskReason(status, "no-suitable-node");
+  const isStopping = (task: NormalizedTask): boolean =>
+    !wantsToRun(task.desiredState) && task.status.state === TaskState.RUNNING;
+  return slots.size > 0 && slots.values().every((inSlot) => inSlot.every(isUnplaced)) && !tasks.some(isStopping);
 }
 
 /** A promoted canary's extra tasks count until they are removed. */
