@@ -27,7 +27,7 @@ import { type MergePlan, applyMerge, asRollback, planMerge } from "./merge.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
 import type { StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
-import { mayHaveFilled } from "./unknown-origin.ts";
+import { hasRival, mayHaveFilled } from "./unknown-origin.ts";
 
 const IMAGES_MAX = 10;
 const FILES_SHOWN_MAX = 3;
@@ -58,6 +58,7 @@ interface RefillDeps {
   readonly staging: StagedCopies;
   readonly tool: VolumeTool;
   readonly logger: Logger;
+  readonly imageLayers?: (() => readonly (readonly string[])[]) | undefined;
 }
 
 /** A temporary copy of the image's directory. */
@@ -125,8 +126,12 @@ export class Refills {
     const plan = images.includes(origin.imageId) ? asRollback(planned, after) : planned;
     const conflicts = plan.conflicts.map((each) => origin.path + Buffer.from(each, "latin1").toString());
     // Otherwise a service whose tasks edit the image's files could not restart on a volume of 0.4.0.
-    const mayBeSame = images.length === 0 && plan.steps.length === 0;
-    if (conflicts.length > 0 && !(mayBeSame && (await mayHaveFilled(image.root, { plan, volume })))) {
+    const isSame = async (): Promise<boolean> =>
+      images.length === 0 &&
+      plan.steps.length === 0 &&
+      (await mayHaveFilled(image, { plan, volume })) &&
+      !(await hasRival(image, { plan, volume, images: this.#deps.imageLayers?.() ?? [] }, signal));
+    if (conflicts.length > 0 && !(await isSame())) {
       const cause =
         before.size === 0
           ? "a task or an earlier image left another version of"
@@ -164,7 +169,7 @@ export class Refills {
     const { catalog, logger } = this.#deps;
     const save = async (image: Unpacked): Promise<void> => {
       const plan = isExact ? undefined : await planFor(volume, { before: NO_FILES, image }, signal);
-      const isOrigin = plan === undefined || (await mayHaveFilled(image.root, { plan, volume }));
+      const isOrigin = plan === undefined || (await mayHaveFilled(image, { plan, volume }));
       await this.#save(volume, isOrigin ? image : { ...image, files: NO_FILES });
     };
     try {

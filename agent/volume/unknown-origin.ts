@@ -1,23 +1,80 @@
 // Judges whether an image may have filled a volume that has no record of it. A file keeps its time from the image, so
-// one that a task wrote is younger than the volume, and an image with a file that is younger cannot have filled it.
+// one that a task wrote is younger than the volume. An image's own times may be any age, so its layers must also have
+// been on this node before the volume.
 
-import { lstat } from "node:fs/promises";
-import { join } from "node:path";
+import { lstat, realpath } from "node:fs/promises";
+import { join, posix } from "node:path";
+import type { ImageDirectory } from "../../native/index.ts";
 import { hasErrno } from "../../proto/base/errors.ts";
-import { pathIn } from "./image-files.ts";
+import { type ImageFiles, entryOf, pathIn } from "./image-files.ts";
 import type { MergePlan } from "./merge.ts";
 import { DATA } from "./record.ts";
 import type { StoredVolume } from "./types.ts";
 
-/** Whether tasks may have caused every difference. `plan` is the image's merge into the volume, from an empty list. */
-export async function mayHaveFilled(
-  imageRoot: string,
-  { plan, volume: { path, record } }: { readonly plan: MergePlan; readonly volume: StoredVolume },
-): Promise<boolean> {
-  for (const name of [...plan.conflicts, ...plan.steps.map((step) => step.name)]) {
-    const [ofImage, own] = await Promise.all([modifiedAtMs(imageRoot, name), modifiedAtMs(join(path, DATA), name)]);
-    if (ofImage > record.createdAtMs || own < record.createdAtMs) return false;
+interface Image {
+  readonly origin: ImageDirectory;
+  /** A copy of its directory. */
+  readonly root: string;
+  readonly files: ImageFiles;
+}
+
+interface Differences {
+  /** The image's merge into the volume, from an empty list. */
+  readonly plan: MergePlan;
+  readonly volume: StoredVolume;
+}
+
+/** Whether tasks may have caused every difference. */
+export async function mayHaveFilled({ origin, root }: Image, { plan, volume }: Differences): Promise<boolean> {
+  const { createdAtMs } = volume.record;
+  const names = [...plan.conflicts, ...plan.steps.map((step) => step.name)];
+  for (const name of names) {
+    const [ofImage, own] = await Promise.all([modifiedAtMs(root, name), modifiedAtMs(join(volume.path, DATA), name)]);
+    if (ofImage > createdAtMs || own < createdAtMs) return false;
   }
+  if (names.length === 0) return true;
+  const layers = await layersWith(origin);
+  // No layer has the path if it leads through a symlink.
+  return predate(layers.length > 0 ? layers : origin.layers, volume);
+}
+
+/** Whether one of `images`, given by their layers, predates the volume too and has another version of an edited file. */
+export async function hasRival(
+  { files, origin: { path } }: Image,
+  { images, plan, volume }: Differences & { readonly images: readonly (readonly string[])[] },
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (const all of images) {
+    const layers = await layersWith({ layers: all, path });
+    if (layers.length === 0 || !(await predate(layers, volume))) continue;
+    for (const name of plan.conflicts) {
+      const [layer] = await layersWith({ layers, path: path + Buffer.from(name, "latin1").toString() });
+      if (layer === undefined) continue;
+      const file = pathIn(join(layer, path), name);
+      const { content } = await entryOf(file, await lstat(file, { bigint: true }), signal);
+      if (content !== files.get(name)?.content) return true;
+    }
+  }
+  return false;
+}
+
+/** An image's symlink may point anywhere on the host, so none is followed. */
+async function layersWith({ layers, path }: ImageDirectory): Promise<readonly string[]> {
+  const found = [];
+  for (const layer of layers) {
+    const parent = await realpath(join(layer, posix.dirname(path))).catch(() => "");
+    const own = await realpath(layer).then(
+      (real) => posix.resolve(real + posix.dirname(path)),
+      () => undefined,
+    );
+    if (parent === own && (await modifiedAtMs(join(layer, path), "")) !== Infinity) found.push(layer);
+  }
+  return found;
+}
+
+/** A layer never changes once it is unpacked. */
+async function predate(layers: readonly string[], { record }: StoredVolume): Promise<boolean> {
+  for (const layer of layers) if (Math.floor((await lstat(layer)).ctimeMs) > record.createdAtMs) return false;
   return true;
 }
 

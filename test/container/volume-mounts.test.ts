@@ -39,6 +39,9 @@ const bed = makeTestBed();
 const database = join(bed.base, "database");
 const dir = join(bed.base, "volumes");
 
+/** What the node's image store has. */
+let storedImages: readonly ContainerImage[] = [];
+
 interface Node {
   readonly executor: ContainerExecutor;
   readonly volumes: LocalVolumes;
@@ -46,7 +49,13 @@ interface Node {
 
 /** Creates the task dependencies as a starting daemon would. */
 async function openNode(): Promise<Node> {
-  const volumes = new LocalVolumes({ dir, clock: systemClock, random: systemRandom, logger: silentLogger });
+  const volumes = new LocalVolumes({
+    dir,
+    clock: systemClock,
+    random: systemRandom,
+    logger: silentLogger,
+    imageLayers: () => storedImages.map(({ layers }) => layers),
+  });
   await volumes.open();
   const config = { config: { Volumes: { "/var/db/": {}, "/cache": {} } } };
   const image = { id: "sha256:db", config, layers: [database, bed.layer] };
@@ -284,6 +293,52 @@ test("a volume of unknown origin keeps a task's edit, unless the image has other
   await succeeds(await siteTask("v1", taskOf("echo mine > /site/page", unrecorded)));
   await assert.rejects(siteTask("v2", taskOf("true", now)), OTHER_VERSION);
   await succeeds(await siteTask("v1", taskOf("grep mine /site/page", now)));
+  await node.volumes.remove(name, bound());
+});
+
+/** Like `siteImage`, with only the page, so that a task's edit hides every difference between two versions. */
+function pageImage(version: string): ContainerImage {
+  const image = siteImage(version);
+  rmSync(join(image.layers[0] ?? "", "site", version), { force: true });
+  return image;
+}
+
+test("a task's edit does not let an image pass that reached the node after the volume was filled", async (t) => {
+  t.after(() => (storedImages = []));
+  const { before: unrecorded, name, now } = upVolume("pulled");
+  storedImages = [pageImage("first")];
+  await succeeds(await siteTask("first", taskOf("echo edited >> /site/page", unrecorded)));
+  storedImages = [...storedImages, pageImage("pulled")];
+  await assert.rejects(siteTask("pulled", taskOf("true", now)), OTHER_VERSION);
+  await succeeds(await siteTask("first", taskOf("grep edited /site/page", now)));
+  await node.volumes.remove(name, bound());
+});
+
+test("a task's edit does not let an image pass if another on the node may have filled the volume", async (t) => {
+  const { before: unrecorded, name, now } = upVolume("ambiguous");
+  storedImages = [pageImage("one"), pageImage("other")];
+  t.after(() => (storedImages = []));
+  await succeeds(await siteTask("one", taskOf("echo edited >> /site/page", unrecorded)));
+  await assert.rejects(siteTask("other", taskOf("true", now)), OTHER_VERSION);
+  await node.volumes.remove(name, bound());
+});
+
+test("a file that a running task's newer image adds does not count as removed by a task", async () => {
+  const { before: unrecorded, name, now } = upVolume("lacking");
+  writeFileSync(join(pageImage("plain").layers[0] ?? "", "site/page"), "added");
+  await succeeds(await siteTask("plain", taskOf("true", unrecorded)));
+  utimesSync(join(siteImage("added").layers[0] ?? "", "site/added"), 1_000, 1_000);
+  const task = taskOf("sleep 600", unrecorded);
+  const old = await siteTask("added", task);
+  await old.start(bound());
+  old.update({ ...task, spec: { ...task.spec, container: { ...task.spec.container, mounts: now } } });
+  await old.shutdown(bound());
+  await old.remove(bound());
+  const image = { ...siteImage("added"), id: "sha256:rebuilt" };
+  const executor = makeExecutor(bed, { image, volumes: node.volumes });
+  const next = await executor.controller(taskOf("test -e /site/added", now), bound());
+  await next.prepare(bound());
+  await succeeds(next);
   await node.volumes.remove(name, bound());
 });
 
