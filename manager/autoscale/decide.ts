@@ -11,6 +11,7 @@ import { isUpdateHeld, isUpdateInProgress } from "../../proto/model/service/upda
 import { workingSpecOf } from "../../proto/model/service/working-spec.ts";
 import { isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { unshareableVolumes } from "../../proto/model/volume/sharing.ts";
+import { lossText, privateCopiesOf } from "../volumes/private-copies.ts";
 import { activeDeploymentSteps } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { taskAtData } from "../volumes/per-node.ts";
@@ -84,6 +85,9 @@ function down(situation: Situation, history: LoadHistory, load: Load): Decision 
   if (step.replicas === replicas) return step;
   const change = changeInProgress(situation);
   if (change !== undefined) return { replicas, reason: `not scaling down during ${change}` };
+  const [copy] = privateCopiesOf(situation.view, situation.view.tasks.byService(situation.service.id));
+  if (copy !== undefined)
+    return { replicas, reason: `not scaling down until its nodes are upgraded, because ${lossText(copy)}` };
   if (step.replicas > 0 && isStoppedAtData(situation))
     return { replicas, reason: "not scaling down while the replica with the data is not running" };
   return step;

@@ -1,7 +1,7 @@
 // Lists the writable files that `up` of 0.4.0 copied for each task, where a node of 0.4.0 would delete them. Other nodes
 // move a changed copy to a volume (proto/model/volume/kept-copies.ts).
 
-import { privateCopiesOf } from "../control/services/private-copies.ts";
+import { privateCopiesOf } from "../volumes/private-copies.ts";
 import { liveServices } from "../store/lookups.ts";
 import type { Migration } from "./migration.ts";
 

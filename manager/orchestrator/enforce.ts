@@ -16,6 +16,7 @@ import { isGlobal, isJob } from "../../proto/model/service/mode.ts";
 import { hasExclusiveData } from "../../proto/model/volume/storage.ts";
 import { TaskState, isTerminal, isServing, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
+import { staysForCopy } from "../volumes/private-copies.ts";
 import { type NewId, type Pass, type Run, type StepResult, visit } from "../pass.ts";
 import { hasLostEncryption } from "../placement/encryption.ts";
 import { isForceDrained } from "../placement/filters.ts";
@@ -109,6 +110,7 @@ export class EnforcePass implements Pass {
       if (until !== Infinity) this.#wakes.set(id, until);
       return withdrawStandby(tx, { task: old, service }, run.limit) ? 1 : "full";
     }
+    if (staysForCopy(tx, old)) return 1;
     const runsOn =
       (mustLeave ? isHeldByData(tx, service, old) : isServing(old)) && !writesToRetiredCopy(tx, service, old);
     if (runsOn) this.#held.add(id);

@@ -7,6 +7,7 @@ import { NodeSpec_Availability, type Placement } from "../../proto/gen/specs.ts"
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isGlobal, isJob, scheduleOf } from "../../proto/model/service/mode.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
+import { staysForCopy } from "../volumes/private-copies.ts";
 import { type NewId, type Pass, type Run, type StepResult, visit } from "../pass.ts";
 import { hasLostEncryption } from "../placement/encryption.ts";
 import { isAvailable } from "../placement/filters.ts";
@@ -90,7 +91,7 @@ export class GlobalPass implements Pass {
     const unwanted = wanted.filter(
       (task) =>
         task.status.state === TaskState.ORPHANED ||
-        !allows(node, task.spec.placement) ||
+        (!allows(node, task.spec.placement) && !staysForCopy(tx, task)) ||
         hasLostEncryption(tx, task, node),
     );
     if (!unwanted.every((task) => stopTask(tx, task, run.limit))) return false;

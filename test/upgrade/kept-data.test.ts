@@ -11,6 +11,7 @@ const mixed = await MixedLab.open({ name: "kept", managers: 2, workers: 0 });
 const { lab } = mixed;
 const dir = `${lab.scratch}/shop`;
 const UP = ["up", "--resolve-image=never", "-f", `${dir}/compose.yml`];
+const UP_PAIR = ["up", "--resolve-image=never", "-f", `${dir}/pair.yml`, "-p", "pair"];
 
 const deploy = {
   update_config: { monitor: "100ms" },
@@ -48,6 +49,9 @@ test("bound files and anonymous volumes outlive their tasks while a manager of t
   writeFileSync(`${dir}/compose.yml`, JSON.stringify({ services }));
   for (const name of Object.keys(services)) writeFileSync(`${dir}/${name}.txt`, "seed\n");
   await mixed.earlier("m1", ...UP);
+  const web = { ...services.late, deploy: { ...deploy, replicas: 2 } };
+  writeFileSync(`${dir}/pair.yml`, JSON.stringify({ services: { web } }));
+  await mixed.earlier("m1", ...UP_PAIR);
   const flags = ["-q", "--no-resolve-image", "--update-monitor=100ms", "--constraint=node.hostname==m1"];
   await mixed.earlier("m1", "service", "create", ...flags, "--mount=dst=/data", "--name=db", DEMO);
   await mixed.earlier("m1", "exec", "db.1", "sh", "-c", "echo rows >/data/table");
@@ -111,4 +115,17 @@ test("the first up keeps the writes without a question", async () => {
   assert.match((await lab.tsswarm("m1", UP)).stderr, /first\.txt has changed both here and in volume/);
   await mixed.current("m1", ...UP, "--replace", "./first.txt", "--yes");
   assert.equal(await sh("shop_first", "cat /file"), "edited\n");
+});
+
+test("a replica that first writes as the first up stops it keeps its copy, and the next up asks", async () => {
+  const failed = await lab.tsswarm("m1", UP_PAIR);
+  assert.match(failed.stdout + failed.stderr, /first wrote to \/file during the update/);
+  assert.equal(failed.code, 1);
+  await lab.untilRunning("pair_web", 2);
+  const read = (slot: number): Promise<string> => mixed.current("m1", "exec", `pair_web.${slot}`, "cat", "/file");
+  assert.deepEqual([await read(1), await read(2)].sort(), ["seed\n", "seed\nlate\n"]);
+  const asked = await lab.tsswarm("m1", UP_PAIR);
+  assert.match(asked.stdout + asked.stderr, /stays in volume pair_web_copy/);
+  await mixed.current("m1", ...UP_PAIR, "--yes");
+  assert.equal(await read(1), "seed\n");
 });

@@ -34,7 +34,7 @@ import { mixedVersionWarnings } from "./mixed-versions.ts";
 import { type PathHealth, pathHealth } from "./path-health.ts";
 import { strandedWarnings } from "./stranded.ts";
 import { portConflicts } from "../services/port-conflicts.ts";
-import { checkDrainKeepsCopies } from "../services/private-copies.ts";
+import { checkDrainKeepsCopies, checkNodeKeepsCopies } from "../services/private-copies.ts";
 import { resolve } from "../resolve.ts";
 import { restoreWarnings } from "../restore.ts";
 import { compareText } from "../text.ts";
@@ -139,6 +139,7 @@ export async function updateNode(
     const relay = (spec.relay ?? node.spec.relay) === true ? true : undefined;
     const next = { ...node, spec: { ...withDrainSetting(spec, node.spec), relay } };
     checkDrainKeepsCopies(tx, { before: node, after: next });
+    checkNodeKeepsCopies(tx, { before: node, after: next });
     tx.nodes.update(next);
     for (const other of others.map((ref) => findNode(tx, ref)).filter((each) => each.id !== id)) {
       const { availability, drainForce } = spec;

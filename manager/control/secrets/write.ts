@@ -19,6 +19,7 @@ import { authorOf } from "../author.ts";
 import { optionUsers } from "../routes/files.ts";
 import type { ServiceDeps } from "../services/services.ts";
 import { fieldError } from "../validate/fields.ts";
+import { checkRestartKeepsCopies } from "../services/private-copies.ts";
 import { checkVersion } from "../versions.ts";
 import { addFile, addVersion, dropFile, findFile, hasSameContent } from "./stored.ts";
 import { servicesReferencing, versionsIn } from "./usage.ts";
@@ -82,6 +83,7 @@ export async function setFile(
     const serviceIds = users
       .filter(({ spec }) => versionsIn(spec.task, file.id).some((version) => version !== file.current))
       .map((service) => service.id);
+    checkRestartKeepsCopies(tx, serviceIds);
     if (serviceIds.length > 0)
       tx[`${noun}s`].update({ ...file, toUpdate: serviceIds, author: authorOf(tx, context, leaderId) });
     const routedServiceIds = optionUsers(tx, { noun, name: file.spec.name }).map((service) => service.id);

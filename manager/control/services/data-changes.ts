@@ -16,7 +16,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { hasKeptVolumes, isKeptVolume, withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 import { isKeptCopy } from "../../../proto/model/volume/bound-file.ts";
 import { declaredCopy } from "../../../proto/model/volume/kept-copies.ts";
-import { privateCopiesOf } from "./private-copies.ts";
+import { privateCopiesOf } from "../../volumes/private-copies.ts";
 import { bypassedHostPaths, bypassedVolumes, isProjectVolume } from "./bypassed-data.ts";
 import { leftVolumes } from "./left-volumes.ts";
 

@@ -9,7 +9,7 @@ import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { type NodeQueryDeps, queryNode } from "../../control/nodes/query-nodes.ts";
-import { lossText, privateCopiesOf } from "../../control/services/private-copies.ts";
+import { lossText, privateCopiesOf } from "../../volumes/private-copies.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
 const QUERY_MS = 10_000;

@@ -18,6 +18,7 @@ import { isConvertJob, isPlain } from "../../volumes/conversion/jobs.ts";
 import { conversionDeadlineOf, conversionsOf } from "../../volumes/conversion/requests.ts";
 import { servicesOn } from "../../volumes/replicas/desired.ts";
 import { copyId } from "../../volumes/copies.ts";
+import { withOwnCopies } from "../../volumes/kept-copies.ts";
 import { growthDeadlineOf, growthsOf } from "../../volumes/replicas/growth.ts";
 import { WakeTimes } from "../../wake-times.ts";
 import { isHeldByVolume } from "../../volumes/obstacle.ts";
@@ -29,6 +30,7 @@ import { isExcluded, isOutdated } from "../../../proto/model/task/outdated.ts";
 import { type Slot, isFilled, slotsOf, withoutPlaceholder } from "../slots.ts";
 import { afterFailedGrowth } from "./failed-growth.ts";
 import { afterFailedMove } from "./failed-move.ts";
+import { afterLateCopy } from "./late-copies.ts";
 import {
   type RollbackFacts,
   type Verdict,
@@ -192,7 +194,7 @@ export class UpdatePass implements Pass {
   ): Verdict {
     const { view } = found;
     const facts = this.#rollbackFacts(tx, found.service, now);
-    const verdict = afterFailures(found.service, view, facts);
+    const verdict = afterLateCopy(tx, found.service, facts) ?? afterFailures(found.service, view, facts);
     const { service } = verdict;
     const canary = pendingCanary(service.updateStatus);
     if (verdict.kind !== "goOn" || canary === undefined) return verdict;
@@ -287,7 +289,7 @@ function refresh(
 ): boolean {
   const { task, service } = pair;
   const cause = task.cause === UPDATE_CAUSE && task.status.state === TaskState.RUNNING ? "" : task.cause;
-  const renewed = { ...task, spec: service.spec.task, specVersion: service.specVersion, cause };
+  const renewed = { ...task, spec: withOwnCopies(service.spec.task, task), specVersion: service.specVersion, cause };
   if (!tx.fits(limit, [renewed])) return false;
   tx.tasks.update(renewed);
   return true;

@@ -8,6 +8,7 @@ import { type Mount, Mount_Type } from "../../gen/specs.ts";
 import { FILES_ENTRY, isPrivateCopy } from "../image/project-files.ts";
 import { STACK_LABEL } from "../service/stack.ts";
 import { FILE_LABEL, KEPT_COPY_LABEL, isBoundFile, isKeptCopy } from "./bound-file.ts";
+import { isPerSlot } from "./storage.ts";
 
 export function keptCopy(mount: Mount, volume: string): Mount {
   const { image, source } = mount;
@@ -42,12 +43,14 @@ export function isKeepableCopy(mount: Mount): boolean {
   return mount.type === Mount_Type.IMAGE && isPrivateCopy(mount) && mount.image?.subpath === FILES_ENTRY;
 }
 
-/** Gives each private copy the volume that `earlier` has for the file, also one that a later `up` mounted. */
+/**
+ * Gives each private copy the volume that `earlier` has for the file, also one that a later `up` mounted. Per-slot volumes
+ * come first, because no other can hold the copies of several writers.
+ */
 export function withKeptCopies(mounts: readonly Mount[], earlier: readonly Mount[]): readonly Mount[] {
   return mounts.map(declaredCopy).map((mount) => {
-    const found = isKeepableCopy(mount)
-      ? earlier.find((each) => isBoundFile(each) && isSameFile(each, mount))
-      : undefined;
+    const all = isKeepableCopy(mount) ? earlier.filter((each) => isBoundFile(each) && isSameFile(each, mount)) : [];
+    const found = all.find(isPerSlot) ?? all[0];
     return found === undefined ? mount : keptCopy(mount, found.source);
   });
 }

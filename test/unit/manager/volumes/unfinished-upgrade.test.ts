@@ -257,3 +257,32 @@ test("a removal that would forget where a host path's data is needs a confirmati
   cluster.finish();
   await remove("db");
 });
+
+test("the autoscaler removes no replica while one has a private copy on a node of 0.4.0", () => {
+  const cluster = new Upgrading();
+  cluster.exempt.add("web");
+  cluster.start("web", [COPY], { replicas: 2, autoscale: parseAutoscale("min=1,max=2,requests=100", "the policy") });
+  const [, { nodeId } = assert.fail()] = cluster.running("web");
+  cluster.setVersion(nodeId, "0.4.0");
+  const simulation = new AutoscaleSimulation(cluster, "web");
+  simulation.run(400, { requests: 10 });
+  assert.equal(cluster.running("web").length, 2);
+  cluster.setVersion(nodeId, VERSION);
+  simulation.run(30, { requests: 10 });
+  assert.equal(cluster.running("web").length, 1);
+});
+
+for (const options of [{}, { mode: { $case: "global", value: {} } }] as const)
+  test(`a private copy stays on a node of 0.4.0 that no longer meets the constraints: ${JSON.stringify(options)}`, () => {
+    const cluster = new Upgrading();
+    cluster.exempt.add("web");
+    const { id, nodeId } = cluster.start("web", [COPY], { ...options, constraints: ["node.hostname!=renamed"] });
+    const runs = (): boolean => cluster.running("web").some((task) => task.id === id);
+    cluster.setVersion(nodeId, "0.4.0");
+    cluster.changeNode(nodeId, (node) => ({ ...node, description: { ...node.description, hostname: "renamed" } }));
+    cluster.settle();
+    assert.ok(runs());
+    cluster.setVersion(nodeId, VERSION);
+    cluster.settle();
+    assert.ok(!runs());
+  });

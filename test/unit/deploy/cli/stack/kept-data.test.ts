@@ -124,6 +124,24 @@ test("no update, scaling, drain or reboot drops a private copy on a node of 0.4.
   await succeeds("service update -d --mount-rm /app.db shop_web");
 });
 
+test("no new secret or node label drops a private copy on a node of 0.4.0", async (t) => {
+  const project = await withPrivateCopy(t, VERSION);
+  const { fake } = project.cluster;
+  const run = async (command: string): Promise<string> => {
+    const { code, err } = await project.run(command.split(" "));
+    fake.settle();
+    return `${code} ${err}`;
+  };
+  project.write({ one: "1", two: "2" });
+  assert.match(await run(`secret create key ${project.dir}/one`), /^0/);
+  assert.match(await run("service update -d --secret-add key --constraint-add node.labels.a!=b shop_web"), /^0/);
+  const { nodeId } = fake.running(project.cluster.service("shop_web").id)[0] ?? assert.fail();
+  fake.changeNode(nodeId, (node) => ({ ...node, description: { ...node.description, engineVersion: "0.4.0" } }));
+  for (const command of [`node update --label-add a=b ${nodeId}`, `secret set -d key ${project.dir}/two`])
+    assert.match(await run(command), /^1 .*written to \/app.db is lost with its task: first upgrade/s, command);
+  assert.match(await run(`node update --label-add a=c ${nodeId}`), /^0/);
+});
+
 test("up asks before it replaces a task that has a private copy on a node of 0.4.0", async (t) => {
   const project = await withPrivateCopy(t);
   const { code, err, out } = await project.tryUp();
@@ -171,6 +189,59 @@ test("up asks before it leaves the changed copies of several replicas behind", a
   assert.match(`${code} ${out}${err}`, /^1 .*stays in volume shop_web_copy\.\w+\.1: .* \.\/app\.db/s);
   await project.up("--yes");
   assert.deepEqual(project.mounts("web"), MOUNT);
+});
+
+/** The tasks first change their copies as they exit. */
+function writeAtExit(project: BoundProject, ids: readonly string[]): void {
+  const { fake } = project.cluster;
+  const container = ContainerStatus.create({ anonymousVolumes: { paths: ["/app.db"] } });
+  const step = fake.step.bind(fake);
+  fake.step = (...rest) => {
+    const result = step(...rest);
+    fake.commit((tx) => {
+      for (const task of ids.flatMap((id) => tx.tasks.get(id) ?? []))
+        if (task.status.state === TaskState.SHUTDOWN && task.status.container?.anonymousVolumes === undefined)
+          tx.tasks.update({ ...task, status: { ...task.status, container } });
+    });
+    return result;
+  };
+}
+
+const OWN_COPY = /^shop_web_copy\.\w+\.\{\{\.Task\.Slot\}\}$/;
+
+for (const index of [0, 1])
+  test(`a replica's first write during the first up stays with its slot, and fails the deploy: ${index}`, async (t) => {
+    const project = await withPrivateCopy(t, VERSION, 2);
+    const { fake } = project.cluster;
+    const running = () => fake.running(project.cluster.service("shop_web").id);
+    const writer = running()[index] ?? assert.fail();
+    writeAtExit(project, [writer.id]);
+    const first = await project.tryUp();
+    assert.match(`${first.code} ${first.out}${first.err}`, /^1 .*wrote to \/app\.db during the update/s);
+    fake.settle();
+    const kept = fake.view.tasks.get(writer.id)?.spec.container.mounts[0]?.source ?? "";
+    assert.match(kept, OWN_COPY);
+    const successor = running().find(({ slot }) => slot === writer.slot);
+    assert.deepEqual([successor?.nodeId, successor?.spec.container.mounts[0]?.source], [writer.nodeId, kept]);
+    const second = await project.tryUp();
+    assert.match(`${second.code} ${second.out}${second.err}`, /^1 .*stays in volume shop_web_copy/s);
+    await project.up("--yes");
+    assert.deepEqual(project.mounts("web"), MOUNT);
+  });
+
+test("after a failed first up, the replicas that still have private copies do not share one volume", async (t) => {
+  const project = await withPrivateCopy(t, VERSION, 3);
+  const { fake } = project.cluster;
+  const before = taskIds(project);
+  fake.fate = ({ spec, status }) =>
+    spec.container.image === "web:2" && status.state === TaskState.RUNNING ? TaskState.FAILED : undefined;
+  project.edit({ web: { image: "web:2", volumes: BIND, deploy: { replicas: 3 } } });
+  assert.equal((await project.tryUp()).code, 1);
+  reportChangedCopies(project);
+  const left = before.filter((id) => taskIds(project).includes(id)).map((id) => fake.view.tasks.get(id));
+  assert.equal(left.length, 2);
+  for (const each of [...left.map((task) => task?.spec), project.cluster.service("shop_web").spec.task])
+    assert.match(each?.container.mounts[0]?.source ?? "", OWN_COPY);
 });
 
 test("a global service has the seed of its directory after down and up, for nodes that join", async (t) => {
