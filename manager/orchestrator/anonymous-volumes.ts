@@ -75,13 +75,13 @@ export class AnonymousVolumePass implements Pass {
   }
 
   #mark(tasks: readonly NormalizedTask[]): number {
-    for (const task of tasks) if (mayHaveData(task)) this.#dirtyTasks.add(task.id);
+    for (const task of tasks) if (mayHaveDataToKeep(task)) this.#dirtyTasks.add(task.id);
     return tasks.length;
   }
 }
 
 /** After a restore, only an adopted task may know the names. */
-function mayHaveData({ spec, status }: NormalizedTask): boolean {
+function mayHaveDataToKeep({ spec, status }: NormalizedTask): boolean {
   const isKept = (mount: Mount): boolean => isKeptVolume(mount) || isKeptCopy(mount) || isKeepableCopy(mount);
   return status.container?.anonymousVolumes !== undefined || spec.container.mounts.some(isKept);
 }
@@ -134,7 +134,7 @@ function keepVolumes(tx: WriteTx, id: string, run: KeepRun): StepResult {
   const { limit, newId, now } = run;
   const task = tx.tasks.get(id);
   const service = task && tx.services.get(task.serviceId);
-  if (task === undefined || service === undefined || !mayHaveData(task)) return 1;
+  if (task === undefined || service === undefined || !mayHaveDataToKeep(task)) return 1;
   // The slot's data is with the last task that has taken over, which a standby or a failed successor has not.
   const predecessor = tx.tasks.get(task.replaces);
   if (predecessor !== undefined && isLive(predecessor) && !(isLive(task) && hasStarted(task))) return 1;

@@ -38,6 +38,11 @@ export function isHome({ homeOf }: NormalizedVolumeCopy): boolean {
   return homeOf.length > 0;
 }
 
+/** Whether the copy has data that is not known to be gone. Its node may be down. */
+export function mayHaveData(tx: ReadTx, { hasData, missing, nodeId }: NormalizedVolumeCopy): boolean {
+  return hasData && !missing && tx.nodes.get(nodeId) !== undefined;
+}
+
 /** Whether a service that has its home on this copy still exists and may mount it. */
 export function isHomeInUse(tx: ReadTx, { homeOf, name }: NormalizedVolumeCopy): boolean {
   const mayBe = (source: string): boolean =>

@@ -8,7 +8,7 @@ import { hasSingleCopy } from "../../../proto/model/volume/storage.ts";
 import { partnersOf } from "../../placement/followers.ts";
 import { NodeLoad } from "../../placement/node-load.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { hostOf } from "../../volumes/copies.ts";
+import { hostOf, mayHaveData } from "../../volumes/copies.ts";
 import { linkedSlots } from "../../volumes/links/group.ts";
 import { type ServiceSlot, needsTask, plannedTask } from "../../volumes/placement/slots.ts";
 import { nodeArgument } from "../../volumes/remedies/options.ts";
@@ -68,7 +68,7 @@ function whyApart(view: ReadTx, group: readonly ServiceSlot[], nodes: readonly N
   const homes = group
     .flatMap(({ service, slot }) => requirementsOf(view, service, nextTaskOf(service, slot)))
     .flatMap(({ copies }) => (copies.length === 1 ? copies : []))
-    .filter(({ hasData, missing, nodeId, shared }) => hasData && !missing && !shared && view.nodes.get(nodeId));
+    .filter((copy) => mayHaveData(view, copy) && !copy.shared);
   const stays = homes.find(({ nodeId }) => nodes.some(({ id }) => id === nodeId));
   const apart = homes.find(({ nodeId }) => nodeId !== stays?.nodeId);
   if (stays === undefined || apart === undefined) return undefined;

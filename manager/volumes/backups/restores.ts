@@ -9,7 +9,7 @@ import type { NormalizedVolumeJob, NormalizedVolumeRestore } from "../../../prot
 import { isOnHost } from "../../../proto/model/volume/host-path.ts";
 import { restoresFor } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { hostOf, isHome } from "../copies.ts";
+import { hostOf, isHome, mayHaveData } from "../copies.ts";
 import { removeJobsOf } from "../jobs.ts";
 import { currentCopies } from "./source.ts";
 import { liveTasksOn } from "./users.ts";
@@ -121,10 +121,6 @@ function replacedCopies(tx: ReadTx, { nodeId, services, volume }: Replacement): 
       ({ homeOf, id, nodeId: on }) =>
         on === nodeId || homeOf.some((name) => services.includes(name)) || unclaimed.some((copy) => copy.id === id),
     );
-}
-
-function mayHaveData(tx: ReadTx, { hasData, missing, nodeId }: NormalizedVolumeCopy): boolean {
-  return hasData && !missing && tx.nodes.get(nodeId) !== undefined;
 }
 
 /** A node that has yet to report to a new leader is not lost. */

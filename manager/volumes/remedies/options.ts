@@ -12,7 +12,7 @@ import { isAvailable } from "../../placement/filters.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { lastBackupOf } from "../backups/last-backup.ts";
 import { liveTasksOn } from "../backups/users.ts";
-import { copyOn, hostOf, isHome } from "../copies.ts";
+import { copyOn, hostOf, isHome, mayHaveData } from "../copies.ts";
 import { relativesOf, isOutdated } from "../epochs/blocked.ts";
 import { whyUnsupported } from "../jobs.ts";
 import { ruleOf, whyExcluded } from "../placement/rule.ts";
@@ -113,8 +113,7 @@ export function restores(tx: ReadTx, lost: NormalizedVolumeCopy, startsEmpty = f
     const search = { action: "look for a backup to restore", command: `tsswarm volume backups ${name}` };
     return tx.backupDestinations.count() === 0 ? [] : [{ kind: "restore", ...search, isForDeployers: true }];
   }
-  const hasData = (copy: NormalizedVolumeCopy): boolean =>
-    copy.hasData && !copy.missing && tx.nodes.get(copy.nodeId) !== undefined;
+  const hasData = (copy: NormalizedVolumeCopy): boolean => mayHaveData(tx, copy);
   const targets = nodesFor(tx, lost).map((node) => copyOn(tx, node, name));
   const stops = startsEmpty || (isUp(tx, lost) && liveTasksOn(tx, lost).length > 0);
   const overwrites = stops || hasData(lost) || (targets.length > 0 && targets.every(hasData));
@@ -132,7 +131,7 @@ export function restores(tx: ReadTx, lost: NormalizedVolumeCopy, startsEmpty = f
 /** One remedy for each of the copies that can become a home, the newest first. */
 export function choices(tx: ReadTx, copies: readonly NormalizedVolumeCopy[]): readonly Remedy[] {
   return copies
-    .filter((copy) => copy.hasData && !copy.missing && !copy.shared && tx.nodes.get(copy.nodeId) !== undefined)
+    .filter((copy) => mayHaveData(tx, copy) && !copy.shared)
     .filter((copy) => !isReplica(copy) && !awaitsActivation(copy))
     .sort((a, b) => epochOf(b) - epochOf(a) || (a.id < b.id ? -1 : 1))
     .slice(0, CHOICES_MAX)
