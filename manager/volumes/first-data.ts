@@ -3,11 +3,14 @@
 // stay: the user may have put data there.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
+import type { Mount } from "../../proto/gen/specs.ts";
+import type { VolumeReport } from "../../proto/gen/volumes.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { RAN_WELL_MIN_MS, ranMs } from "../../proto/model/task/early-exit.ts";
 import { isNamedAnonymous } from "../../proto/model/volume/anonymous.ts";
 import { withMounts } from "../../proto/model/image/mounted-images.ts";
 import type { WriteTx } from "../store/tx.ts";
+import { copyOn, putCopies } from "./copies.ts";
 import { operationOn } from "./epochs/busy.ts";
 import { VolumeNames, currentAndPreviousMounts } from "./names.ts";
 
@@ -32,19 +35,57 @@ export function discardFirstData(tx: WriteTx, service: NormalizedService, sinceM
     new VolumeNames(tx, () => [], [{ id, spec: withMounts(spec, mounts) }]),
     new VolumeNames(tx, currentAndPreviousMounts),
   ];
-  const isNew = ({ createdAtMs = Infinity, disk, meta, shared }: NormalizedVolumeCopy): boolean =>
-    meta.createdAtMs >= sinceMs && createdAtMs >= sinceMs - CLOCK_SKEW_MS && disk === undefined && !shared;
+  const unrecorded = unrecordedCopies(tx, id, mounts);
+  const isNew = (copy: NormalizedVolumeCopy): boolean =>
+    (copy.meta.createdAtMs >= sinceMs || unrecorded.has(copy.id)) &&
+    isPlainSince({ ...copy, createdAtMs: copy.createdAtMs ?? Infinity }, sinceMs);
   const prefixes = mounts.map(({ source }) => source.replace(/\{\{.*/s, ""));
   const candidates = tx.volumes.all().filter(({ name }) => prefixes.some((prefix) => name.startsWith(prefix)));
   let count = 0;
-  for (const [name, copies] of Map.groupBy(candidates, (copy) => copy.name)) {
+  for (const [name, copies] of Map.groupBy([...candidates, ...unrecorded.values()], (copy) => copy.name)) {
     const isOnlyOwn = ({ nodeId }: NormalizedVolumeCopy): boolean =>
       own.on({ id: nodeId })(name).length > 0 && others.on(tx.nodes.get(nodeId) ?? { id: nodeId })(name).length === 0;
     if (operationOn(tx, name) !== undefined || !copies.every((copy) => isNew(copy) && isOnlyOwn(copy))) continue;
     count += copies.length;
     if (count > COPIES_MAX) return;
-    for (const copy of copies) tx.volumes.update({ ...copy, expiryId: id, stale: true, homeOf: [] });
+    putCopies(
+      tx,
+      copies.map((copy) => ({ ...copy, expiryId: id, stale: true, homeOf: [] })),
+    );
   }
+}
+
+/** Whether the copy was marked before its node reported it, so that it is unknown if it exists, and since when. */
+export function awaitsFirstReport({ createdAtMs, expiryId, reported }: NormalizedVolumeCopy): boolean {
+  return expiryId !== undefined && !reported && createdAtMs === undefined;
+}
+
+/** Whether the reported volume is the one that the copy's mark is meant for. */
+export function isMarkedVolume(copy: NormalizedVolumeCopy, report: VolumeReport): boolean {
+  return awaitsFirstReport(copy)
+    ? isPlainSince(report, copy.meta.createdAtMs)
+    : report.createdAtMs === copy.createdAtMs;
+}
+
+function isPlainSince(
+  { createdAtMs = -Infinity, disk, shared }: Pick<VolumeReport, "createdAtMs" | "disk" | "shared">,
+  sinceMs: UnixMs,
+): boolean {
+  return createdAtMs >= sinceMs - CLOCK_SKEW_MS && disk === undefined && !shared;
+}
+
+/** By ID. A volume without a home, such as a global service's, has no record until its node reports it. */
+function unrecordedCopies(
+  tx: WriteTx,
+  serviceId: string,
+  mounts: readonly Mount[],
+): ReadonlyMap<string, NormalizedVolumeCopy> {
+  const copies = tx.tasks.byService(serviceId).flatMap(({ nodeId, slot }) => {
+    const node = tx.nodes.get(nodeId);
+    const names = mounts.map(({ source }) => source.replace("{{.Task.Slot}}", slot === 0 ? nodeId : String(slot)));
+    return node === undefined ? [] : names.map((name) => copyOn(tx, node, name));
+  });
+  return new Map(copies.filter(({ id }) => tx.volumes.get(id) === undefined).map((copy) => [copy.id, copy]));
 }
 
 /** Tasks that have left the history may have run until the oldest remaining one was created. */

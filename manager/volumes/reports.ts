@@ -10,6 +10,7 @@ import { HOST_PATH_HOMES } from "../../proto/model/features.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { copyOn, isHome, putCopies, withoutHome } from "./copies.ts";
 import { withConflict } from "./epochs/conflicts.ts";
+import { awaitsFirstReport, isMarkedVolume } from "./first-data.ts";
 import { withReportedOrigin } from "./origin.ts";
 import { withSurvivorConflict } from "./recovery/survivors.ts";
 import { isPluginName } from "../../proto/model/volume/drivers.ts";
@@ -81,7 +82,7 @@ function storeReport(
   const hostStorage = tx.allows(HOST_PATH_HOMES) ? report.hostStorage : undefined;
   const fileExport = tx.allows(HOST_PATH_HOMES) ? limitedExport(report.fileExport) : undefined;
   const driver = tx.allows(HOST_PATH_HOMES) && isPluginName(report.driver ?? "") ? report.driver : undefined;
-  const isOther = report.removed || (copy.expiryId !== undefined && report.createdAtMs !== copy.createdAtMs);
+  const isOther = report.removed || (copy.expiryId !== undefined && !isMarkedVolume(copy, report));
   const after = report.present
     ? withConflict(
         tx,
@@ -162,7 +163,7 @@ function absent(copy: NormalizedVolumeCopy, { removed }: VolumeReport): Normaliz
   if (removed ? awaitsStagedCopy(copy) : awaitsActivation(copy)) return { ...copy, disk: undefined };
   // A replaced copy on a disk that is not mounted must still be retired when it returns.
   if (!removed && copy.retirement !== undefined) return { ...copy, hasData: false, missing: false, reported: false };
-  if (removed || !isHome(copy)) return undefined;
+  if (removed || !(isHome(copy) || awaitsFirstReport(copy))) return undefined;
   // A record derived from a task may exist before the node has created the volume.
   return copy.reported ? { ...copy, missing: true } : copy;
 }

@@ -12,11 +12,14 @@ import type { StoreEvent } from "../../store/events.ts";
 import { isOnDownNode } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHome } from "../../volumes/copies.ts";
+import { awaitsFirstReport } from "../../volumes/first-data.ts";
 import { createJob, hasFailed, hasSucceeded, isFinished } from "../../volumes/jobs.ts";
 import { VolumeNames, currentAndPreviousMounts } from "../../volumes/names.ts";
 import { WakeTimes } from "../../wake-times.ts";
 
 const RETRY_MS = 30_000;
+/** No volume has this creation time, so a job with it deletes nothing, and succeeds only if the volume does not exist. */
+const UNREPORTED_AT_MS = 0;
 
 export class DeletionPass implements Pass {
   readonly name = "expired data";
@@ -56,7 +59,8 @@ export class DeletionPass implements Pass {
     for (const copy of markedCopies()) {
       if (!tx.fits(limit, [copy])) return "full";
       if (hasContainer || isUsedAgain(tx, copy)) tx.volumes.update({ ...copy, expiryId: undefined });
-      else if (copy.missing || !copy.reported || isDeleted(copy)) tx.volumes.remove(copy.id);
+      else if (copy.missing || !(copy.reported || awaitsFirstReport(copy)) || isDeleted(copy))
+        tx.volumes.remove(copy.id);
     }
     const copies = markedCopies();
     if (copies.length === 0) this.#marked.delete(name);
@@ -66,7 +70,7 @@ export class DeletionPass implements Pass {
         copies.map(({ nodeId }) => nodeId),
       );
     for (const job of jobs) {
-      const isObsolete = name === "" ? isFinished(job) : !copies.some(({ nodeId }) => nodeId === job.nodeId);
+      const isObsolete = name === "" ? isFinished(job) : !copies.some((copy) => isJobFor(job, copy));
       if (!tx.fits(limit, [job])) return "full";
       if (isObsolete || (isFinished(job) && now >= job.status.changedAtMs + RETRY_MS)) tx.volumeJobs.remove(job.id);
       else if (isFinished(job)) this.#wakes.set(name, now + RETRY_MS);
@@ -74,8 +78,11 @@ export class DeletionPass implements Pass {
     // Replicas go last, because a standalone container may turn out to use the volume.
     const holdsReplicas = copies.some((copy) => !isReplica(copy) && !isOnDownNode(tx, copy));
     for (const copy of copies) {
-      const { createdAtMs, expiryId: ownerId = "", nodeId, stack = "" } = copy;
-      const isWaiting = isOnDownNode(tx, copy) || (holdsReplicas && isReplica(copy));
+      const { expiryId: ownerId = "", nodeId, stack = "" } = copy;
+      const createdAtMs = awaitsFirstReport(copy) ? UNREPORTED_AT_MS : copy.createdAtMs;
+      const mayYetCreate =
+        awaitsFirstReport(copy) && tx.tasks.byService(ownerId).some((task) => task.nodeId === nodeId);
+      const isWaiting = isOnDownNode(tx, copy) || (holdsReplicas && isReplica(copy)) || mayYetCreate;
       if (isWaiting || jobs.some((job) => job.nodeId === nodeId)) continue;
       if (!tx.fits(limit, [copy])) return "full";
       const work = { $case: "remove", value: { stack, createdAtMs, waits: true } } as const;
@@ -87,6 +94,11 @@ export class DeletionPass implements Pass {
 
 function isOwn({ work }: VolumeJob): boolean {
   return work?.$case === "removeImages" || (work?.$case === "remove" && work.value.waits);
+}
+
+function isJobFor({ nodeId, work }: VolumeJob, copy: NormalizedVolumeCopy): boolean {
+  const isForUnreported = work?.$case === "remove" && work.value.createdAtMs === UNREPORTED_AT_MS;
+  return nodeId === copy.nodeId && isForUnreported === awaitsFirstReport(copy);
 }
 
 /** The scheduler keeps tasks off a marked copy, unless its name depends on the node. */
