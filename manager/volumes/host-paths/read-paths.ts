@@ -44,7 +44,7 @@ function readPathsOf(
   mounts: readonly Mount[] = spec.task.container.mounts,
 ): readonly string[] {
   return mounts
-    .filter(({ bindCreateSrc, readOnly, type }) => (bindCreateSrc || readOnly) && type === Mount_Type.BIND)
+    .filter(({ type }) => type === Mount_Type.BIND)
     .map((mount) => declaredMount(spec, mount))
     .filter(({ readOnly, volumeSingleCopy }) => readOnly || volumeSingleCopy === true || isSingleReplica(spec))
     .filter((mount) => storageKindOf(mount) === "host" && mount.volumePerNode !== true && !isTemplate(mount.source))
@@ -134,7 +134,7 @@ export function pathReportsDueAt(tx: ReadTx, task: NormalizedTask): UnixMs {
   const service = task.spec.container.mounts.length === 0 ? undefined : tx.services.get(task.serviceId);
   if (service === undefined || isGlobal(service.spec) || !isMigrated(tx, LEVEL)) return 0;
   const silent = [service, ...upcomingServices(tx, service)].flatMap(({ spec }) => {
-    const paths = createdPathsOf(spec).filter((path) => !followsRecords(tx, spec, path));
+    const paths = readPathsOf(spec).filter((path) => !followsRecords(tx, spec, path));
     const nodes = paths.length === 0 ? [] : allowedNodes(tx, spec);
     return (nodes.length > 1 ? nodes : [])
       .filter((node) => isAvailable(node) && levelOfVersion(node.description.engineVersion) >= LEVEL)

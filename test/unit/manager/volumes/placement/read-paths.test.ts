@@ -86,6 +86,13 @@ test("a task whose disk is unmounted waits for it, and does not move to another 
   }
 });
 
+test("a plain bind waits for the first reports, and starts on the node that mounts a disk for it", async () => {
+  for (const readOnly of [true, false]) {
+    const web = specOf("web", [{ ...MEDIA, bindCreateSrc: false, readOnly }]);
+    assert.deepEqual(nodesOf(await deployed({ n1: "bare", n2: "bare", n3: "disk" }, web)), ["n3"]);
+  }
+});
+
 test("tasks run anywhere if no node has files, no node reports, or the mount is per-node or global", async () => {
   for (const [found, mount, options] of [
     [{ n1: "absent", n2: "empty", n3: "absent" }, MEDIA, { replicas: 3 }],
