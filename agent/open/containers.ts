@@ -131,6 +131,7 @@ export function createContainers(options: SubsystemOptions, resources: Resources
         // The image of an exited task may be gone.
         () => [],
       ),
+    untilPathsReported: (until) => resources.hostPathReporter.untilReported(until),
     network: clusterNetworks,
     portProbe: (id) =>
       new PortProbe({

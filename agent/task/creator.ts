@@ -8,6 +8,7 @@ import type { HealthCheck } from "../container/health/config.ts";
 import { imageIdsOf, withMountedImages } from "../container/image-mounts.ts";
 import type { ContainerImage } from "../container/deps.ts";
 import { ContainerUnit, withoutAlreadyExists } from "../container/unit.ts";
+import { isOnHostPath } from "../../proto/model/volume/storage.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { mountsAtStart } from "./block-volumes.ts";
 import type { TaskFiles } from "./secrets/task-files.ts";
@@ -77,6 +78,11 @@ export class TaskCreator {
     const { kind } = this.#unit.existing;
     if (kind === "created" || kind === "running" || kind === "ended") {
       throw new SwarmError("AlreadyExists", `the container of task ${this.#task.id} was already created`);
+    }
+    // The leader must know a path's disk before anything is written there, or a successor could start without it.
+    if (this.#task.spec.container.mounts.some(isOnHostPath)) {
+      report({ message: "reporting its host paths to a manager" });
+      await this.#deps.untilPathsReported?.(signal);
     }
     const image = await this.#image(report, signal);
     if (isPlaceholder(this.#task) || mountsAtStart(this.#deps, this.#task)) this.#readyImage = image;

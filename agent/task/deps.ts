@@ -13,6 +13,8 @@ export interface TaskDeps extends ContainerDeps {
   readonly portProbe: (taskId: string) => Pick<PortProbe, "check">;
   /** Returns the VOLUME paths of a stored image, for a container that an earlier daemon created. */
   readonly volumesOfImage?: (imageId: string) => Promise<readonly string[]>;
+  /** Resolves once the leader knows what this node now has at the host paths that services use. */
+  readonly untilPathsReported?: (signal: AbortSignal) => Promise<void>;
   readonly redis?: RecordSink;
   readonly shipper?: LogShipper;
   /** Makes the container visible alongside the node's other containers. */

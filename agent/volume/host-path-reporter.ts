@@ -5,6 +5,7 @@ import { AssertionError } from "../../proto/base/assert.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import { errorText, hasReason } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
+import { Notifier } from "../../proto/base/notifier.ts";
 import type { DispatcherService } from "../../proto/gen/dispatcher.ts";
 import type { HostPathReport } from "../../proto/gen/volumes.ts";
 import { HOST_PATHS_MAX } from "../../proto/model/volume/host-path.ts";
@@ -20,10 +21,21 @@ type Leader = Pick<Client<typeof DispatcherService>, "reportHostPaths">;
 export class HostPathReporter {
   readonly #clock: Clock;
   readonly #logger: Logger;
+  readonly #wake = new Notifier();
+  /** One for each task that waits for the next report. */
+  readonly #waiting = new Set<Notifier>();
 
   constructor({ clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
     this.#clock = clock;
     this.#logger = logger;
+  }
+
+  /** Resolves once a leader has stored a report that began after this call. Without a leader, it waits for one. */
+  async untilReported(signal: AbortSignal): Promise<void> {
+    const reported = new Notifier();
+    this.#waiting.add(reported);
+    this.#wake.raise();
+    await reported.wait(signal).finally(() => this.#waiting.delete(reported));
   }
 
   /** Reports for one session, until the signal aborts. */
@@ -35,6 +47,7 @@ export class HostPathReporter {
       paths = response.paths.slice(0, HOST_PATHS_MAX);
     };
     for (;;) {
+      let released = [...this.#waiting];
       try {
         const reported = new Set(paths);
         await report();
@@ -43,10 +56,13 @@ export class HostPathReporter {
         signal.throwIfAborted();
         if (error instanceof AssertionError) throw error;
         // A 0.4.0 leader has no use for the reports.
-        if (!hasReason(error, "unimplemented"))
+        if (!hasReason(error, "unimplemented")) {
           this.#logger.warn("failed to report this node's host paths; retrying", { error: errorText(error) });
+          released = [];
+        }
       }
-      await this.#clock.sleep(REPORT_EVERY_MS, signal);
+      for (const each of released) each.raise();
+      await this.#wake.waitAtMost(this.#clock, REPORT_EVERY_MS, signal);
     }
   }
 }

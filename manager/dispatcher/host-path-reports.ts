@@ -7,10 +7,14 @@ import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { HOST_PATHS_MAX, checkedHostPath } from "../../proto/model/volume/host-path.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { tasksWithNewMounts } from "../volumes/assignment.ts";
 import { limitedExport } from "../volumes/host-paths/exports.ts";
 import { allUsedPaths, withPathMounts } from "../volumes/host-paths/path-mounts.ts";
 import { allReadPaths, withReadPaths } from "../volumes/host-paths/read-paths.ts";
 import { pathChanges, pathsToExamine, storePathChanges } from "../volumes/host-paths/reports.ts";
+
+/** Leaves room in a transaction for the cluster. */
+const CHANGES_MAX = 190;
 
 /** `sessionNode` throws once the session has ended, so an old report never overwrites a newer one. */
 export async function reportHostPaths(
@@ -32,7 +36,9 @@ export async function reportHostPaths(
   if (changedNode(store.view(), nodeId) !== undefined)
     await store.update((tx) => {
       const node = changedNode(tx, sessionNode());
-      if (node !== undefined && tx.allows(HOST_PATH_HOMES)) tx.nodes.update(node);
+      if (node === undefined || !tx.allows(HOST_PATH_HOMES)) return;
+      tx.nodes.update(node);
+      for (const task of tasksWithNewMounts(tx, node)) if (tx.fits(CHANGES_MAX, [task])) tx.tasks.update(task);
     });
   if (pathChanges(store.view(), nodeId, found, exports).length > 0)
     await store.update((tx) => storePathChanges(tx, pathChanges(tx, sessionNode(), found, exports)));

@@ -2,7 +2,7 @@
 // must verify, and a warning for the user.
 
 import { type WarningText, asWarning, joinWarnings } from "../../proto/base/warning.ts";
-import type { TaskVolumes } from "../../proto/gen/objects.ts";
+import { TaskVolumes } from "../../proto/gen/objects.ts";
 import { nodeName } from "../../proto/model/node.ts";
 import type {
   NormalizedNode,
@@ -10,6 +10,7 @@ import type {
   NormalizedTask,
   NormalizedVolumeCopy,
 } from "../../proto/model/objects.ts";
+import { TaskState } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { dataTitle, isHostPath } from "../../proto/model/volume/host-path.ts";
 import { HostStorage } from "../../proto/gen/volumes.ts";
@@ -75,6 +76,21 @@ export function assignVolumes(tx: WriteTx, task: NormalizedTask, node: Normalize
       .filter((copy) => isAdmitted(tx, service, copy))
       .flatMap((copy) => withHome(tx, copy, [service.spec.name])),
   };
+}
+
+/** The node's tasks that were assigned before it reported a mount, with that mount. One may be created after a reboot. */
+export function tasksWithNewMounts(tx: ReadTx, node: NormalizedNode): readonly NormalizedTask[] {
+  return tx.tasks.byNode(node.id).flatMap((task) => {
+    const service = task.status.state < TaskState.STARTING ? tx.services.get(task.serviceId) : undefined;
+    const volumes = task.volumes ?? TaskVolumes.create();
+    const paths = service === undefined ? [] : expectedData(tx, service, task);
+    const added = node.pathMounts.filter(
+      ({ path }) => paths.includes(path) && !volumes.pathMounts.some((each) => each.path === path),
+    );
+    return added.length === 0
+      ? []
+      : { ...task, volumes: { ...volumes, pathMounts: [...volumes.pathMounts, ...added] } };
+  });
 }
 
 function warningOf(tx: ReadTx, { service, task, node }: Placed, { name, isOwner }: VolumeUse): WarningText | undefined {

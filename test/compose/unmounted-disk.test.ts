@@ -18,9 +18,6 @@ test("a writer and a global reader wait for their disk, and a copy of the writer
   await lab.create("reader", "--mode=global", ...flags, `${mount},readonly`, "tsswarm/demo:1");
   await Promise.all([lab.untilRunning("db", 1), lab.untilRunning("reader", 1)]);
   await assert.rejects(lab.create("copy", ...writer), /service db also writes to host path/);
-  await lab.until((view) =>
-    view.nodes().find(({ description, pathMounts }) => description.hostname === "w1" && pathMounts.length > 0),
-  );
 
   await lab.stop("w1");
   await lab.start("w1");
@@ -33,4 +30,20 @@ test("a writer and a global reader wait for their disk, and a copy of the writer
   await restartWithDisk(lab, "w1");
   await Promise.all([lab.untilRunning("db", 1), lab.untilRunning("reader", 1)]);
   assert.match(await lab.run("exec", "db.1", "cat", "/data/rows"), /^row\nrow\n/);
+});
+
+test("the leader has the mount of a host path before its first task starts", async () => {
+  // Periodic reports are five seconds apart, so they cannot precede both starts.
+  for (const dir of ["host", "device"]) {
+    const path = `${PATH}/${dir}`;
+    await lab.create(
+      dir,
+      "--constraint=node.hostname==w2",
+      `--mount=type=bind,src=${path},dst=/data`,
+      "tsswarm/demo:1",
+    );
+    await lab.untilRunning(dir, 1);
+    const known = await lab.until((view) => view.nodes().flatMap(({ pathMounts }) => pathMounts));
+    assert.ok(known.some((each) => each.path === path && each.mountPoint === PATH));
+  }
 });

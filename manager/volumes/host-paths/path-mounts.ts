@@ -4,7 +4,6 @@
 import { cached } from "../../../proto/base/cached.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
 import type { PathMount } from "../../../proto/gen/objects.ts";
-import type { Mount } from "../../../proto/gen/specs.ts";
 import type { HostPathReport } from "../../../proto/gen/volumes.ts";
 import type { NormalizedNode, NormalizedService } from "../../../proto/model/objects.ts";
 import { replicasOf } from "../../../proto/model/service/mode.ts";
@@ -15,7 +14,7 @@ import {
   isHostPath,
   isUnmounted,
 } from "../../../proto/model/volume/host-path.ts";
-import { dataNameOf, isPerSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
+import { dataNameOf, isOnHostPath, isPerSlot } from "../../../proto/model/volume/storage.ts";
 import { liveServices } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { type VolumeTask, nextTaskOf } from "../uses.ts";
@@ -25,9 +24,8 @@ const pathsOfServices = new WeakMap<NormalizedService, readonly string[]>();
 /** The host paths that the task reads or writes, including those that are declared shared. */
 export function usedPathsOf(task: VolumeTask): readonly string[] {
   const names = task.spec.container.mounts
-    .map((mount): Mount => ({ ...mount, sharedStorage: undefined }))
-    .filter((mount) => storageKindOf(mount) === "host")
-    .map((mount) => dataNameOf(mount, task));
+    .filter(isOnHostPath)
+    .map((mount) => dataNameOf({ ...mount, sharedStorage: undefined }, task));
   return [...new Set(names)].filter((name) => isHostPath(name) && !isTemplate(name));
 }
 

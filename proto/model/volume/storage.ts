@@ -48,6 +48,11 @@ export function isOnNode(mount: Mount): boolean {
   return kind === "local" || kind === "host";
 }
 
+/** Whether the mount has data at a host path or on a local device, even if that is declared shared. */
+export function isOnHostPath(mount: Mount): boolean {
+  return storageKindOf({ ...mount, sharedStorage: undefined }) === "host";
+}
+
 /** Whether a host path belongs to the node's system, so that each node rightly has its own. */
 export function isSystemPath(path: string): boolean {
   const clean = isHostPath(path) ? cleanPath(path) : path;

@@ -10,7 +10,7 @@ import type { Controller } from "../../../../agent/exec/executor.ts";
 import { containerIdOf } from "../../../../proto/base/container-id.ts";
 import { SwarmError, isSwarmError } from "../../../../proto/base/errors.ts";
 import { NodeDescription } from "../../../../proto/gen/objects.ts";
-import { PortConfig, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
+import { Mount, Mount_Type, PortConfig, PortConfig_PublishMode } from "../../../../proto/gen/specs.ts";
 import type { StreamFrame } from "../../../../proto/gen/streams.ts";
 import type { NormalizedTask } from "../../../../proto/model/objects.ts";
 import { FakeTaskHost, type FakeCall } from "../../../support/agent/fake-runtime.ts";
@@ -69,6 +69,22 @@ async function up(bench: Bench): Promise<Controller> {
 
 const already = (error: unknown): boolean => isSwarmError(error, "AlreadyExists");
 const lost = /container was lost \(the node may have rebooted\)/;
+
+test("a task with a host path gets no container until the node has reported its paths", async () => {
+  await withBench(async ({ dir, ground }) => {
+    const executor = new ContainerExecutor({
+      ...ground.deps(dir),
+      describe: () => Promise.resolve(NodeDescription.create()),
+      untilPathsReported: () => Promise.reject(new Error("not reported")),
+    });
+    const mounts = [Mount.create({ type: Mount_Type.BIND, source: "/srv/db", target: "/data" })];
+    const container = { ...task.spec.container, mounts };
+    const writer = await executor.controller({ ...task, id: "t2", spec: { ...task.spec, container } }, live);
+    await assert.rejects(writer.prepare(live), /not reported/);
+    assert.equal(writer.status().container, undefined);
+    await (await executor.controller(task, live)).prepare(live);
+  });
+});
 
 test("a container is created, runs, exits, and releases its resources before the exit is reported", async () => {
   await withBench(async (bench) => {

@@ -9,7 +9,7 @@ import { storeReports } from "../../../../../manager/volumes/reports.ts";
 import { Mount, Mount_Type, VolumePolicy } from "../../../../../proto/gen/specs.ts";
 import { HostStorage, UseVolumeRequest, VolumeReport } from "../../../../../proto/gen/volumes.ts";
 import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { VolumeCluster, local } from "../../../../support/clusters/volume-cluster.ts";
+import { VolumeCluster, local, specOf } from "../../../../support/clusters/volume-cluster.ts";
 
 const { ABSENT, FILE_SERVER, LOCAL } = HostStorage;
 const PATH = "/mnt/disk";
@@ -70,6 +70,17 @@ for (const [what, mount, options] of [
     await cluster.find(BARE);
     assert.equal(cluster.restart(), replicas);
   });
+
+test("a task that was assigned before the first report gets the mount, in case its node reboots before it starts", async () => {
+  const cluster = new DiskCluster();
+  cluster.fate = () => TaskState.PREPARING;
+  cluster.createService("app", specOf("app", [WRITER], ON_A));
+  cluster.settle();
+  await cluster.find(MOUNTED);
+  const [task] = cluster.wanted("app");
+  assert.equal(task?.status.state, TaskState.PREPARING);
+  assert.deepEqual(task.volumes?.pathMounts, [{ path: PATH, mountPoint: PATH, unmounted: false }]);
+});
 
 test("a reader waits for a file server that only it uses", async () => {
   const cluster = new DiskCluster();
