@@ -21,7 +21,7 @@ function open(t: TestContext) {
   return {
     clock,
     wait: (): void => void reporter.untilReported(stop.signal).then(() => (isReleased = true)),
-    async respond(error?: Error): Promise<boolean> {
+    respond: async (error?: Error): Promise<boolean> => {
       await setImmediate();
       const current = call;
       call = Promise.withResolvers();

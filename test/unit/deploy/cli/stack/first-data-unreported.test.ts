@@ -37,7 +37,7 @@ async function undone(t: TestContext, command: "stackDeploy" | "tryUp" = "tryUp"
     copy: () => fake.view.volumes.byName(name).find((copy) => copy.nodeId === nodeId),
     /** The creation times of the volumes that the node is told to delete. */
     removals: () => jobs().map(({ work }) => (work?.$case === "remove" ? work.value.createdAtMs : undefined)),
-    async report(createdAtMs?: number): Promise<void> {
+    report: async (createdAtMs?: number): Promise<void> => {
       const found = VolumeReport.create({ name, present: true, hasData: true, stack: "shop", createdAtMs });
       const volumes = createdAtMs === undefined ? [] : [found];
       await reportVolumes(fake.store, { sessionId: "", volumes, complete: { after: "", through: "" } }, () => nodeId);
