@@ -92,6 +92,8 @@ export const FEATURES: readonly Feature[] = [
     fields: ["DeploymentStep.specInterrupted?", "DeploymentStep.pauseInterrupted?"],
     otherwise: "store",
   },
+  // If an older manager drops it, deploying the stack again may need x-tsswarm.shared_volumes.
+  { level: 5, what: "the data that a removed stack shared", fields: ["DeploymentStep.sharedWith"], otherwise: "store" },
   { level: 5, what: "limits that nodes may ignore", fields: ["Service.optionalLimits?"], otherwise: "refuse" },
   {
     level: 5,

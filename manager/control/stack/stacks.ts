@@ -24,10 +24,12 @@ import { batchesOf } from "../../../proto/rpc/pages.ts";
 import { receiveStack } from "../../../proto/rpc/stack-messages.ts";
 import { isNotApplied } from "../../store/not-applied.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { sharersOutside } from "../../volumes/shared-before.ts";
 import { without, writesOf } from "../../volumes/shared-data.ts";
 import { authorOf } from "../author.ts";
 import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
 import { checkDeployOwnership } from "../ownership/check.ts";
+import { writableMountsOf } from "../ownership/neighbors.ts";
 import { checkPlannedData } from "./plan-data.ts";
 import { withPreviewNames } from "../ownership/preview-names.ts";
 import { checkedCredentials } from "../services/credentials.ts";
@@ -187,10 +189,12 @@ export async function removeStack(deps: StackDeps, request: StackRequest, contex
       if (other !== undefined && !hasEnded(other))
         tx.deployments.update(withFailure(other, coded(because("stack-removed"), `${author} is removing the stack`)));
       else if (members.length === 0 && keepsData) throw notFound(`nothing found in stack: ${stack}`);
+      const sharersOf = sharersOutside(tx, stack, writableMountsOf);
       const steps = members.map((member, at) => {
         const spec = keepsData ? tx.services.get(member.objectId)?.spec : undefined;
         const specBefore = spec === undefined || isOneOff(spec) ? undefined : dataRecordOf(spec);
-        return { step: newStep(id, at, { ...member, action: Action.REMOVE, specBefore }) };
+        const sharedWith = sharersOf(spec);
+        return { step: newStep(id, at, { ...member, action: Action.REMOVE, specBefore, sharedWith }) };
       });
       return { deployment: nextDeployment(tx, { ...info, isRemoval: true }), steps };
     });

@@ -208,6 +208,7 @@ export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
     specBefore: serviceSpec,
     specInterrupted: omitted,
     pauseInterrupted: omitted,
+    sharedWith: () => [],
     maintenance: omitted,
     backups: omitted,
   },

@@ -8,6 +8,7 @@ import { Service } from "../../../../proto/gen/objects.ts";
 import { type ContainerSpec, Mount, Mount_Type } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { HostStorage } from "../../../../proto/gen/volumes.ts";
+import { withMounts } from "../../../../proto/model/image/mounted-images.ts";
 import { type NormalizedServiceSpec, normalizeService } from "../../../../proto/model/objects.ts";
 import { STACK_LABEL, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { LOCAL, refusal } from "../../../support/clusters/network-control.ts";
@@ -174,6 +175,41 @@ test("a stack that shared data can be removed and deployed again, but not beside
     await other.add(theirs);
     await assert.rejects(other.add(ours), rejected);
   }
+});
+
+test("stacks that shared a path can both be down, and return in either order", async () => {
+  const [shop, blog] = [app("shop_app", PATH), app("blog_files", PATH, WORKER)];
+  const cluster = await running(shop);
+  await cluster.inherit(blog);
+  for (const specs of [
+    [shop, blog],
+    [blog, shop],
+  ]) {
+    for (const stack of ["shop", "blog"]) await cluster.down(stack);
+    for (const spec of specs) {
+      await cluster.add(spec);
+      // The record of the stack's removal is deleted meanwhile.
+      cluster.fake.nowMs += 7_200_000;
+      cluster.fake.settle();
+    }
+  }
+});
+
+test("stacks that are both down do not come to share a path that they had in turn, or that only one had", async () => {
+  const [shop, blog] = [app("shop_app", PATH), app("blog_files", PATH, WORKER)];
+  const inTurn = await running(shop);
+  await inTurn.down("shop");
+  await inTurn.add(blog);
+  await inTurn.down("blog");
+  await inTurn.add(shop);
+  await assert.rejects(inTurn.add(blog), rejected);
+
+  const OWN = { ...PATH, source: "/srv/own", target: "/own" };
+  const cluster = await running(withMounts(shop, [PATH, OWN]));
+  await cluster.inherit(blog);
+  for (const stack of ["shop", "blog"]) await cluster.down(stack);
+  await cluster.add(withMounts(blog, [PATH, OWN]));
+  await assert.rejects(cluster.add(withMounts(shop, [PATH, OWN])), /writes to \S*\/srv\/own/);
 });
 
 test("a socket is no data, whatever its name", async () => {
