@@ -1,6 +1,6 @@
 // Lists the routes for users, with their certificates and with what the routers serve.
 
-import type { Clock } from "../../proto/base/clock.ts";
+import type { Clock, UnixMs } from "../../proto/base/clock.ts";
 import {
   type ListRoutesRequest,
   type ListRoutesResponse,
@@ -10,6 +10,7 @@ import {
   type RouteStatus_Failure,
   type RouterStatus,
 } from "../../proto/gen/routes.ts";
+import type { NormalizedService } from "../../proto/model/objects.ts";
 import { routeName } from "../../proto/model/routes/routes.ts";
 import { servesOpenPorts } from "../../proto/model/routes/closed-ports.ts";
 import { listenersOf } from "../../proto/model/routes/targets.ts";
@@ -41,6 +42,11 @@ export interface ListRoutesDeps {
   readonly routers?: RouterStates | undefined;
 }
 
+interface Known extends Pick<ListRoutesDeps, "routers"> {
+  readonly view: ReadTx;
+  readonly now: UnixMs;
+}
+
 export function* listRoutes(deps: ListRoutesDeps, { serviceIds }: ListRoutesRequest): Generator<ListRoutesResponse> {
   const view = deps.store.view();
   const config = routerConfigOf(view);
@@ -48,16 +54,12 @@ export function* listRoutes(deps: ListRoutesDeps, { serviceIds }: ListRoutesRequ
     serviceIds.length === 0
       ? view.services.all()
       : [...new Set(serviceIds)].flatMap((id) => view.services.get(id) ?? []);
-  const rows = [
-    ...(serviceIds.length === 0 || serviceIds.includes("") ? clusterEntries(config) : []).map((entry) => ({
-      entry,
-      index: 0,
-    })),
-    ...services.flatMap((service) => routeEntries(service).map((entry, index) => ({ entry, index }))),
-  ];
-  const statuses = rows
-    .map(({ entry, index }) => routeStatus(deps, entry, routeTasks(view, entry.serviceId, index)))
-    .sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
+  const known = { view, now: deps.clock.now(), routers: deps.routers };
+  const ownEntries = serviceIds.length === 0 || serviceIds.includes("") ? clusterEntries(config) : [];
+  const statuses = [
+    ...ownEntries.map((entry) => routeStatus(known, entry, 0)),
+    ...services.flatMap((service) => routeStatusesOf(known, service)),
+  ].sort((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
   let first: Omit<ListRoutesResponse, "routes"> = { routers: deps.routers?.statuses() ?? [], config };
   for (const routes of paginate(statuses, RouteStatus)) {
     yield { ...first, routes };
@@ -65,18 +67,21 @@ export function* listRoutes(deps: ListRoutesDeps, { serviceIds }: ListRoutesRequ
   }
 }
 
-function routeStatus({ clock, routers, store }: ListRoutesDeps, entry: RouteEntry, tasks: RouteTasks): RouteStatus {
+export function routeStatusesOf(known: Known, service: NormalizedService): readonly RouteStatus[] {
+  return routeEntries(service).map((entry, index) => routeStatus(known, entry, index));
+}
+
+function routeStatus({ now, routers, view }: Known, entry: RouteEntry, index: number): RouteStatus {
   const { config, id, serviceId, serviceName } = entry;
-  const view = store.view();
   const certificateIds = (config?.hosts ?? []).flatMap((host) => view.certificates.byHost(host)).map((each) => each.id);
   return {
     id,
     serviceId,
     serviceName,
     config,
-    certificates: config?.hosts.map((host) => certificateStatus(view, config, host, clock.now())) ?? [],
+    certificates: config?.hosts.map((host) => certificateStatus(view, config, host, now)) ?? [],
     pendingNodeIds: routers?.pendingNodeIds({ routeId: id, certificateIds }) ?? [],
-    ...tasks,
+    ...routeTasks(view, serviceId, index),
     failures: routers === undefined ? [] : failuresOf(view, entry, routers),
     ...(entry.maintenance === true && { maintenance: true }),
   };

@@ -43,6 +43,7 @@ export function advanceRollout(turn: Turn, reach: ReachCheck): void {
   let late: Failure | undefined;
   for (const step of steps) {
     if (step.state === StepState.WAITING && !mayBegin(turn, step, passed, hasStarted)) continue;
+    if (step.state === StepState.WAITING && step.action !== Action.KEEP) reach.restart(turn);
     // An unchanged service that is down blocks only its dependents.
     const isPassedOver = step.action === Action.KEEP && !awaited.has(step.position);
     const verdict: Verdict = isPassedOver ? { kind: "steady" } : advance(turn, currentStep(turn, step), created);

@@ -39,7 +39,12 @@ export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
   updateStep(turn, step, { state: StepState.STARTED, message: standingNote(service, progress) });
   if (turn.isOverdue || (progress.failure !== undefined && !awaitsRetry(turn, progress.failure))) {
     const failedTaskId = (progress.failure ?? progress.trouble)?.taskId ?? "";
-    updateDeployment(turn, { ...failedForUnchanged(turn, step, shortfallNote(step, service, progress)), failedTaskId });
+    const reason = shortfallNote(step, service, progress);
+    const failed =
+      step.runningBefore === undefined
+        ? failedDeployment(turn.deployment, reason, turn.now)
+        : failedForEarlierTrouble(turn, reason);
+    updateDeployment(turn, { ...failed, failedTaskId });
   }
   return false;
 }
@@ -56,9 +61,8 @@ function standingNote(service: NormalizedService, progress: ServiceProgress): No
 }
 
 /** A service that was unavailable before the deploy is no reason to put old versions on data that may be converted. */
-export function failedForUnchanged(turn: Turn, { runningBefore }: NormalizedStep, reason: Note): NormalizedDeployment {
+export function failedForEarlierTrouble(turn: Turn, reason: Note): NormalizedDeployment {
   const { deployment, now } = turn;
-  if (runningBefore === undefined) return failedDeployment(deployment, reason, now);
   const advice = `\nIt was unavailable before this deploy. To deploy anyway, add --ignore ${IGNORE_UNAVAILABLE}.`;
   const [kept] = turn.steps().flatMap((step) => whyIrreversible(turn.tx, step) ?? []);
   if (kept === undefined) return failedDeployment(deployment, compose(reason, advice), now);

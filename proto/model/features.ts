@@ -94,6 +94,8 @@ export const FEATURES: readonly Feature[] = [
   },
   // If an older manager drops it, deploying the stack again may need x-tsswarm.shared_volumes.
   { level: 5, what: "the data that a removed stack shared", fields: ["DeploymentStep.sharedWith"], otherwise: "store" },
+  // An older leader drops it, and the client then checks for itself.
+  { level: 5, what: "a deploy's check of ports and routes", fields: ["DeploymentStep.reach?"], otherwise: "store" },
   { level: 5, what: "limits that nodes may ignore", fields: ["Service.optionalLimits?"], otherwise: "refuse" },
   {
     level: 5,

@@ -61,6 +61,29 @@ async function withPortInUse(port: number, action: () => Promise<void>): Promise
   }
 }
 
+test("a deploy replaces a proxy on the host's network with a route, or else brings it back", async () => {
+  const file = `${lab.scratch}/edge.yml`;
+  const deploy = async (stack: object): Promise<Ran> => {
+    await writeFile(file, JSON.stringify(stack));
+    return lab.tsswarm("m1", ["stack", "deploy", "--prune", "-c", file, "edge"]);
+  };
+  const quick = { update_config: { monitor: "100ms" } };
+  const placement = { constraints: ["node.role==manager"] };
+  const proxy = { image: DEMO, networks: ["host"], deploy: { ...quick, placement } };
+  const first = await deploy({ services: { proxy }, networks: { host: { external: true } } });
+  assert.equal(first.code, 0, first.stderr);
+  const services = { web: { image: DEMO, deploy: quick, "x-tsswarm": { routes: ["edge.test:80"] } } };
+  await withPortInUse(80, async () => {
+    assertFails(await deploy({ services }), /was rolled back.*w1: port 80 is in use/);
+  });
+  assert.equal(await run("service ls --format {{.Name}},{{.Replicas}}"), "edge_proxy,1/1\n");
+  const second = await deploy({ services });
+  assert.match(second.stdout, /Service edge_web is served at/, second.stderr);
+  assert.equal(await statuses("http://edge.test/"), "200 200");
+  await run("stack rm edge");
+  await untilStatuses("http://edge.test/", "000 000");
+});
+
 test("a port that is in use undoes the command, and a detached route is served once it is free", async () => {
   await withPortInUse(80, async () => {
     const created = await lab.tsswarm(

@@ -9,14 +9,12 @@ import { type Json, isoTime } from "../../docker/json/value.ts";
 import type { Context } from "../context.ts";
 import { pretty } from "../../client/describe/pretty.ts";
 import { inspectObjects } from "../inspect.ts";
+import { closedTaskLines, errorOf, isReady } from "../../../proto/model/routes/obstacles.ts";
 import {
   type Routing,
   type Site,
-  closedTaskLines,
-  errorOf,
   fetchRouting,
   hasTasks,
-  isReady,
   ownerName,
   sourceName,
   stateName,

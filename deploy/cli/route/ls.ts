@@ -6,14 +6,13 @@ import { isoTime } from "../../docker/json/value.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
+import { errorOf, isReady } from "../../../proto/model/routes/obstacles.ts";
 import {
   CERTIFICATE_STATES,
   type Routing,
   type Site,
-  errorOf,
   fetchRouting,
   hasTasks,
-  isReady,
   ownerName,
   sourceName,
   stateName,

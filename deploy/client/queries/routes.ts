@@ -9,7 +9,6 @@ import {
   type RouterStatus,
 } from "../../../proto/gen/routes.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
-import { closedPortsText } from "../../../proto/model/routes/closed-ports.ts";
 import { isRedirect, siteName } from "../../../proto/model/routes/routes.ts";
 import type { OperationClient } from "../operation.ts";
 
@@ -39,19 +38,6 @@ export function routingOf(pages: readonly ListRoutesResponse[]): Routing {
   const routes = pages.flatMap((page) => page.routes);
   const sites = routes.flatMap((route) => sitesOf({ ...route, config: route.config ?? RouteConfig.create() }, config));
   return { sites: sites.sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name)), routers };
-}
-
-/** Why the router cannot serve this route, or any. Empty if it reports no such error. */
-export function errorOf({ error, nodeId }: RouterStatus, { route }: Site): string {
-  return error === "" ? (route.failures.find((each) => each.nodeId === nodeId)?.message ?? "") : error;
-}
-
-export function closedTaskLines({ route }: Site): readonly string[] {
-  return route.closedTasks.flatMap(({ closed, name }) => (closed ? `${name}: ${closedPortsText(closed)}` : []));
-}
-
-export function isReady(router: RouterStatus, site: Site): boolean {
-  return !router.down && errorOf(router, site) === "" && !site.route.pendingNodeIds.includes(router.nodeId);
 }
 
 export function hasTasks({ route }: Site): boolean {

@@ -5,7 +5,7 @@ import type { NodeCertificate, RootRotation } from "../../../proto/gen/ca-rotati
 import type { ManagerPolicyStatus, ManagerReplacement, ManagerVacancy } from "../../../proto/gen/managers.ts";
 import type * as Objects from "../../../proto/gen/objects.ts";
 import type { TunnelSupport } from "../../../proto/gen/tunnel.ts";
-import type { Deployment, DeploymentStep, StackExpiry } from "../../../proto/gen/stacks.ts";
+import type { Deployment, DeploymentStep, StackExpiry, StepReach } from "../../../proto/gen/stacks.ts";
 import type {
   LostWrites,
   VolumeActivation,
@@ -211,6 +211,7 @@ export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
     sharedWith: () => [],
     maintenance: omitted,
     backups: omitted,
+    reach: maskOf<StepReach>()(["obstaclesBefore", "ignoresThose"], {}),
   },
 );
 

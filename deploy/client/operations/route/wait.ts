@@ -1,43 +1,37 @@
 // Waits until every router that is up serves some services' routes and their certificates.
 
 import { shortList, truncateLines } from "../../../../proto/base/text.ts";
-import { RouteConfig_Tls } from "../../../../proto/gen/route-specs.ts";
-import { type RouterStatus, CertificateStatus_State as State } from "../../../../proto/gen/routes.ts";
+import type { RouterStatus } from "../../../../proto/gen/routes.ts";
 import { DNS_LIMITS_MS } from "../../../../proto/model/routes/acme-dns.ts";
+import { CONFIRM_MS, type RouteObstacle, routeObstacles } from "../../../../proto/model/routes/obstacles.ts";
 import { type SwarmError, preconditionError } from "../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
-import { type Routing, type Site, closedTaskLines, errorOf, fetchRouting, isReady } from "../../queries/routes.ts";
+import { type Routing, type Site, fetchRouting } from "../../queries/routes.ts";
 import { poll } from "../../follow.ts";
 
 const POLL_MS = 250;
 /** How long each kind of obstacle may last. A reported failure can be from before the change, so it gets a little time. */
 const LIMITS_MS = {
   failure: 5_000,
-  router: 45_000,
+  router: CONFIRM_MS,
   certificate: 120_000,
   dns: DNS_LIMITS_MS.job + DNS_LIMITS_MS.record + 120_000,
 };
 const SHOWN_MAX = 10;
 
-interface Obstacle {
-  readonly kind: keyof typeof LIMITS_MS;
-  readonly text: string;
-  /** Absent for the routers and the route's settings. */
-  readonly source?: "acme" | "tasks";
-  readonly site?: Site;
-}
-
 interface RouteWait {
   readonly serviceIds: readonly string[];
   /** The user did not ask for these routes, so only trouble with the service's own tasks is a failure. */
   readonly toleratesCluster?: boolean;
+  /** The leader has found the routes served, so only those that still lack a certificate from ACME can fail. */
+  readonly isChecked?: boolean;
 }
 
 interface Outcome extends Routing {
   /** The obstacles that ended the wait. */
-  readonly failed: readonly Obstacle[];
-  readonly tolerated: readonly Obstacle[];
+  readonly failed: readonly RouteObstacle[];
+  readonly tolerated: readonly RouteObstacle[];
 }
 
 export type RouteProgress =
@@ -69,7 +63,7 @@ export async function whyNotServed(
   onProgress({ kind: "routing" });
   let isAnnounced = false;
   const { failed, routers, sites, tolerated } = await untilClear(client, request, (routing) => {
-    const obstacles = obstaclesOf(routing, (site) => [...certificateObstacle(site), ...portObstacles(site)]);
+    const obstacles = obstaclesOf(routing);
     const isPending = obstacles.some(({ kind }) => kind === "certificate" || kind === "dns");
     if (isPending && !isAnnounced) onProgress({ kind: "certificates" });
     isAnnounced ||= isPending;
@@ -80,7 +74,9 @@ export async function whyNotServed(
   warnAboutDown(routers, onProgress);
   if (tolerated.length > 0)
     reportWarnings(onProgress, [asWarning("route-not-served", `WARNING: routes are not served:${linesOf(tolerated)}`)]);
-  onProgress({ kind: "served", sites: sites.filter((each) => tolerated.every(({ site = each }) => site !== each)) });
+  const isServed = ({ certificate, route }: Site): boolean =>
+    !tolerated.some(({ host = certificate.host, routeId }) => routeId === route.id && host === certificate.host);
+  onProgress({ kind: "served", sites: sites.filter(isServed) });
   return undefined;
 }
 
@@ -94,7 +90,7 @@ export async function untilApplied(
   // A router serves a route only with the current settings. The route's own trouble does not depend on them.
   const { failed, routers } = await untilClear(client, { serviceIds }, (routing) => {
     const sites = routing.sites.map((site) => ({ ...site, route: { ...site.route, failures: [] } }));
-    return obstaclesOf({ ...routing, sites }, () => []);
+    return obstaclesOf({ ...routing, sites }).filter(({ source }) => source === "routers");
   });
   if (failed.length > 0) throw notServed(linesOf(failed));
   warnAboutDown(routers, onProgress);
@@ -110,16 +106,19 @@ function warnAboutDown(routers: readonly RouterStatus[], onProgress: OnProgress)
 
 function untilClear(
   client: OperationClient,
-  { serviceIds, toleratesCluster = false }: RouteWait,
-  obstaclesIn: (routing: Routing) => readonly Obstacle[],
+  { isChecked = false, serviceIds, toleratesCluster = false }: RouteWait,
+  obstaclesIn: (routing: Routing) => readonly RouteObstacle[],
 ): Promise<Outcome> {
-  const isTolerated = ({ source }: Obstacle): boolean => toleratesCluster && source !== "tasks";
+  const awaitedAcme = new Set<string>();
+  const isTolerated = ({ routeId, source }: RouteObstacle): boolean =>
+    isChecked ? toleratesCluster || !awaitedAcme.has(routeId) : toleratesCluster && source !== "tasks";
   let startedMs = 0;
   let failedMs: number | undefined;
   const read = (): Promise<Routing> => fetchRouting(client, serviceIds);
   const outageError = ({ message }: Error): Error => notServed(`\n  ${message}`);
   return poll(client, { read, everyMs: POLL_MS, outageError }, (routing, nowMs) => {
     const obstacles = obstaclesIn(routing);
+    for (const { routeId, source } of obstacles) if (source === "acme") awaitedAcme.add(routeId);
     failedMs = obstacles.some(({ kind }) => kind === "failure") ? (failedMs ?? nowMs) : undefined;
     // The other limits start when DNS-01 is done.
     if (obstacles.some(({ kind }) => kind === "dns")) startedMs = nowMs;
@@ -132,46 +131,12 @@ function untilClear(
   });
 }
 
-function obstaclesOf({ routers, sites }: Routing, ownOf: (site: Site) => readonly Obstacle[]): readonly Obstacle[] {
-  if (sites.length === 0) return [];
-  const up = routers.filter(({ down }) => !down);
-  if (up.length === 0) {
-    const why =
-      routers.length === 0 ? "no node is a router: see the constraints in `tsswarm info`" : "every router is down";
-    return [{ kind: "failure", text: why }];
-  }
-  return sites.flatMap((site) =>
-    [...up.flatMap((router) => routerObstacle(router, site)), ...ownOf(site)].map((each) => ({ ...each, site })),
-  );
+function obstaclesOf({ routers, sites }: Routing): readonly RouteObstacle[] {
+  const routes = new Map(sites.map(({ route }) => [route.id, route]));
+  return [...routes.values()].flatMap((route) => routeObstacles(routers, route));
 }
 
-function routerObstacle(router: RouterStatus, site: Site): readonly Obstacle[] {
-  if (isReady(router, site)) return [];
-  const error = errorOf(router, site);
-  return error === ""
-    ? [{ kind: "router", text: `router ${router.hostname} has not confirmed the change` }]
-    : [{ kind: "failure", text: `router ${router.hostname}: ${error}` }];
-}
-
-/** A starting task is no obstacle, because a request may have just woken the service. */
-function portObstacles(site: Site): readonly Obstacle[] {
-  const { closedTasks, maintenance, servingTasks } = site.route;
-  if (servingTasks > 0 || maintenance === true || closedTasks.every(({ starting }) => starting)) return [];
-  return closedTaskLines(site).map((line) => ({ kind: "failure", text: `task ${line}`, source: "tasks" }));
-}
-
-function certificateObstacle({ certificate: { awaitsDns, host, message, source, state } }: Site): readonly Obstacle[] {
-  if (state === State.NONE || state === State.VALID) return [];
-  const about = source === RouteConfig_Tls.ACME && ({ source: "acme" } as const);
-  if (state === State.PENDING)
-    return [
-      { ...about, kind: awaitsDns ? "dns" : "certificate", text: `the certificate for ${host} is still pending` },
-    ];
-  const what = state === State.EXPIRED ? `the certificate for ${host} has expired` : `${host} has no certificate`;
-  return [{ ...about, kind: "failure", text: message === "" ? what : `${what}: ${message}` }];
-}
-
-function linesOf(obstacles: readonly Obstacle[]): string {
+function linesOf(obstacles: readonly RouteObstacle[]): string {
   const texts = [...new Set(obstacles.map(({ text }) => text))];
   return truncateLines(texts, SHOWN_MAX)
     .map((text) => `\n  ${text}`)

@@ -24,6 +24,7 @@ export async function portConflictWarnings(
   client: OperationClient,
   serviceIds: ReadonlySet<string>,
 ): Promise<readonly WarningText[]> {
+  if (serviceIds.size === 0) return [];
   return (await conflictsOf(client, serviceIds)).conflicts.map(portConflictWarning);
 }
 

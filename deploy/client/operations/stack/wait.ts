@@ -11,7 +11,7 @@ import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../..
 import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
-import { untilPublished } from "../service/port-conflicts.ts";
+import { portConflictWarnings, untilPublished } from "../service/port-conflicts.ts";
 import { reportOutput } from "../task/last-output.ts";
 import type { FilesStored } from "../up/types.ts";
 import type { ExpiryEvent } from "./expiry.ts";
@@ -79,8 +79,11 @@ export async function followDeployment(
   if (deployment.isRemoval && deployment.reason !== "")
     onProgress({ kind: "warning", message: asWarning("removal-leftovers", deployment.reason) });
   if (deployment.isRemoval) return result;
+  // A leader that checks ports and routes has already decided. One that runs 0.4.0 does not, and leaves no mark.
+  const isChecked = steps.some(({ reach }) => reach !== undefined);
   const withPorts = steps.filter((step) => step.kind === StepKind.SERVICE && published.includes(step.name));
-  const ports = await untilPublished(client, new Set(withPorts.map(({ objectId }) => objectId)));
+  const ids = new Set(withPorts.map(({ objectId }) => objectId));
+  const ports = isChecked ? { warnings: await portConflictWarnings(client, ids) } : await untilPublished(client, ids);
   reportWarnings(onProgress, ports.warnings);
   if (ports.failure !== undefined && !ignoresUnavailable)
     throw preconditionError(`stack ${name} is deployed, but ${ports.failure}`);
@@ -88,7 +91,7 @@ export async function followDeployment(
     request.routed ?? (await deployedServices(client, name)).flatMap(({ spec }) => (spec.routes ? spec.name : []));
   const services = steps.filter((step) => step.kind === StepKind.SERVICE && routed.includes(step.name));
   const serviceIds = services.map(({ objectId }) => objectId);
-  await untilServed(client, { serviceIds, toleratesCluster: ignoresUnavailable }, onProgress);
+  await untilServed(client, { isChecked, serviceIds, toleratesCluster: ignoresUnavailable }, onProgress);
   if (unchecked.length > 0) {
     const outcome = `Stack ${name} is ${changed ? "deployed" : "unchanged"}`;
     const fix = "Deploy again when the registry is reachable, or use --resolve-image changed to skip the lookup";

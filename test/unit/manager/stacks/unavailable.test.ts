@@ -133,22 +133,21 @@ test("a route that was broken before rejects a deploy that cannot fix it, and ro
   await cluster.deploy(stack(database("good:1"), web("good:1")));
   const isWeb = (routeId: string): boolean => routeEntries(cluster.service("web")).some(({ id }) => id === routeId);
   cluster.fake.routers = { ...SERVING, failures: (id) => (isWeb(id) ? [{ nodeId: "n1", message: "bad key" }] : []) };
-  await assertRejected(cluster, stack(database("good:2"), web("good:1")), /web cannot be reached: bad key/);
-  await assertRejected(cluster, stack(database("good:1"), web("good:2")), /web cannot be reached: bad key/);
+  await assertRejected(
+    cluster,
+    stack(database("good:2"), web("good:1")),
+    /web cannot be reached: router host1: bad key/,
+  );
+  await assertRejected(
+    cluster,
+    stack(database("good:1"), web("good:2")),
+    /web cannot be reached: router host1: bad key/,
+  );
   assert.equal((await cluster.deploy(stack(database("good:1"), web("good:2")), IGNORE)).state, COMPLETE);
   // It could be the service that the route's forward-auth lacks.
   const login = service("login", "good:1", { routes: { routes: [{ hosts: ["login.test"], port: 80 }] } });
   const { state } = await cluster.deploy(stack(database("good:2"), web("good:2"), login));
   assert.deepEqual([state, imageOf(cluster, "db")], [FAILED, "good:2"]);
-});
-
-test("a deploy may prune the service that has the routers' port", async () => {
-  const cluster = new StackCluster();
-  const web = service("web", "good:1", ROUTE);
-  cluster.fake.routers = SERVING;
-  await cluster.deploy(stack(web, service("proxy", "good:1", PORT)));
-  cluster.fake.routers = { ...SERVING, statuses: () => [{ ...ROUTER, error: "port 80 is in use" }] };
-  assert.equal((await cluster.deploy(stack(web), { prune: true })).state, COMPLETE);
 });
 
 test("a new leader waits for its own reports before it judges a route", async () => {

@@ -11,7 +11,8 @@ import { hostProblem, pathProblem } from "../../../../../proto/model/routes/host
 import { isRedirect, routesOf, siteName } from "../../../../../proto/model/routes/routes.ts";
 import { routeOptions } from "../../../../../proto/model/routes/text.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
-import { type Routing, type Site, errorOf, hasTasks, isReady } from "../../../../client/queries/routes.ts";
+import { errorOf, isReady } from "../../../../../proto/model/routes/obstacles.ts";
+import { type Routing, type Site, hasTasks } from "../../../../client/queries/routes.ts";
 import type { Status } from "../../../api/common.ts";
 import { byText } from "../../../api/order.ts";
 import type { CertificateInfo, RouteList, RouteRow, RouterRow } from "../../../api/routes.ts";
