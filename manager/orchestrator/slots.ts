@@ -6,7 +6,7 @@
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { restartPolicyOf } from "../../proto/model/service/mode.ts";
 import { isOutdated } from "../../proto/model/task/outdated.ts";
-import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
+import { TaskState, isServing, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { isPlaceholder } from "../../proto/model/volume/move.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import { type SlotName, slotKey } from "../store/slot-name.ts";
@@ -66,6 +66,19 @@ export function withoutPlaceholder(tx: ReadTx, slot: Slot, service: NormalizedSe
   const { current, outgoing } = slot;
   if (!isPlaceholder(current) || outgoing === undefined || isOutdated(tx, outgoing, service)) return slot;
   return { ...slot, current: outgoing, outgoing: undefined, tasks: slot.tasks.filter((task) => task !== current) };
+}
+
+/**
+ * Also hides a successor that has no node, for example because its data is on a drained one. The up-to-date task serves
+ * meanwhile, so no update has anything left to do in the slot.
+ */
+export function withoutWaitingMove(tx: ReadTx, slot: Slot, service: NormalizedService): Slot {
+  const shown = withoutPlaceholder(tx, slot, service);
+  const { current, outgoing } = shown;
+  if (outgoing === undefined || wasAssigned(current) || !isServing(outgoing) || isOnDownNode(tx, outgoing))
+    return shown;
+  const isUpToDate = !isOutdated(tx, outgoing, service) && !isOutdated(tx, current, service);
+  return isUpToDate ? { ...shown, current: outgoing, outgoing: undefined } : shown;
 }
 
 /** States of a task that exited without being asked to. */

@@ -23,7 +23,7 @@ import { awaitedReplicas } from "../../proto/model/service/autoscale.ts";
 import { awaitsPorts, isRoutedAndHealthy } from "../../proto/model/routes/closed-ports.ts";
 import { PortDeadline, WRONG_PORT_MS } from "../../proto/model/routes/port-deadline.ts";
 import { type Note, compose } from "../../proto/model/note.ts";
-import { type Slot, isFinished, slotsOf, wasAssigned, withoutPlaceholder } from "../orchestrator/slots.ts";
+import { type Slot, isFinished, slotsOf, withoutWaitingMove } from "../orchestrator/slots.ts";
 import { isOnDownNode } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { conversionsOf } from "../volumes/conversion/requests.ts";
@@ -77,7 +77,7 @@ export function serviceProgressOf(
   // A task that already has the service's mounts still runs on the plain volume until that is converted.
   const isConverting = conversionsOf(tx, service).length > 0;
   const fresh = (isIdle || isConverting ? [] : slotsOf(tx, service.id))
-    .map((slot) => withoutUnplacedSuccessor(tx, withoutPlaceholder(tx, slot, service), service))
+    .map((slot) => withoutWaitingMove(tx, slot, service))
     .filter(({ current }) => nodes?.has(current.nodeId) !== false && isFresh(tx, current, service));
   const stages = Object.groupBy(fresh, (slot) => stageOf(tx, slot, service));
   const { running = [], completed = [], waiting = [] } = stages;
@@ -137,13 +137,6 @@ function isBegun({ jobStatus, specVersion }: NormalizedService): boolean {
 
 function isOfLatestRun(task: NormalizedTask, { jobStatus, specVersion }: NormalizedService): boolean {
   return task.specVersion === specVersion && task.jobIteration === jobStatus?.iteration;
-}
-
-/** A drain leaves a task running while its successor has no node, for example because its data is on the drained one. */
-function withoutUnplacedSuccessor(tx: ReadTx, slot: Slot, service: NormalizedService): Slot {
-  const { current, outgoing } = slot;
-  if (outgoing === undefined || wasAssigned(current) || !isServing(outgoing) || isOnDownNode(tx, outgoing)) return slot;
-  return isOutdated(tx, outgoing, service) ? slot : { ...slot, current: outgoing, outgoing: undefined };
 }
 
 function isFresh(tx: ReadTx, task: NormalizedTask, service: NormalizedService): boolean {

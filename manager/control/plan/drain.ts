@@ -18,7 +18,7 @@ import { findNode } from "../nodes/nodes.ts";
 import type { NodeQueryDeps } from "../nodes/query-nodes.ts";
 import { quorumImpact } from "../nodes/quorum.ts";
 import { strandedWarnings } from "../nodes/stranded.ts";
-import { planDrainMoves, plannedVolumes } from "./moves.ts";
+import { planDrainMoves, plannedVolumes, stuckVolumes } from "./moves.ts";
 import { plannedTasks } from "./planned-tasks.ts";
 import { checkNumber } from "../validate/fields.ts";
 
@@ -61,7 +61,12 @@ export async function planDrain(
   if (warningsOnly && !moveVolumes)
     warnings.push(...strandedWarnings(view, new Map(drained.map((node) => [node.id, node])), deps.clock.now()));
   if (warningsOnly || playOutDrain === undefined)
-    return { differences: [], tasks: [], warnings, ...(moveVolumes && { moves: { volumes: [] } }) };
+    return {
+      differences: [],
+      tasks: [],
+      warnings,
+      ...(moveVolumes && { moves: { volumes: stuckVolumes(view, drained) } }),
+    };
   warnings.unshift(...quorumWarnings(deps.members(), nodes));
   const present = nodes
     .flatMap(({ id }) => view.tasks.byNode(id))

@@ -1,12 +1,14 @@
 // Predicts volume moves for `volume move --plan` and `node drain --move-volumes --plan`. Writes nothing.
 
 import type { StreamFrame } from "../../../proto/gen/streams.ts";
-import type { PlannedVolume } from "../../../proto/gen/volume-moves.ts";
+import { PlannedVolume } from "../../../proto/gen/volume-moves.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
+import { isMoveActive } from "../../../proto/model/volume/move.ts";
 import type { NormalizedVolumeMove } from "../../../proto/model/volume/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type MoveGroup, servicesOf } from "../../volumes/moves/group.ts";
+import { whyStuck } from "../../volumes/moves/source.ts";
 import { OPEN_MOVES_MAX, homeGroupsOn } from "../../volumes/moves/start.ts";
 import { type NodeQueryDeps, queryEach, queryNode } from "../nodes/query-nodes.ts";
 
@@ -32,6 +34,23 @@ export function planDrainMoves(
     );
     const target = move?.error || view.nodes.get(move?.targetNodeId ?? "");
     return { group, target: target ?? "it gets a node once other moves have finished" };
+  });
+}
+
+/** The first volume of each group that cannot leave these nodes, whatever the target. */
+export function stuckVolumes(view: ReadTx, nodes: readonly NormalizedNode[]): readonly PlannedVolume[] {
+  const groups = nodes.flatMap((node) => {
+    const moving = view.volumeMoves.bySource(node.id).flatMap((move) => (isMoveActive(move) ? move.volumes : []));
+    return homeGroupsOn(view, node, moving);
+  });
+  return groups.slice(0, OPEN_MOVES_MAX).flatMap((group) => {
+    const error = whyStuck(view, group);
+    const volume = {
+      name: group.volumes[0] ?? "",
+      sourceHostname: nodeName(group.source),
+      services: servicesOf(group),
+    };
+    return error === undefined ? [] : [PlannedVolume.create({ ...volume, error })];
   });
 }
 

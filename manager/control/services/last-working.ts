@@ -8,13 +8,7 @@ import { pendingCanary } from "../../../proto/model/routes/canary.ts";
 import { sameRouteTargets } from "../../../proto/model/routes/targets.ts";
 import { isJob, replicasOf } from "../../../proto/model/service/mode.ts";
 import { TaskState, isFailed, wantsToRun } from "../../../proto/model/task/state.ts";
-import {
-  currentPlan,
-  isCompleted,
-  isPaused,
-  isUpdateHeld,
-  isUpdateInProgress,
-} from "../../../proto/model/service/update-plan.ts";
+import { currentPlan, isCompleted, isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import type { ReadTx } from "../../store/tx.ts";
 

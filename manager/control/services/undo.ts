@@ -15,8 +15,8 @@ import {
 import { isJob } from "../../../proto/model/service/mode.ts";
 import { isUpdateHeld, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
-import { wasAssigned } from "../../orchestrator/slots.ts";
 import { activeDeploymentSteps } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { WriteTx } from "../../store/tx.ts";
@@ -81,7 +81,9 @@ export function undoChange(
 }
 
 function hasReachedNode(tx: WriteTx, { id, specVersion }: NormalizedService): boolean {
-  return tx.tasks.byService(id).some((task) => task.specVersion === specVersion && wasAssigned(task));
+  return tx.tasks
+    .byService(id)
+    .some((task) => task.specVersion === specVersion && task.status.state >= TaskState.ASSIGNED);
 }
 
 /** A deployment that waits for the service would take the undo for a rollback of its own version, and fail. */

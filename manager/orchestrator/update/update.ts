@@ -27,7 +27,7 @@ import { replaceableSlots, spareSlots } from "../canary/slots.ts";
 import { afterObservation } from "../canary/verdict.ts";
 import { NO_RESTARTS, removeTask, replaceTask, stopTask } from "../new-task.ts";
 import { isExcluded, isOutdated } from "../../../proto/model/task/outdated.ts";
-import { type Slot, isFilled, slotsOf, withoutPlaceholder } from "../slots.ts";
+import { type Slot, isFilled, slotsOf, withoutWaitingMove } from "../slots.ts";
 import { afterFailedGrowth } from "./failed-growth.ts";
 import { afterFailedMove } from "./failed-move.ts";
 import { afterLateCopy } from "./late-copies.ts";
@@ -267,7 +267,7 @@ function currentSlots(tx: WriteTx, service: NormalizedService, limit: number): r
   const slotsNow = (): readonly Slot[] =>
     slotsOf(tx, service.id)
       .filter((slot) => isFilled(slot, service))
-      .map((slot) => withoutPlaceholder(tx, slot, service));
+      .map((slot) => withoutWaitingMove(tx, slot, service));
   const slots = slotsNow();
   const stale = slots.filter(({ current }) => isStale(current, service) && !isOutdated(tx, current, service));
   if (!stale.every(({ current }) => refresh(tx, { task: current, service }, limit))) return undefined;

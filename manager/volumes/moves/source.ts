@@ -65,7 +65,7 @@ export function whyNotCurrent(
 }
 
 /** A service with a copy on each node would lose the source's, or could start on it during the final copy. */
-function whyPerNode(tx: ReadTx, { source, volumes }: MoveGroup): string | undefined {
+export function whyPerNode(tx: ReadTx, { source, volumes }: MoveGroup): string | undefined {
   const usersOf = (name: string): readonly string[] =>
     new VolumeNames(tx, (service) =>
       meetsPlacement(source, service.spec.task.placement) && isAdmitted(tx, service, copyOn(tx, source, name))

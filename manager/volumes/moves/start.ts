@@ -11,7 +11,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { isHomeInUse } from "../copies.ts";
 import { type MoveGroup, groupsOn, servicesOf } from "./group.ts";
 import { blocksDrain } from "./holds.ts";
-import { GROUP_VOLUMES_MAX } from "./source.ts";
+import { GROUP_VOLUMES_MAX, whyPerNode } from "./source.ts";
 
 /** Moves in progress, including queued ones and those that block a drain. A drain creates more as they finish. */
 export const OPEN_MOVES_MAX = 100;
@@ -46,7 +46,9 @@ export function homeGroupsOn(tx: ReadTx, node: NormalizedNode, skipped: readonly
     const group = groupOf([name]);
     const isTaken = group.volumes.some((each) => seen.has(each));
     for (const each of group.volumes) seen.add(each);
-    return isTaken ? [] : [group];
+    // A former home that its service now has on every node ties no task to this one.
+    const isPerNode = group.members.length === 0 && whyPerNode(tx, group) !== undefined;
+    return isTaken || isPerNode ? [] : [group];
   });
 }
 

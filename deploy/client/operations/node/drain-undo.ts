@@ -15,19 +15,25 @@ const LINES_MAX = 20;
 const STAYING_MS = 2_000;
 const PLAN_INTERVAL_MS = 1_000;
 
-/** Throws FailedPrecondition if the plan leaves tasks on the nodes. */
+interface Drain {
+  readonly refs: readonly string[];
+  readonly moveVolumes?: boolean;
+}
+
+/** Throws FailedPrecondition if the plan leaves tasks or volumes on the nodes. */
 export async function checkDrainable(
   client: OperationClient,
-  refs: readonly string[],
+  request: Drain,
   plan: () => Promise<PlanServiceResponse>,
 ): Promise<void> {
-  await poll(client, { read: plan, everyMs: PLAN_INTERVAL_MS, isFirstCall: true }, ({ tasks }, elapsedMs) => {
-    const staying = tasks.filter(({ action, error }) => action === PlannedTask_Action.KEEP && error !== "");
+  await poll(client, { read: plan, everyMs: PLAN_INTERVAL_MS, isFirstCall: true }, ({ moves, tasks }, elapsedMs) => {
+    const staying =
+      moves?.volumes ?? tasks.filter(({ action, error }) => action === PlannedTask_Action.KEEP && error !== "");
     if (staying.length === 0) return true;
     if (elapsedMs < STAYING_MS) return undefined;
     const lines = staying.map(({ error, name }) => `  ${name}: ${error}`);
-    const title = `nothing was changed, because the drain would leave ${count(staying.length, "task")} behind`;
-    throw preconditionError([title, ...truncateLines(lines, LINES_MAX), adviceFor(refs)].join("\n"));
+    const title = `nothing was changed, because the drain would leave ${count(staying.length, moves === undefined ? "task" : "volume")} behind`;
+    throw preconditionError([title, ...truncateLines(lines, LINES_MAX), adviceFor(request)].join("\n"));
   });
 }
 
@@ -37,7 +43,7 @@ export async function checkDrainable(
  */
 export async function cancelDrain(
   client: OperationClient,
-  { before, refs }: { readonly before: readonly NormalizedNode[]; readonly refs: readonly string[] },
+  { before, request }: { readonly before: readonly NormalizedNode[]; readonly request: Drain },
   failure: SwarmError,
 ): Promise<SwarmError> {
   let isCancelled = false;
@@ -49,7 +55,7 @@ export async function cancelDrain(
     isCancelled ||= result?.isChanged === true;
   }
   const outcome = isCancelled ? "The drain was cancelled. " : "";
-  return rewrap(failure, `${failure.message}\n${outcome}${adviceFor(refs)}`);
+  return rewrap(failure, `${failure.message}\n${outcome}${adviceFor(request)}`);
 }
 
 /** Force has ordered all tasks to stop, and a task's state only advances, so nothing is left to cancel. */
@@ -64,7 +70,7 @@ function drainOf({ availability, drainForce, drainMovesVolumes = false }: NodeSp
   return { availability, drainForce, drainMovesVolumes };
 }
 
-function adviceFor(refs: readonly string[]): string {
-  const nodes = refs.join(" ");
+function adviceFor({ moveVolumes = false, refs }: Drain): string {
+  const nodes = [...(moveVolumes ? ["--move-volumes"] : []), ...refs].join(" ");
   return `Remove the cause and repeat the command, move only what can move with "tsswarm node drain ${nodes}", or stop the other tasks with "tsswarm node drain --force ${nodes}".`;
 }

@@ -52,9 +52,9 @@ export async function drainNodes(
   const stoppedIds = new Set<string>();
   let movesVolumes = moveVolumes;
   const before: NormalizedNode[] = [];
-  // A plan for volumes would measure them first, which can take minutes.
-  if (wait && !force && !moveVolumes)
-    await checkDrainable(client, refs, () => planDrain(client, { refs: refs.slice(0, DRAINED_NODES_MAX) }));
+  // A full plan for volumes would measure them first, which can take minutes.
+  const checked = { refs: refs.slice(0, DRAINED_NODES_MAX), moveVolumes, warningsOnly: moveVolumes };
+  if (wait && !force) await checkDrainable(client, request, () => planDrain(client, checked));
   if (wait) for (const ref of refs) before.push((await changeNode(client, { ref }, () => undefined)).node);
   for (const [index, ref] of refs.entries()) {
     // The first node's update drains its whole batch. The others only yield their nodes.
@@ -79,7 +79,7 @@ export async function drainNodes(
     await untilRoutersDrained(client, names, onProgress);
   } catch (error) {
     if (!isSwarmError(error, "FailedPrecondition") || isFromDaemon(error)) throw error;
-    throw force ? forcedDrainError(refs, error) : await cancelDrain(client, { before, refs }, error);
+    throw force ? forcedDrainError(refs, error) : await cancelDrain(client, { before, request }, error);
   }
 }
 

@@ -9,7 +9,9 @@ import {
   normalizeTask,
 } from "../../../../../proto/model/objects.ts";
 import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
+import { DRAIN_CAUSE } from "../../../../../proto/model/service/move-plan.ts";
 import { isRollback } from "../../../../../proto/model/service/update-plan.ts";
+import { TaskState, isServing } from "../../../../../proto/model/task/state.ts";
 import type { WatchUpdate } from "../../../follow.ts";
 
 export interface ConvergeRequest {
@@ -40,8 +42,12 @@ export class ServiceTracker {
     this.#request = request;
   }
 
+  /** Leaves out what a drain cannot place while the slot's up-to-date task serves: no change has to wait for that. */
   get tasks(): readonly NormalizedTask[] {
-    return [...this.#tasks.values()];
+    return [...this.#tasks.values()].filter(({ cause, replaces, status }) => {
+      const old = cause === DRAIN_CAUSE && status.state < TaskState.ASSIGNED ? this.#tasks.get(replaces) : undefined;
+      return old === undefined || !isServing(old) || old.specVersion !== this.service?.specVersion;
+    });
   }
 
   get hadCanary(): boolean {
