@@ -65,6 +65,26 @@ test("ls --cluster shows the home, a stale copy, sizes and users", async () => {
   assert.equal(await lab.run("volume", "ls", "--cluster", "-f", "label=age=old", "--format", "{{.Node}}"), "w2\n");
 });
 
+test("a standalone container gets no empty namesake of a service's volume, unless the user creates one", async () => {
+  const list = (volume: string): string[] => ["run", "--rm", "-v", `${volume}:/d`, "tsswarm/demo:1", "ls", "/d"];
+  const { code, stderr } = await lab.tsswarm("m1", list("data"));
+  assert.match(
+    `${code} ${stderr}`,
+    /^125 .*volume data of a service is on w1, w2, so this container would get an empty/,
+  );
+  assert.equal(await on("m1", "volume", "ls", "--local", "-q"), "");
+  assert.equal(await on("w1", ...list("data")), "rows\n");
+  await on("m1", "volume", "create", "data");
+  assert.equal(await on("m1", ...list("data")), "");
+  // No service mounts this one, so each node may have its own.
+  await on("w1", "volume", "create", "own");
+  await eventually(async () => (await lab.run("volume", "ls", "--cluster", "-q")).includes("own") || undefined);
+  await on("m1", ...list("own"));
+  await on("m1", "volume", "rm", "--local", "data", "own");
+  await on("w1", "volume", "rm", "--local", "own");
+  await untilCopies("w1 home", "w2 stale");
+});
+
 test("use moves a running task to the chosen copy, and forget is refused while it runs", async () => {
   const anyWorker = ["--constraint-rm", "node.hostname==w1", "--constraint-add", "node.role==worker"];
   await lab.run("service", "update", "-d", ...anyWorker, "db");

@@ -21,6 +21,7 @@ import type { Fields } from "../../../docker/json/fields.ts";
 import { json } from "../server/response.ts";
 import type { ApiRequest } from "../server/request.ts";
 import type { CheckedRoute, RouteResponse } from "../route.ts";
+import { checkNotElsewhere } from "./absent-volumes.ts";
 import { checkProtectedPaths } from "./protected-paths.ts";
 
 /** Clients treat 404 as a missing image and try to pull it, so any other missing object is a bad request. */
@@ -53,6 +54,7 @@ async function createContainer(
   warnings.push(...mountWarnings(container));
   const ipc = options.ipc || (request.version < 40 ? "shareable" : "");
   const mounts = mountsForVersion(container.mounts, request.version);
+  await checkNotElsewhere(components, mounts, signal);
   const args = await argumentsOf(body, container, components);
   const config = {
     ...creation.config,
