@@ -8,6 +8,7 @@ import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { beginRestore } from "../../volumes/backups/begin-restore.ts";
 import { currentCopies } from "../../volumes/backups/source.ts";
+import { isHome } from "../../volumes/copies.ts";
 import { nodesOf } from "../../volumes/obstacle.ts";
 import { checkSeed } from "../validate/mounts.ts";
 import type { BackupDeps } from "./types.ts";
@@ -37,10 +38,13 @@ export function replaceVolume(deps: BackupDeps, tx: WriteTx, request: ReplaceVol
   const [copy] = copies;
   if (copy?.directory === undefined || copy.stack !== stack)
     throw notFound(`stack ${stack} has no directory volume ${volume}`);
-  if (copies.length > 1)
-    throw preconditionError(
-      `${nodesOf(tx, copies)} each have their own volume ${volume}: choose one with "tsswarm volume use"`,
-    );
+  if (copies.length > 1) {
+    // Per-node copies have no home, so none can be chosen.
+    const fix = copies.some(isHome)
+      ? 'choose one with "tsswarm volume use"'
+      : `to delete what the services have written and fill every copy again, run "tsswarm down", "tsswarm volume rm --cluster ${volume}" and "tsswarm up"`;
+    throw preconditionError(`${nodesOf(tx, copies)} each have their own volume ${volume}: ${fix}`);
+  }
   const node = tx.nodes.get(copy.nodeId);
   if (node === undefined)
     throw preconditionError(

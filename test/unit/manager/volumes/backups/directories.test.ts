@@ -105,3 +105,13 @@ test("a seed is dropped once both the volume and the directory are gone", async 
   const spec = withEarlierSeeds(view, specOf("db", [mountOf({ volumeSeed: undefined })]), specOf("db", [mountOf()]));
   assert.equal(spec.task.container.mounts[0]?.volumeSeed, undefined);
 });
+
+test("copies on each node have no home to choose, so the error says how to fill them again", async (t) => {
+  const cluster = await open(t);
+  const name = "shop_dir.conf";
+  for (const node of ["a", "b"]) reportData(cluster, node, { name, stack: "shop", directory });
+  await assert.rejects(
+    createControl(cluster.deps).replaceVolume({ volume: name, seed: seedOf("b") }, LOCAL),
+    /fill every copy again, run "tsswarm down", "tsswarm volume rm --cluster shop_dir\.conf" and "tsswarm up"$/,
+  );
+});
