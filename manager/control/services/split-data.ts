@@ -4,7 +4,7 @@
 import { preconditionError } from "../../../proto/base/errors.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { Service } from "../../../proto/gen/objects.ts";
-import { type Mount, VolumePolicy } from "../../../proto/gen/specs.ts";
+import { type Mount, Mount_Type, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { withMounts } from "../../../proto/model/image/mounted-images.ts";
 import {
   type NormalizedService,
@@ -80,7 +80,8 @@ export function spreadWarnings(change: SpecChange): readonly WarningText[] {
   const { before, spec } = change;
   if (isGlobal(spec) || isPinnedByName(spec)) return [];
   return undeclaredSpreads(change)
-    .filter(({ mount }) => !mount.readOnly && (before === undefined || !hasSpread(before, mount)))
+    .filter(({ mount }) => !mount.readOnly || mount.type === Mount_Type.VOLUME)
+    .filter(({ mount }) => before === undefined || !hasSpread(before, mount))
     .map((spread) =>
       asWarning(
         "replicas-apart",

@@ -60,7 +60,7 @@ test("policies that cannot work are rejected with the fix", async () => {
 test("read-only, per-slot, anonymous and shareable volumes may scale, and any volume to a single task", async () => {
   for (const mount of [`${DATA},ro`, "src=d{{.Task.Slot}},dst=/data", "dst=/data", `${DATA},volume-shared`]) {
     const { warnings } = await started([...SCALED, "--mount", mount]);
-    assert.equal(/separate copies of volume data/.test(warnings), mount.endsWith("shared"), mount);
+    assert.equal(/separate copies of volume data/.test(warnings), /(shared|,ro)$/.test(mount), mount);
   }
   await started([...ROUTE, "--autoscale", "min=0,max=1", "--mount", DATA]);
 });
