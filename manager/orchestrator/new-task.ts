@@ -156,10 +156,16 @@ function causeOf(tx: ReadTx, old: NormalizedTask, service: NormalizedService): s
   return isUpdateInProgress(service.updateStatus) && isOutdated(tx, old, service) ? UPDATE_CAUSE : "";
 }
 
-/** Whether the successor is outdated while its still-running predecessor matches the service again. */
+/** Whether the successor is outdated or needless while its still-running predecessor matches the service again. */
 export function isReverting(tx: ReadTx, { current, outgoing }: Slot, service: NormalizedService): boolean {
   if (outgoing === undefined || !isServing(outgoing)) return false;
-  return isOutdated(tx, current, service) && !isOutdated(tx, outgoing, service);
+  // A standby for a placement that was taken back is never outdated, because the new placement does not exclude it.
+  const isNeedless =
+    current.cause === UPDATE_CAUSE &&
+    current.desiredState === TaskState.READY &&
+    current.specVersion !== service.specVersion &&
+    !isPlaceholder(current);
+  return (isNeedless || isOutdated(tx, current, service)) && !isOutdated(tx, outgoing, service);
 }
 
 /** Sets the desired state to SHUTDOWN. Returns false if the transaction is full. */

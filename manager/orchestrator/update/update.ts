@@ -25,7 +25,7 @@ import { isHeldByVolume } from "../../volumes/obstacle.ts";
 import { type CanaryObserver, LOOK_INTERVAL_MS } from "../canary/observer.ts";
 import { replaceableSlots, spareSlots } from "../canary/slots.ts";
 import { afterObservation } from "../canary/verdict.ts";
-import { NO_RESTARTS, removeTask, replaceTask, stopTask } from "../new-task.ts";
+import { NO_RESTARTS, isReverting, removeTask, replaceTask, stopTask } from "../new-task.ts";
 import { isExcluded, isOutdated } from "../../../proto/model/task/outdated.ts";
 import { type Slot, isFilled, slotsOf, withoutWaitingMove } from "../slots.ts";
 import { afterFailedGrowth } from "./failed-growth.ts";
@@ -269,7 +269,10 @@ function currentSlots(tx: WriteTx, service: NormalizedService, limit: number): r
       .filter((slot) => isFilled(slot, service))
       .map((slot) => withoutWaitingMove(tx, slot, service));
   const slots = slotsNow();
-  const stale = slots.filter(({ current }) => isStale(current, service) && !isOutdated(tx, current, service));
+  const stale = slots.filter(
+    (slot) =>
+      isStale(slot.current, service) && !isOutdated(tx, slot.current, service) && !isReverting(tx, slot, service),
+  );
   if (!stale.every(({ current }) => refresh(tx, { task: current, service }, limit))) return undefined;
   return stale.length === 0 ? slots : slotsNow();
 }

@@ -39,7 +39,7 @@ export interface UpdateView {
   readonly replaceable: readonly Slot[];
   /** Slots whose current task has the new spec, running or not. */
   readonly fresh: readonly Slot[];
-  /** Slots whose successor is outdated while its running predecessor matches the spec. */
+  /** Slots whose successor is outdated or needless while its running predecessor matches the spec. */
   readonly returning: readonly Slot[];
   /** Names of the tasks in slots that the update would skip, because they are blocked or have failed. */
   readonly waiting: readonly string[];
@@ -101,9 +101,12 @@ export function updateViewOf(
       if (blocked.has(slot) || awaitsHandover(slot)) view.excused.push(slotLabel(slot.current));
       else view.failures.push(failure);
     }
+    if (isReverting(tx, slot, service)) {
+      view.returning.push(slot);
+      continue;
+    }
     if (isOutdated(tx, slot.current, service)) {
-      if (isReverting(tx, slot, service)) view.returning.push(slot);
-      else if (isKnown ? isDueAgain(slot, service) : failure === undefined) {
+      if (isKnown ? isDueAgain(slot, service) : failure === undefined) {
         // Another pass replaces a task on a down node, or waits for the node.
         if (!isOnDownNode(tx, slot.current)) view.outdated.push(slot);
       } else view.waiting.push(taskName(slot.current));

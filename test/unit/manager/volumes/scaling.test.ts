@@ -8,7 +8,7 @@ import { Cluster, NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { NodeSpec_Availability, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { LEVEL } from "../../../../proto/model/levels.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
-import { TaskState } from "../../../../proto/model/task/state.ts";
+import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { ServiceCluster } from "../../../parity/support/service-front-ends.ts";
 import { AutoscaleSimulation } from "../../../support/clusters/autoscale-simulation.ts";
 import { VolumeCluster, local } from "../../../support/clusters/volume-cluster.ts";
@@ -294,4 +294,21 @@ test("a stack's host path keeps its home through a removal, and the file can dec
   assert.deepEqual(cluster.nodeIds, home);
   await cluster.deploy(file(3, "shared_storage: /srv/db, shared_volumes: /srv/db"));
   assert.equal(new Set(cluster.nodeIds).size, 3);
+});
+
+test("readers that are created with several replicas are told of their separate copies too", async () => {
+  const cluster = await ScalingCluster.with(`--mount ${DATA},readonly --replicas 2`);
+  assert.match(cluster.warnings, /separate copies of volume data, as in Docker: .* single-copy/);
+});
+
+test("taking back a constraint that excluded the home replaces no task", async () => {
+  const cluster = await ScalingCluster.with(`--mount ${DATA}`);
+  const { id } = cluster.service(NAME);
+  const running = (): readonly string[] => cluster.fake.running(id).map((task) => task.id);
+  const before = running();
+  await cluster.cli(`service update --constraint-add node.id!=${cluster.nodeIds[0]} ${NAME}`);
+  assert.equal(cluster.fake.tasksOf(id).length, 2, "a standby waits for the data");
+  await cluster.cli(`service rollback ${NAME}`);
+  const desired = cluster.fake.tasksOf(id).filter(({ desiredState }) => wantsToRun(desiredState));
+  assert.deepEqual([running(), desired.map((task) => task.id)], [before, before]);
 });
