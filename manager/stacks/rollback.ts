@@ -10,7 +10,7 @@ import { compose, noteOf } from "../../proto/model/note.ts";
 import { slotsOf } from "../orchestrator/slots.ts";
 import { makesSameTasks } from "../control/services/last-working.ts";
 import { undoFile } from "../control/stack/secrets.ts";
-import { restoreInterrupted, restoreService } from "../control/stack/write-service.ts";
+import { restoreHistory, restoreService } from "../control/stack/write-service.ts";
 import { stopTask } from "../orchestrator/new-task.ts";
 import { liveService } from "../store/lookups.ts";
 import { discardFirstData } from "../volumes/first-data.ts";
@@ -47,17 +47,11 @@ export function advanceRollback(turn: Turn): void {
   removeCreated();
   if (!haveStopped(services.filter(({ state }) => state !== StepState.SKIPPED))) return;
   for (const step of turn.steps()) if (!isSettled(turn, step)) release(turn, step);
-  for (const step of services) bringBackUpdate(turn, currentStep(turn, step));
+  // An interrupted update may yet fail, so it comes last, when it has the working version to fall back on as before.
+  for (const step of turn.steps())
+    if (step.specBefore !== undefined && step.state === StepState.UNDONE)
+      orFail(turn, step, () => restoreHistory(turn, step));
   finish(turn, DeploymentState.ROLLED_BACK);
-}
-
-/** The update may yet fail, so it comes last, when it has the working version to fall back on as before. */
-function bringBackUpdate(turn: Turn, step: NormalizedStep): void {
-  if (step.specInterrupted === undefined || step.state !== StepState.UNDONE) return;
-  orFail(turn, step, () => {
-    restoreInterrupted(turn, step);
-    turn.tx.deploymentSteps.update({ ...step, specInterrupted: undefined, pauseInterrupted: undefined });
-  });
 }
 
 function isSettled(turn: Turn, step: NormalizedStep): boolean {

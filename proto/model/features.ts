@@ -85,11 +85,11 @@ export const FEATURES: readonly Feature[] = [
     fields: ["Node.description.limitSupport?"],
     otherwise: "store",
   },
-  // An older manager drops it, and rolls back as it always did.
+  // An older manager drops them, and rolls back as it always did.
   {
     level: 5,
-    what: "an update that a deploy has interrupted",
-    fields: ["DeploymentStep.specInterrupted?", "DeploymentStep.pauseInterrupted?"],
+    what: "the versions that return after a failed deploy",
+    fields: ["DeploymentStep.specInterrupted?", "DeploymentStep.pauseInterrupted?", "DeploymentStep.previousRevision?"],
     otherwise: "store",
   },
   // If an older manager drops it, deploying the stack again may need x-tsswarm.shared_volumes.

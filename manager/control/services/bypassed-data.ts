@@ -1,12 +1,20 @@
-// Finds the data that a new service would start without, because the other of `up` and `stack deploy` stored it. The
+// Finds the data that a new service would start without, because an earlier deploy stored it in another way. The
 // records of volumes and host paths outlive every record of the services that used them.
 
 import { cleanPath } from "../../../proto/base/path.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { directoryOfVolume, fileOfVolume, isKeptAnonymous } from "../../../proto/model/volume/project-volumes.ts";
+import {
+  anonymousKeyPrefix,
+  directoryOfVolume,
+  fileOfVolume,
+  inFirstSlot,
+  isKeptAnonymous,
+} from "../../../proto/model/volume/project-volumes.ts";
 import { dataMountsOf } from "../../../proto/model/volume/storage.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { keepsAnonymousVolumes } from "../../volumes/anonymous.ts";
 import { pathHomesOf } from "../../volumes/host-paths/requirements.ts";
 
 type Spec = NormalizedServiceSpec;
@@ -41,6 +49,22 @@ export function bypassedHostPaths(view: ReadTx, spec: Spec): readonly string[] {
       ? []
       : `service ${spec.name}: ${target} changes from host path ${home.name} to volume ${name}, and its data stays behind`;
   });
+}
+
+/** For a spec of `up`, which keeps no anonymous volumes for a service that it creates with several replicas. */
+export function bypassedAnonymous(view: ReadTx, spec: Spec): readonly string[] {
+  if (isJob(spec) || spec.anonymousVolumes === "discard" || keepsAnonymousVolumes(spec)) return [];
+  const stack = spec.labels[STACK_LABEL] ?? "";
+  const prefix = `${stack}_${anonymousKeyPrefix(spec.name.slice(stack.length + 1))}`;
+  const mounted = spec.task.container.mounts.map(({ source }) => inFirstSlot(source));
+  const names = view.volumes
+    .all()
+    .flatMap(({ hasData, name, stale }) =>
+      hasData && !stale && name.startsWith(prefix) && name.endsWith(".1") ? name : [],
+    );
+  return [...new Set(names)]
+    .filter((name) => !mounted.includes(name))
+    .map((name) => `service ${spec.name}: it does not mount volume ${name}, where its single replica stored data`);
 }
 
 /** The project's own directory has no name to compare. */

@@ -17,7 +17,7 @@ import { hasKeptVolumes, isKeptVolume, withKeptVolumesOf } from "../../../proto/
 import { isKeptCopy } from "../../../proto/model/volume/bound-file.ts";
 import { declaredCopy } from "../../../proto/model/volume/kept-copies.ts";
 import { privateCopiesOf } from "../../volumes/private-copies.ts";
-import { bypassedHostPaths, bypassedVolumes, isProjectVolume } from "./bypassed-data.ts";
+import { bypassedAnonymous, bypassedHostPaths, bypassedVolumes, isProjectVolume } from "./bypassed-data.ts";
 import { leftVolumes } from "./left-volumes.ts";
 
 type Spec = NormalizedServiceSpec;
@@ -48,7 +48,8 @@ export function dataChanges(view: ReadTx, stack: string, specs: readonly Spec[],
       ? renamed.flatMap((other) => changedMounts({ before: other, spec }))
       : bypassedVolumes(view, spec);
     if (changes.length > 0) return changes;
-    return [...bypassedHostPaths(view, spec), ...leftVolumes(view, spec, { earlier, staying })];
+    const anonymous = isUp(spec) ? bypassedAnonymous(view, spec) : [];
+    return [...anonymous, ...bypassedHostPaths(view, spec), ...leftVolumes(view, spec, { earlier, staying })];
   });
 }
 

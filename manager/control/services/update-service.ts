@@ -34,6 +34,7 @@ import { backupWarnings, rollbackWarnings } from "../backups/schedule.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { withKeptVariables } from "../secrets/variables.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
+import { checkNoTaskHeld } from "./held-tasks.ts";
 import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, type ServiceWrite, commitService, findService } from "./services.ts";
@@ -108,6 +109,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     const after = changedService(tx, before, { ...change, spec, canary, splitsTraffic });
     const changed = withRequestedCanary(tx, { before, after }, request);
     if (canary > 0 || splitsTraffic) checkCanaryBase(tx, changed);
+    if (request.waits === true) checkNoTaskHeld(tx, before, changed);
     const specs = { before: before.spec, spec: changed.spec };
     const hidden = changedMounts(specs);
     // The user never named these volumes, and so may not know that a new mount hides their data.

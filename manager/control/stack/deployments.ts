@@ -20,8 +20,13 @@ export function newestDeployment(view: ReadTx, stack: string): NormalizedDeploym
   return view.deployments.byStack(stack).toSorted((a, b) => b.number - a.number)[0];
 }
 
-/** Whether the stack has a newer deployment, and no route depends on this one to stay closed. */
+/**
+ * Whether the stack has a newer deployment, and no route depends on this one to stay closed. A removal records where the
+ * data was, which a failed deploy does not make obsolete.
+ */
 export function isSuperseded(view: ReadTx, deployment: NormalizedDeployment): boolean {
+  const later = view.deployments.byStack(deployment.stack).filter(({ number }) => number > deployment.number);
+  if (deployment.isRemoval && later.every(({ state }) => state !== DeploymentState.COMPLETE)) return false;
   return newestDeployment(view, deployment.stack)?.id !== deployment.id && movingEntries(view, deployment).length === 0;
 }
 

@@ -23,7 +23,7 @@ import {
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
 import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
-import { addRevision } from "../../store/revisions.ts";
+import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { checkClaims } from "../services/networks.ts";
@@ -53,7 +53,11 @@ export function withRollbackSpec(tx: WriteTx, step: NormalizedStep): NormalizedS
   const specBefore = to === service.spec || whyNoRollback({}, tx, { service, to }) === undefined ? to : service.spec;
   const runningBefore = runningTasks < desiredTasks ? runningTasks : undefined;
   const remembered = { ...step, specBefore, runningBefore, backups: service.spec.backups };
-  if (specBefore === service.spec || !mayReturn(tx, service)) return remembered;
+  if (specBefore === service.spec) {
+    const previous = revisionsOf(tx, service.id).find(({ spec }) => equalValues(spec, service.previousSpec));
+    return { ...remembered, previousRevision: previous?.number };
+  }
+  if (!mayReturn(tx, service)) return remembered;
   const pauseInterrupted = isPaused(service.updateStatus) ? service.updateStatus : undefined;
   return { ...remembered, specInterrupted: service.spec, pauseInterrupted };
 }
@@ -87,11 +91,20 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
   return service.id;
 }
 
-/** Brings back the update that the deployment had interrupted, unless a user has replaced the restored version. */
-export function restoreInterrupted(writer: Writer, step: NormalizedStep): void {
+/**
+ * Call it once the failed version's tasks have stopped. Brings back the update that the deployment had interrupted, or
+ * else the previous spec, so that `service rollback` does not return to the failed version. Leaves a service alone whose
+ * restored version a user has replaced.
+ */
+export function restoreHistory(writer: Writer, step: NormalizedStep): void {
   const { tx } = writer;
   const service = liveService(tx, step.objectId);
   if (service === undefined || !makesSameTasks(service.spec, normalizeServiceSpec(step.specBefore))) return;
+  if (step.specInterrupted === undefined) {
+    const previousSpec = revisionsOf(tx, service.id).find(({ number }) => number === step.previousRevision)?.spec;
+    if (!equalValues(previousSpec, service.previousSpec)) tx.services.update({ ...service, previousSpec });
+    return;
+  }
   const spec = checkedRollback({}, tx, { service, to: normalizeServiceSpec(step.specInterrupted) });
   const changed = withSpec(tx, service, spec);
   put(writer, { ...changed, updateStatus: step.pauseInterrupted ?? changed.updateStatus }, "interrupted update");

@@ -196,7 +196,7 @@ export const deployment: Mask<Deployment> = maskOf<Deployment>()(
 export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
   [
     ...(["id", "deploymentId", "position", "kind", "action", "name", "objectId", "after", "state"] as const),
-    ...(["afterStart", "runningBefore", "specVersion", "versionBefore", "labelsBefore"] as const),
+    ...(["afterStart", "previousRevision", "runningBefore", "specVersion", "versionBefore", "labelsBefore"] as const),
   ],
   {
     meta,

@@ -44,6 +44,10 @@ export function anonymousKey({ service, target }: Readonly<Record<"service" | "t
   return `${ANONYMOUS}${encode(service + target)}.{{.Task.Slot}}`;
 }
 
+export function anonymousKeyPrefix(service: string): string {
+  return `${ANONYMOUS}${encode(service)}.`;
+}
+
 /** The name that a single replica's volume is listed under. */
 export function inFirstSlot(source: string): string {
   return source.replace("{{.Task.Slot}}", "1");

@@ -55,6 +55,7 @@ export async function changeService(
       knowsUserns: true,
       knowsApparmor: true,
       confirmedLosses,
+      waits: detach !== true,
     });
     const changed = { ...request, ...(await change(service)) };
     const spec = changed.spec && normalizeServiceSpec(changed.spec);

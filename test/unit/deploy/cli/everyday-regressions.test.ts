@@ -47,6 +47,24 @@ const CASES: Record<string, Omit<Sequence, "sharing"> & { sharing?: Sequence["sh
     steps: [{ command: "deploy", replicas: 2 }, { command: "bad update" }, DRAIN, { command: "roll back" }],
     last: "roll back succeeded",
   },
+  "a rollback that could not reach all tasks changes none": {
+    tool: "service",
+    mounts: ["per-slot volume"],
+    steps: [{ command: "deploy", replicas: 3 }, { command: "update" }, DRAIN, { command: "roll back" }],
+    last: "roll back failed",
+  },
+  "a failed deploy does not hide the anonymous volume that a project had before down": {
+    tool: "up",
+    mounts: ["anonymous volume"],
+    steps: [
+      { command: "deploy" },
+      DRAIN,
+      { command: "down" },
+      { command: "deploy" },
+      { command: "deploy", replicas: 2 },
+    ],
+    last: "deploy failed",
+  },
   "a service scales up although a drain holds one of its tasks": {
     tool: "service",
     mounts: ["per-slot volume"],

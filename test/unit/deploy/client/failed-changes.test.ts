@@ -117,7 +117,16 @@ test("an update that stays does not reach the other tasks later", async () => {
   const { nodeId } = cluster.fake.running(cluster.web.id).find(({ slot }) => slot === 2) ?? assert.fail();
   cluster.fake.setAvailability(nodeId, NodeSpec_Availability.DRAIN);
   cluster.pass(60);
-  const { code, err } = await run(cluster, "service update --no-resolve-image --image good:2 web");
+  const update = "service update --no-resolve-image --image good:2 web";
+  assert.match((await run(cluster, update)).err, /^nothing was changed, because task web\.2 .*drained.*\n.*--detach/);
+  assert.equal(cluster.images(), "good:1 good:1 good:1");
+  cluster.fake.setAvailability(nodeId, NodeSpec_Availability.ACTIVE);
+  cluster.pass(60);
+  // The drain now begins after the update was accepted.
+  const { code, err } = await run(cluster, update, () => {
+    if (cluster.web.spec.task.container.image === "good:2")
+      cluster.fake.setAvailability(nodeId, NodeSpec_Availability.DRAIN);
+  });
   assert.equal(code, 1);
   assert.match(err, /new image has started.*\n.*keep their version until "tsswarm service resume web"/);
   const images = cluster.images();

@@ -123,3 +123,18 @@ test("undoing a change while a deploy monitors its new tasks does not roll the d
   assert.equal(cluster.deployment.reason, "");
   assert.deepEqual(images(), ["web:2", "web:2"]);
 });
+
+test("after failed deploys, a service's rollback has the target that it had before them", async () => {
+  const { activate, cluster, images, pass, update, web } = await blocked();
+  activate();
+  await cluster.deploy(stackOf("web:2"));
+  for (const image of ["crash:3", "sick:4"]) {
+    await cluster.send(stackOf(image));
+    assert.equal(cluster.finish().state, DeploymentState.ROLLED_BACK);
+    pass(60);
+    assert.equal(web().previousSpec?.task.container.image, "web:1");
+  }
+  await update({ rollbackTo: 0 });
+  pass(120);
+  assert.deepEqual(images(), ["web:1", "web:1"]);
+});
