@@ -1,12 +1,13 @@
 // The part of the scheduler's volume filter that holds under both volume policies: no task goes to a copy that must not
 // be mounted, and none starts elsewhere because its home is such a copy.
 
-import type { NormalizedTask, NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
+import type { NormalizedVolumeCopy } from "../../../proto/model/objects.ts";
 import { mountSourceForSlot, storageKindOf } from "../../../proto/model/volume/storage.ts";
 import type { Obstacle } from "../../../proto/model/volume/wait.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { explainBlocked } from "../remedies/remedies.ts";
 import type { Requirement } from "../requirements.ts";
+import type { VolumeTask } from "../uses.ts";
 import { awaitsOperation } from "./blocked.ts";
 
 /** Returns the reason if the task must wait because every copy of one of its volumes is blocked. */
@@ -16,11 +17,16 @@ export function blockedRequirement(tx: ReadTx, requirements: readonly Requiremen
     .find((reasons) => !reasons.includes(undefined))?.[0];
 }
 
-/** Maps each node whose copy of one of the task's volumes is blocked to the reason. It covers services without homes. */
-export function blockedNodes(tx: ReadTx, task: NormalizedTask): ReadonlyMap<string, Obstacle> {
+/** Maps each node with a blocked copy of a volume of the task, except those named, to the reason. No home is needed. */
+export function blockedNodes(
+  tx: ReadTx,
+  task: VolumeTask,
+  except: readonly string[] = [],
+): ReadonlyMap<string, Obstacle> {
   const copies = task.spec.container.mounts
     .filter((mount) => storageKindOf(mount) === "local")
-    .flatMap((mount) => tx.volumes.byName(mountSourceForSlot(mount, task)));
+    .map((mount) => mountSourceForSlot(mount, task))
+    .flatMap((name) => (except.includes(name) ? [] : tx.volumes.byName(name)));
   return new Map(
     copies.flatMap((copy) => {
       const reason = obstacleAt(tx, copy);

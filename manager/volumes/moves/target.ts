@@ -18,6 +18,7 @@ import { NodeLoad } from "../../placement/node-load.ts";
 import { placementRequestOf } from "../../placement/request.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { copyId, copyOn, isHome } from "../copies.ts";
+import { blockedNodes } from "../epochs/filter.ts";
 import { wasUndone } from "../epochs/undo.ts";
 import { whyUnsupported } from "../jobs.ts";
 import { nodesOf } from "../obstacle.ts";
@@ -152,6 +153,9 @@ function whyUnplaceable(tx: ReadTx, group: MoveGroup, node: NormalizedNode): str
     );
     if (other !== undefined)
       return `service ${name} also needs volume ${other.name}, which is on ${nodesOf(tx, other.copies)} and not on ${nodeName(node)}`;
+    // A volume that the service has on every node does not move, so its task needs the target's own copy.
+    const blocked = blockedNodes(tx, nextTaskOf(service, slot), group.volumes).get(node.id);
+    if (blocked?.isLasting === true) return `service ${name} cannot start on ${nodeName(node)}: ${blocked.reason}`;
   }
   return undefined;
 }

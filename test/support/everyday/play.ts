@@ -45,6 +45,8 @@ class Player {
   #spec: NormalizedServiceSpec | undefined;
   /** Whether a command has seen the current spec run. */
   #isWorking = false;
+  /** Whether the previous spec declares how the mounts are shared. */
+  #wasDeclared = false;
   #lastNode: string | undefined;
 
   constructor(sequence: Sequence, bed: Testbed) {
@@ -67,6 +69,7 @@ class Player {
       await this.#bed.tsswarm(["service", "rm", ...this.#crowds.splice(0)]);
     const before = this.#spec;
     const wasWorking = this.#isWorking;
+    const { isDeclared } = this.#settings;
     const { code, output } = await this.#bed.tsswarm(action.words);
     this.transcript.push(`$ tsswarm ${action.words.join(" ")}  # ${JSON.stringify(action.settings ?? {})}`);
     if (code !== 0) this.transcript.push(`  exit ${code}: ${output.trim().split("\n").slice(-3).join(" ")}`);
@@ -76,6 +79,12 @@ class Player {
     if (code === 0 || isChanged)
       this.#isWorking = code === 0 && (isChanged ? step.isDetached !== true && replicasIn(this.#spec) > 0 : wasWorking);
     if (code === 0 || isChanged) this.#settings = action.settings ?? this.#settings;
+    if (isChanged) {
+      // Without data, nothing keeps a declaration that is rolled back.
+      if (step.command === "roll back" && this.#lastNode === undefined)
+        this.#settings = { ...this.#settings, isDeclared: this.#wasDeclared };
+      this.#wasDeclared = isDeclared;
+    }
     if (action.node !== undefined) {
       const inspected = await this.#bed.tsswarm(["node", "inspect", "--format={{.Spec.Availability}}", action.node]);
       const isDrained = code === 0 || this.#drained.has(action.node);

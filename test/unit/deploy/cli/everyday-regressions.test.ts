@@ -65,6 +65,32 @@ const CASES: Record<string, Omit<Sequence, "sharing"> & { sharing?: Sequence["sh
     ],
     last: "deploy failed",
   },
+  "a rollback changes no task while a slot waits for a drained node": {
+    tool: "service",
+    mounts: ["per-slot volume"],
+    steps: [
+      { command: "deploy" },
+      { command: "down" },
+      { command: "drain" },
+      { command: "deploy", replicas: 2, isDetached: true },
+      { command: "update", isDetached: true },
+      { command: "roll back" },
+    ],
+    last: "roll back failed",
+  },
+  "a move avoids a node whose own copy of another volume is unusable": {
+    tool: "service",
+    mounts: ["anonymous volume", "named volume"],
+    steps: [
+      { command: "deploy" },
+      { command: "drain with volumes" },
+      { command: "declare" },
+      { command: "activate" },
+      { command: "scale", replicas: 2 },
+      { command: "drain with volumes" },
+    ],
+    last: "drain with volumes succeeded",
+  },
   "a service scales up although a drain holds one of its tasks": {
     tool: "service",
     mounts: ["per-slot volume"],

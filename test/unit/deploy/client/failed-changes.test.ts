@@ -118,7 +118,10 @@ test("an update that stays does not reach the other tasks later", async () => {
   cluster.fake.setAvailability(nodeId, NodeSpec_Availability.DRAIN);
   cluster.pass(60);
   const update = "service update --no-resolve-image --image good:2 web";
-  assert.match((await run(cluster, update)).err, /^nothing was changed, because task web\.2 .*drained.*\n.*--detach/);
+  assert.match(
+    (await run(cluster, update)).err,
+    /^nothing was changed, because a new task web\.2 .*drained.*\n.*--detach/,
+  );
   assert.equal(cluster.images(), "good:1 good:1 good:1");
   cluster.fake.setAvailability(nodeId, NodeSpec_Availability.ACTIVE);
   cluster.pass(60);
