@@ -4,14 +4,19 @@ import type { Logger } from "../../proto/base/log.ts";
 import { checkDriverOptions, checkVolumeDriver, isPlugin } from "../../proto/model/volume/drivers.ts";
 import { VolumeCatalog } from "./catalog.ts";
 import { exists } from "./content.ts";
-import type { LocalVolumes } from "./local.ts";
+import type { VolumePlugins } from "./plugins/plugins.ts";
 import { type VolumeRequest, checkSameDriver, mayBeOnPlugin } from "./request.ts";
+import type { SeedDeps } from "./seed.ts";
+import type { StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
 
 interface EnsureDeps {
   readonly catalog: VolumeCatalog;
   readonly logger: Logger;
-  readonly volumes: LocalVolumes;
+  readonly volumes: SeedDeps["volumes"] & {
+    readonly plugins: VolumePlugins | undefined;
+    readonly staging: StagedCopies;
+  };
 }
 
 /** Call it under the volume's lock. As in Docker, an existing volume keeps its labels and options. */

@@ -1,17 +1,20 @@
 // Prepares and mounts the volumes of a container, and unmounts those that no container needs.
 
 import { join } from "node:path";
+import type { VolumeTool } from "../../native/index.ts";
 import { preconditionError } from "../../proto/base/errors.ts";
 import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { checkVolumeName } from "../../proto/model/volume/volume.ts";
 import { kindOf } from "./backends.ts";
+import type { SizedVolumes } from "./btrfs/sized-volumes.ts";
 import { VolumeCatalog } from "./catalog.ts";
 import { VolumeContent } from "./content.ts";
+import type { LocalCopies } from "./copies.ts";
 import { checkMountable } from "./copy-rules.ts";
-import type { LocalVolumes } from "./local.ts";
 import { checkOwnDisk } from "./own-disk.ts";
 import { DATA, copyOf, hasDataDir, isAnonymous } from "./record.ts";
 import { Refills } from "./refill.ts";
+import type { ReplicaGate } from "./replica-gate.ts";
 import {
   type HoldRequest,
   type VolumeRequest,
@@ -30,7 +33,12 @@ interface MountDeps {
   readonly content: VolumeContent;
   readonly refills: Refills;
   readonly users: VolumeUsers;
-  readonly volumes: Pick<LocalVolumes, "copies" | "gate" | "sized" | "tool">;
+  readonly volumes: {
+    readonly copies: LocalCopies;
+    readonly gate: ReplicaGate;
+    readonly sized: () => Promise<SizedVolumes>;
+    readonly tool: VolumeTool;
+  };
   readonly ensure: (request: VolumeRequest, containerId: string, signal: AbortSignal) => Promise<StoredVolume>;
 }
 

@@ -14,7 +14,7 @@ import { DATA } from "./record.ts";
 import { type VolumeSeed, checkStack } from "./request.ts";
 import type { JobHandler, StoredVolume, VolumeCopies, VolumeTemplate } from "./types.ts";
 
-interface SeedDeps {
+export interface SeedDeps {
   readonly volumes: RoomDeps & { readonly copies: VolumeCopies; readonly tool: VolumeTool };
 }
 
