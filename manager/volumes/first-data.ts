@@ -7,6 +7,7 @@ import type { Mount } from "../../proto/gen/specs.ts";
 import type { VolumeReport } from "../../proto/gen/volumes.ts";
 import type { NormalizedService, NormalizedVolumeCopy } from "../../proto/model/objects.ts";
 import { RAN_WELL_MIN_MS, ranMs } from "../../proto/model/task/early-exit.ts";
+import { slotLabel } from "../../proto/model/task/name.ts";
 import { isNamedAnonymous } from "../../proto/model/volume/anonymous.ts";
 import { withMounts } from "../../proto/model/image/mounted-images.ts";
 import type { WriteTx } from "../store/tx.ts";
@@ -80,9 +81,9 @@ function unrecordedCopies(
   serviceId: string,
   mounts: readonly Mount[],
 ): ReadonlyMap<string, NormalizedVolumeCopy> {
-  const copies = tx.tasks.byService(serviceId).flatMap(({ nodeId, slot }) => {
-    const node = tx.nodes.get(nodeId);
-    const names = mounts.map(({ source }) => source.replace("{{.Task.Slot}}", slot === 0 ? nodeId : String(slot)));
+  const copies = tx.tasks.byService(serviceId).flatMap((task) => {
+    const node = tx.nodes.get(task.nodeId);
+    const names = mounts.map(({ source }) => source.replace("{{.Task.Slot}}", slotLabel(task)));
     return node === undefined ? [] : names.map((name) => copyOn(tx, node, name));
   });
   return new Map(copies.filter(({ id }) => tx.volumes.get(id) === undefined).map((copy) => [copy.id, copy]));

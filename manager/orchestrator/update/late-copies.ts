@@ -28,7 +28,7 @@ export function afterLateCopy(tx: ReadTx, service: NormalizedService, facts: Rol
     workingSpec: withMounts(earlier, withKeptCopies(mounts, [...late.map((each) => each.mount), ...mounts])),
     updateStatus: { ...status, failedSlots: [...failedSlots, slotLabel(task)] },
   };
-  const volume = mount.source.replace("{{.Task.Slot}}", task.slot === 0 ? task.nodeId : String(task.slot));
+  const volume = mount.source.replace("{{.Task.Slot}}", slotLabel(task));
   const reason = `because ${taskName(task)} first wrote to ${mount.target} during the update, and its copy in volume ${volume} would be left behind: run "tsswarm up" again to review that`;
   return rolledBack(failed, quoted(reason), facts);
 }
