@@ -21,7 +21,8 @@ import {
   stepTitle,
 } from "../../proto/model/service/stack.ts";
 import { volumeErrorOf } from "../../proto/model/volume/wait.ts";
-import { mayBeTakenPort, prunesPortHolder } from "./reach-check.ts";
+import { prunesPortHolder } from "./port-holders.ts";
+import { mayBeTakenPort } from "./reach-check.ts";
 import { type ServiceProgress, serviceProgressOf } from "./service-progress.ts";
 import { isRetried, shortfallNote } from "./unchanged.ts";
 import { type NodeReports, type Obstacle, ingressPortsOf, obstacleFinder } from "../control/stack/unreachable.ts";

@@ -2,16 +2,14 @@
 // rely on this verdict, and wait afterwards only for ACME.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
-import { HOST_DRIVER } from "../../proto/model/network/driver.ts";
 import { compose, quoted } from "../../proto/model/note.ts";
 import { CONFIRM_MS } from "../../proto/model/routes/obstacles.ts";
 import { Action, type NormalizedStep, StepState, stepTitle } from "../../proto/model/service/stack.ts";
-import { applyStep } from "../control/stack/apply.ts";
 import { failedDeployment } from "../control/stack/deployments.ts";
 import { type NodeReports, type Obstacle, obstacleFinder } from "../control/stack/unreachable.ts";
 import { liveService } from "../store/lookups.ts";
-import type { ReadTx } from "../store/tx.ts";
-import { type Turn, attempt, currentStep, updateDeployment } from "./turn.ts";
+import { failRollout, removePortHolders } from "./port-holders.ts";
+import type { Turn } from "./turn.ts";
 import { failedForEarlierTrouble } from "./unchanged.ts";
 
 /** Nodes learn of a change only after its commit, so until they have had time to report, all seems well. */
@@ -68,7 +66,7 @@ export class ReachCheck {
     if (cause !== undefined) {
       const reason = compose(`${stepTitle(cause.step)} cannot be reached: `, quoted(cause.text));
       const failed = cause.isOld ? failedForEarlierTrouble(turn, reason) : failedDeployment(deployment, reason, now);
-      updateDeployment(turn, failed);
+      failRollout(turn, failed);
     }
     return false;
   }
@@ -92,21 +90,4 @@ export class ReachCheck {
 
 export function mayBeTakenPort({ kind, source }: Obstacle): boolean {
   return kind === "failure" && (source === "port" || source === "routers");
-}
-
-/** Whether the step prunes a service that may be the program that has a port. */
-export function prunesPortHolder(tx: ReadTx, { action, objectId }: NormalizedStep): boolean {
-  const spec = action === Action.REMOVE ? liveService(tx, objectId)?.spec : undefined;
-  const isHost = (target: string): boolean => (tx.networks.get(target)?.spec.driver ?? target) === HOST_DRIVER;
-  return (
-    spec !== undefined && (spec.endpoint.ports.length > 0 || spec.task.networks.some(({ target }) => isHost(target)))
-  );
-}
-
-/** Pruning is final, so these services go ahead of it, while a rollback can restore them. Returns whether any did. */
-function removePortHolders(turn: Turn, steps: readonly NormalizedStep[]): boolean {
-  const failures = steps
-    .filter((step) => prunesPortHolder(turn.tx, step))
-    .map((step) => attempt(turn, () => applyStep(turn, { ...currentStep(turn, step), action: Action.REMOVE_FIRST })));
-  return failures.includes(undefined);
 }

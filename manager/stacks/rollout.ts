@@ -20,6 +20,7 @@ import { applyStep } from "../control/stack/apply.ts";
 import { failedDeployment, withDeploymentState } from "../control/stack/deployments.ts";
 import { liveService } from "../store/lookups.ts";
 import { awaitedGiver, unreleasedText } from "./data-handover.ts";
+import { failRollout } from "./port-holders.ts";
 import type { ReachCheck } from "./reach-check.ts";
 import { hasStopped } from "./remove.ts";
 import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
@@ -78,7 +79,7 @@ function named(step: NormalizedStep, { reason, taskId }: Failure): Failure {
 }
 
 function fail(turn: Turn, { reason, taskId = "" }: Failure): void {
-  updateDeployment(turn, { ...failedDeployment(turn.deployment, reason, turn.now), failedTaskId: taskId });
+  failRollout(turn, { ...failedDeployment(turn.deployment, reason, turn.now), failedTaskId: taskId });
 }
 
 function advance(turn: Turn, step: NormalizedStep, created: Created): Verdict {

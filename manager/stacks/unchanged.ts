@@ -20,8 +20,9 @@ import { runsOnce } from "../control/stack/order.ts";
 import { isTerminatedOrLost } from "../orchestrator/slots.ts";
 import { liveService, liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { failRollout } from "./port-holders.ts";
 import { type Failure, type ServiceProgress, countText, serviceProgressOf } from "./service-progress.ts";
-import { type Turn, updateDeployment, updateStep } from "./turn.ts";
+import { type Turn, updateStep } from "./turn.ts";
 
 /** Returns whether the step is fine. */
 export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
@@ -44,7 +45,7 @@ export function checkUnchanged(turn: Turn, step: NormalizedStep): boolean {
       step.runningBefore === undefined
         ? failedDeployment(turn.deployment, reason, turn.now)
         : failedForEarlierTrouble(turn, reason);
-    updateDeployment(turn, { ...failed, failedTaskId });
+    failRollout(turn, { ...failed, failedTaskId });
   }
   return false;
 }

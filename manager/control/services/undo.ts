@@ -16,6 +16,7 @@ import { isJob } from "../../../proto/model/service/mode.ts";
 import { isUpdateHeld, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
+import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { activeDeploymentSteps } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
@@ -64,8 +65,9 @@ export function undoChange(
         `the new image has started on the service's data: if the old image can still read it, run "tsswarm service rollback ${spec.name}"`,
       );
     // A version that has never run stays an ordinary update, which can still fail and be rolled back.
-    const isRollback =
-      replacesTasks && !isPausedAgain && (isJob(spec) || makesSameTasks(spec, workingSpecOf(service) ?? spec));
+    const ran = workingSpecOf(service) ?? spec;
+    const hasRun = isJob(spec) || makesSameTasks(withKeptVolumesOf(spec, ran), ran);
+    const isRollback = replacesTasks && !isPausedAgain && hasRun;
     const changed = isRollback ? withoutRun(tx, withEarlierSpec(tx, service, spec)) : withSpec(tx, service, spec);
     if (replacesTasks) keepDeploying(tx, changed);
     const { updateStatus: status } = service;

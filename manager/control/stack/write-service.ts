@@ -19,8 +19,10 @@ import {
   type NormalizedStep,
   Action,
   StepState,
+  hasEnded,
 } from "../../../proto/model/service/stack.ts";
 import { withScaledCount } from "../../../proto/model/service/autoscale.ts";
+import { isJob } from "../../../proto/model/service/mode.ts";
 import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
@@ -54,7 +56,8 @@ export function withRollbackSpec(tx: WriteTx, step: NormalizedStep): NormalizedS
   const runningBefore = runningTasks < desiredTasks ? runningTasks : undefined;
   const remembered = { ...step, specBefore, runningBefore, backups: service.spec.backups };
   if (specBefore === service.spec) {
-    const previous = revisionsOf(tx, service.id).find(({ spec }) => equalValues(spec, service.previousSpec));
+    const { previousSpec } = service;
+    const previous = previousSpec && revisionsOf(tx, service.id).find(({ spec }) => isVersionOf(previousSpec, spec));
     return { ...remembered, previousRevision: previous?.number };
   }
   if (!mayReturn(tx, service)) return remembered;
@@ -80,11 +83,11 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
   const { tx } = writer;
   const spec = resolveReferences(tx, normalizeServiceSpec(step.specBefore));
   const now = step.action === Action.REMOVE_FIRST ? liveService(tx, step.objectId) : existing(tx, step);
-  if (now !== undefined && equalValues(now.spec, withKeptVolumesOf(withScaledCount(spec, now.spec), now.spec)))
-    return now.id;
+  if (now !== undefined && isVersionOf(now.spec, spec)) return now.id;
   // A rollback never runs a job, because an old migration must not run against the new schema.
   const service = halted(now === undefined ? created(writer, spec) : withEarlierSpec(tx, now, spec));
-  takeClaims(writer, service, ({ state }) => state < StepState.UNDOING);
+  // The changes of a deployment that has ended stay.
+  takeClaims(writer, service, ({ state }) => state < StepState.UNDOING && !hasEnded(writer.deployment));
   // The secrets that hold its certificates are restored later.
   checkClaims(tx, service.id, spec);
   put(writer, takeMaintenance(tx, writer.deployment.id, service), "stack rollback");
@@ -99,15 +102,23 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
 export function restoreHistory(writer: Writer, step: NormalizedStep): void {
   const { tx } = writer;
   const service = liveService(tx, step.objectId);
-  if (service === undefined || !makesSameTasks(service.spec, normalizeServiceSpec(step.specBefore))) return;
+  const restored = withKeptVolumesOf(normalizeServiceSpec(step.specBefore), service?.spec);
+  if (service === undefined || !makesSameTasks(service.spec, restored)) return;
   if (step.specInterrupted === undefined) {
     const previousSpec = revisionsOf(tx, service.id).find(({ number }) => number === step.previousRevision)?.spec;
-    if (!equalValues(previousSpec, service.previousSpec)) tx.services.update({ ...service, previousSpec });
+    // An automatic rollback leaves no working spec, so the previous one would count as that.
+    const workingSpec = service.workingSpec ?? (isJob(service.spec) ? undefined : service.spec);
+    if (!equalValues(previousSpec, service.previousSpec)) tx.services.update({ ...service, previousSpec, workingSpec });
     return;
   }
   const spec = checkedRollback({}, tx, { service, to: normalizeServiceSpec(step.specInterrupted) });
   const changed = withSpec(tx, service, spec);
   put(writer, { ...changed, updateStatus: step.pauseInterrupted ?? changed.updateStatus }, "interrupted update");
+}
+
+/** The leader adds kept volumes and an autoscaler's count to a live spec, which a recorded one may therefore lack. */
+function isVersionOf(live: NormalizedServiceSpec, recorded: NormalizedServiceSpec): boolean {
+  return equalValues(live, withKeptVolumesOf(withScaledCount(recorded, live), live));
 }
 
 function existing(view: ReadTx, { objectId }: NormalizedStep): NormalizedService {

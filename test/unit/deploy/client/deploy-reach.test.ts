@@ -15,6 +15,8 @@ const ROUTER = { nodeId: "n1", hostname: "host1", error: "", down: false, draini
 const SERVING: RouterStates = { statuses: () => [ROUTER], pendingNodeIds: () => [], failures: () => [] };
 const BROKEN: RouterStates = { ...SERVING, statuses: () => [{ ...ROUTER, error: "port 80 is in use" }] };
 const IGNORE = "--ignore unavailable";
+const PROXY = { image: "good:1", networks: ["host"] };
+const networks = { host: { external: true } };
 
 function web(image: string, ...routes: readonly string[]): object {
   return { image, "x-tsswarm": { routes } };
@@ -27,6 +29,7 @@ class Shop extends StackCluster {
   constructor() {
     super();
     this.fake.routers = SERVING;
+    this.fake.createNetwork("host", { driver: "host" });
   }
 
   get image(): string {
@@ -43,7 +46,7 @@ class Shop extends StackCluster {
     return runCommand(`stack deploy --resolve-image never -c - shop ${flags}`.trim().split(" "), {
       control: { ...this.client, watchDeployment },
       clock: skippingClock(() => undefined),
-      stdin: Readable.from([Buffer.from(JSON.stringify({ services }))]),
+      stdin: Readable.from([Buffer.from(JSON.stringify({ services, networks }))]),
     });
   }
 
@@ -93,13 +96,37 @@ test("a change that replaces no task is judged only once the routers have seen i
 test("a pruned service that may have the routers' port goes first, and returns if it had not", async () => {
   const shop = new Shop();
   const services = { web: web("good:1", "shop.test:80") };
-  await shop.succeeds({ ...services, proxy: { image: "good:1", ports: ["8080:80"] } });
+  await shop.succeeds({ ...services, proxy: PROXY });
   shop.fake.routers = BROKEN;
   const { code, err } = await shop.run(services, "--prune");
   assert.match(err, /rolled back.*port 80 is in use/);
   assert.deepEqual([code, shop.running()["shop_proxy"]?.length], [1, 1]);
   shop.report = () => (shop.fake.routers = "shop_proxy" in shop.running() ? BROKEN : SERVING);
   await shop.succeeds(services, "--prune");
+});
+
+for (const [name, added, flags] of [
+  ["--no-rollback", {}, "--prune --no-rollback"],
+  ["a job", { job: { image: "once:1", deploy: { mode: "replicated-job" } } }, "--prune"],
+] as const)
+  test(`a failed deploy that keeps its changes because of ${name} prunes nothing`, async () => {
+    const shop = new Shop();
+    await shop.succeeds({ web: web("good:1", "shop.test:80"), proxy: PROXY });
+    shop.fake.routers = BROKEN;
+    const { code, err } = await shop.run({ web: web("good:2", "shop.test:80"), ...added }, flags);
+    assert.match(err, /port 80 is in use/);
+    shop.fake.settle();
+    assert.deepEqual([code, shop.image, shop.running()["shop_proxy"]?.length], [1, "good:2", 1]);
+  });
+
+test("a pruned service that publishes another port keeps running through a failed deploy", async () => {
+  const shop = new Shop();
+  await shop.succeeds({ web: web("good:1"), db: { image: "good:1", ports: ["5432:5432"] } });
+  const before = shop.running()["shop_db"];
+  shop.fake.routers = BROKEN;
+  const { code, err } = await shop.run({ web: web("good:1", "shop.test:80") }, "--prune");
+  assert.match(err, /rolled back.*port 80 is in use/);
+  assert.deepEqual([code, shop.running()["shop_db"]], [1, before]);
 });
 
 test("a deploy does not prune the service that a route's forward-auth needs", async () => {

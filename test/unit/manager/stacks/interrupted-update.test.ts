@@ -3,11 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SteerUpdateRequest_Action, UpdateServiceRequest } from "../../../../proto/gen/control.ts";
-import { NodeSpec_Availability } from "../../../../proto/gen/specs.ts";
+import { NodeSpec_Availability, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
+import { isServing } from "../../../../proto/model/task/state.ts";
+import { hasKeptVolumes } from "../../../../proto/model/volume/anonymous.ts";
+import { reportAnonymousVolumes } from "../../../support/clusters/anonymous-volumes.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { specOf } from "../../../support/clusters/volume-cluster.ts";
@@ -16,8 +19,9 @@ function withImage(spec: NormalizedServiceSpec, image: string): NormalizedServic
   return { ...spec, task: { ...spec.task, container: { ...spec.task.container, image } } };
 }
 
-function stackOf(image: string): StackSpec {
-  const spec = withImage(specOf("shop_web", [], { replicas: 2 }), image);
+function stackOf(image: string, update: Partial<NormalizedServiceSpec["update"]> = {}): StackSpec {
+  const plain = withImage(specOf("shop_web", [], { replicas: 2 }), image);
+  const spec = { ...plain, update: { ...plain.update, ...update } };
   return { ...StackSpec.create({ name: "shop" }), services: [{ ...StackService.create(), spec }] };
 }
 
@@ -69,7 +73,7 @@ test("an update that was waiting for a node goes on after a failed deploy", asyn
 });
 
 test("a paused update is still paused after a failed deploy, whose tasks return to the working version", async () => {
-  const { activate, cluster, images, pass, setImage, steer, web } = await blocked();
+  const { activate, cluster, images, pass, setImage, steer } = await blocked();
   await setImage("web:2");
   pass(1);
   await steer(SteerUpdateRequest_Action.PAUSE);
@@ -137,4 +141,52 @@ test("after failed deploys, a service's rollback has the target that it had befo
   await update({ rollbackTo: 0 });
   pass(120);
   assert.deepEqual(images(), ["web:1", "web:1"]);
+});
+
+test("a deploy that fails right after another never falls back on the version before the working one", async () => {
+  const { activate, cluster, images, pass } = await blocked();
+  activate();
+  const update = { failureAction: UpdateConfig_FailureAction.ROLLBACK };
+  await cluster.deploy(stackOf("web:2", update));
+  for (const image of ["sick:3", "sick:4"]) {
+    await cluster.send(stackOf(image, update));
+    assert.equal(cluster.finish().state, DeploymentState.ROLLED_BACK);
+    assert.deepEqual(images(), ["web:2", "web:2"]);
+  }
+  pass(120);
+  assert.deepEqual(images(), ["web:2", "web:2"]);
+});
+
+function single(image: string, name = "shop_web"): StackSpec["services"][number] {
+  return { ...StackService.create(), spec: withImage(specOf(name, []), image) };
+}
+
+for (const withVolume of ["web:1", "web:3"])
+  test(`a service's rollback keeps its target through a failed deploy if ${withVolume} adds a volume`, async () => {
+    const cluster = new StackCluster();
+    const web = () => cluster.service("shop_web");
+    for (const image of ["web:1", "web:2", "web:3"]) {
+      const slow = image === "web:3" ? [single("stuck:1", "shop_db")] : [];
+      await cluster.send({ ...stackOf(image), services: [single(image), ...slow] });
+      cluster.until(() =>
+        cluster.fake.view.tasks.all().some((task) => isServing(task) && task.spec.container.image === image),
+      );
+      if (image === withVolume) reportAnonymousVolumes(cluster.fake, "/data");
+      cluster.finish();
+    }
+    assert.ok(hasKeptVolumes(web().spec));
+    assert.deepEqual([web().spec.task.container.image, web().previousSpec?.task.container.image], ["web:2", "web:1"]);
+  });
+
+test("an undo gives back the anonymous volume that the failed change discarded", async () => {
+  const { cluster, pass, update, web, activate } = await blocked();
+  activate();
+  await cluster.deploy({ ...stackOf("web:1"), services: [single("web:1")] });
+  reportAnonymousVolumes(cluster.fake, "/data");
+  const { spec } = web();
+  assert.ok(hasKeptVolumes(spec));
+  await update({ spec: { ...withImage(spec, "stuck:2"), anonymousVolumes: "discard" } });
+  pass(5);
+  await update({ undo: {} });
+  assert.deepEqual(web().spec.task.container.mounts, spec.task.container.mounts);
 });
