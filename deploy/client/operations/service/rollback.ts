@@ -20,7 +20,7 @@ export async function rollbackService(
   { confirm, detach, ref, revision = 0 }: RollbackRequest,
   onProgress: OnProgress<ServiceProgress>,
 ): Promise<NormalizedService> {
-  const response = await changeService(client, { confirm, ref }, async (current) => ({
+  const response = await changeService(client, { confirm, detach, ref }, async (current) => ({
     rollbackTo: revision,
     imageVolumes: await imageVolumesOf(client, await earlierSpec(client, current, revision)),
   }));

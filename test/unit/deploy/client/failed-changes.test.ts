@@ -308,3 +308,15 @@ test("replicas beyond the limit per node need --detach, and do not block later u
   assert.deepEqual([code, cluster.images()], [0, "good:2 good:2 good:2"]);
   assert.match(err, /1 more will start when there are more nodes/);
 });
+
+test("a rollback that cannot reach every task is accepted with --detach, as its rejection says", async () => {
+  const cluster = new UpdateCluster();
+  await addCluster(cluster.fake.store, { onVolumeUnavailable: VolumePolicy.WAIT });
+  await run(cluster, `${CREATE} --replicas 3 --mount src=data{{.Task.Slot}},dst=/data good:1`);
+  await run(cluster, "service update --no-resolve-image --image good:2 web");
+  const { nodeId } = cluster.fake.running(cluster.web.id).find(({ slot }) => slot === 2) ?? assert.fail();
+  cluster.fake.setAvailability(nodeId, NodeSpec_Availability.DRAIN);
+  assert.match((await run(cluster, "service rollback web")).err, /^nothing was changed.*\n.*add --detach/);
+  const { code, err } = await run(cluster, "service rollback --detach web");
+  assert.deepEqual([code, cluster.web.spec.task.container.image], [0, "good:1"], err);
+});
