@@ -25,6 +25,7 @@ import { runsOnce, sortByDependencies } from "./order.ts";
 import { hasCompleted, withReruns } from "./plan-reruns.ts";
 import { addedWrites, checkOtherWriters, withHandovers } from "./plan-writers.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
+import { checkNoCopyDropped } from "../services/dropped-copies.ts";
 import { checkUnlistedSidecars } from "../services/sidecars.ts";
 import { checkNotSplit, spreadWarnings } from "../services/split-data.ts";
 import { checkGroup } from "./plan-groups.ts";
@@ -84,6 +85,8 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
     if (service === undefined) return;
     const change = { before: draft.real.services.get(service.id), spec: service.spec };
     if (change.before === undefined) checkNotSplit(draft.view, change, { isStackComplete: true });
+    // The simulation has no tasks, and this depends on where they run.
+    else if (change.before.spec !== service.spec) checkNoCopyDropped(draft.real, change.before, service.spec);
     checkGroup(draft, service, checked);
     const before = change.before?.spec;
     checkRoom(draft.view.nodes.all(), { before, spec: service.spec });

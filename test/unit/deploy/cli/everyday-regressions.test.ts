@@ -91,6 +91,18 @@ const CASES: Record<string, Omit<Sequence, "sharing"> & { sharing?: Sequence["sh
     ],
     last: "drain with volumes succeeded",
   },
+  "a detached deploy that would drop a copy is rejected, and not rolled back later": {
+    tool: "up",
+    mounts: ["bound file"],
+    steps: [
+      { command: "deploy" },
+      { command: "declare" },
+      { command: "scale", replicas: 2 },
+      { command: "drain with volumes" },
+      { command: "scale", replicas: 1, isDetached: true },
+    ],
+    last: "scale failed",
+  },
   "a service scales up although a drain holds one of its tasks": {
     tool: "service",
     mounts: ["per-slot volume"],

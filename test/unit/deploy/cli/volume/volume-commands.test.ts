@@ -74,20 +74,25 @@ test("service ps and a waiting command give the full reason of a blocked task", 
   const { cluster, run } = setUp(VolumePolicy.WAIT);
   // This gives the service the revision that an undo returns to.
   await run("service update --detach --label-add a=b db");
-  const [before] = cluster.view.services.all();
   assert.match((await run("node update --availability drain a")).err, /^db\.1 keeps running on host-a/);
   const reason = /db\.1: volume data is on host-a, which is drained: .* --on-volume-unavailable empty db"\n/;
   assert.match((await run("service ps db")).err, new RegExp(`${reason.source}$`));
   const whole = await run("service ps --no-trunc db");
   assert.deepEqual([/--on-volume-unavailable empty db/.test(whole.out), whole.err], [true, ""]);
   assert.match((await run("service update --plan --force db")).out, /^= +db\.1 +host-a +volume data is on host-a/m);
-  for (const line of ["service update --force --update-progress-deadline 0s db", "service scale db=1"]) {
+  const failsWithReason = async (line: string): Promise<void> => {
+    const [before] = cluster.view.services.all();
     const { code, err, out } = await run(line);
     assert.equal(code, 1, line);
     assert.match(err, reason);
     assert.doesNotMatch(out, /converged/);
     assert.deepEqual(cluster.view.services.all()[0]?.spec, before?.spec);
-  }
+  };
+  await failsWithReason("service update --force --update-progress-deadline 0s db");
+  // The requested replica runs, and only the drain waits for its successor.
+  assert.equal((await run("service scale db=1")).code, 0);
+  assert.equal((await run("service scale db=0")).code, 0);
+  await failsWithReason("service scale db=1");
 });
 
 test("why explains the standby, however many tasks the slot has had", async () => {
