@@ -150,8 +150,11 @@ class Player {
     const { service } = commands;
     const { mounts, tool } = this.#sequence;
     const node = [...this.#running.values()][0]?.node ?? this.#lastNode ?? this.#bed.nodes[0] ?? "";
-    const detached = (words: readonly string[]): readonly string[] =>
-      isDetached ? words.toSpliced(words[0] === "up" ? 1 : 2, 0, "--detach") : words;
+    const detached = (words: readonly string[]): readonly string[] => {
+      // A deploy that timed out during a later command would seem to be that command's change.
+      const flags = words[0] === "service" ? ["--detach"] : ["--detach", "--timeout=12h"];
+      return isDetached ? words.toSpliced(words[0] === "up" ? 1 : 2, 0, ...flags) : words;
+    };
     const change = (changes: Partial<Settings>, byCli?: (settings: Settings) => readonly string[]): Action => {
       const settings = { ...this.#settings, ...changes };
       const usesFile = byCli === undefined || (tool !== "service" && !bypassesFile);
