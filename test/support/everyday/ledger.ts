@@ -71,6 +71,10 @@ export class Ledger {
     return due.some((write) => write.taskId !== taskId) ? name : undefined;
   }
 
+  isEmpty(): boolean {
+    return this.#writes.length === 0;
+  }
+
   /** A single replica then waits until the user has chosen one. */
   hasSeveralCopies(): boolean {
     return new Set(this.#writes.flatMap(({ isCommon, node }) => (isCommon ? [] : (node ?? [])))).size > 1;

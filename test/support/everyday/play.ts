@@ -81,7 +81,7 @@ class Player {
     if (code === 0 || isChanged) this.#settings = action.settings ?? this.#settings;
     if (isChanged) {
       // Without data, nothing keeps a declaration that is rolled back.
-      if (step.command === "roll back" && this.#lastNode === undefined)
+      if (step.command === "roll back" && this.#ledger.isEmpty())
         this.#settings = { ...this.#settings, isDeclared: this.#wasDeclared };
       this.#wasDeclared = isDeclared;
     }

@@ -113,7 +113,8 @@ export async function convergeChange(
   const updateBeforeMs = service.updateStatus?.startedAtMs ?? 0;
   const had = change.before === undefined ? [] : effectivePorts(change.before).map(printPort);
   const addsPort = !isRollback && effectivePorts(service).some((port) => !had.includes(printPort(port)));
-  const request = { serviceId: service.id, updateBeforeMs, ignoresPause, isRollback, surplus, addsPort };
+  const changedAtMs = service.meta.updatedAtMs;
+  const request = { serviceId: service.id, changedAtMs, updateBeforeMs, ignoresPause, isRollback, surplus, addsPort };
   const setback = await tryToConverge(client, request, onProgress);
   if (setback !== undefined) throw await giveUp(client, { change, setback }, onProgress);
   const message = surplusWarning(surplus);

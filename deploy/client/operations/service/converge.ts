@@ -94,7 +94,7 @@ export async function tryToConverge(
       if (rolledBack === undefined) return true;
       throw preconditionError(`service rolled back: ${rolledBack}`);
     }
-    const awaited = isBesidePause ? besidePausedUpdate(service, tasks).tasks : tasks;
+    const awaited = isBesidePause ? besidePausedUpdate(service, tasks, request.changedAtMs).tasks : tasks;
     const obstacles = volumeNotes(awaited, volumeErrorOf);
     blockedSinceMs = obstacles.length === 0 ? undefined : (blockedSinceMs ?? elapsedMs);
     if (elapsedMs - (blockedSinceMs ?? elapsedMs) >= BLOCKED_MS) return blocked(blockedReason(obstacles));

@@ -103,6 +103,18 @@ const CASES: Record<string, Omit<Sequence, "sharing"> & { sharing?: Sequence["sh
     ],
     last: "scale failed",
   },
+  "a paused update does not excuse a replica that a later scale cannot start": {
+    tool: "service",
+    mounts: ["per-slot volume"],
+    steps: [
+      { command: "deploy" },
+      { command: "bad update" },
+      { command: "scale", replicas: 0 },
+      { command: "drain" },
+      { command: "scale", replicas: 2 },
+    ],
+    last: "scale failed",
+  },
   "a service scales up although a drain holds one of its tasks": {
     tool: "service",
     mounts: ["per-slot volume"],

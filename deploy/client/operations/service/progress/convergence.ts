@@ -33,13 +33,17 @@ export function serviceProgress(
   service: NormalizedService,
   all: readonly NormalizedTask[],
   sinceMs: number,
-  { ignoresPause = false, surplus = 0 }: Pick<ConvergeRequest, "ignoresPause" | "surplus"> = {},
+  {
+    changedAtMs,
+    ignoresPause = false,
+    surplus = 0,
+  }: Pick<ConvergeRequest, "changedAtMs" | "ignoresPause" | "surplus"> = {},
 ): ProgressView {
   // A restored state reuses the version and run numbers of the tasks that it keeps.
   const own = all.filter(({ kept }) => kept === undefined);
   if (isJob(service.spec)) return jobProgress(service, own, sinceMs);
   const isBeside = ignoresPause && isPaused(service.updateStatus);
-  const { excused, tasks } = isBeside ? besidePausedUpdate(service, own) : { excused: 0, tasks: own };
+  const { excused, tasks } = isBeside ? besidePausedUpdate(service, own, changedAtMs) : { excused: 0, tasks: own };
   const judged = isBeside ? { ...service, updateStatus: undefined } : service;
   const replicas = replicasOf(service.spec);
   const wanted = Math.max(0, wantedTasks(judged, tasks) - surplus - (replicas === undefined ? 0 : excused));

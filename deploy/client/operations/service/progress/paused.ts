@@ -11,10 +11,13 @@ import { isServing, wantsToRun } from "../../../../../proto/model/task/state.ts"
 export function besidePausedUpdate(
   { specVersion, updateStatus }: NormalizedService,
   all: readonly NormalizedTask[],
+  changedAtMs: number = Infinity,
 ): { readonly tasks: readonly NormalizedTask[]; readonly excused: number } {
   const serving = new Set(all.filter(isServing).map(slotLabel));
   const wanted = new Set(all.filter(({ desiredState }) => wantsToRun(desiredState)).map(slotLabel));
-  const failed = new Set(updateStatus?.failedSlots.filter((slot) => wanted.has(slot) && !serving.has(slot)));
+  // A slot that the change has added may have the number of one that failed and was scaled away.
+  const older = new Set(all.filter(({ meta }) => meta.createdAtMs < changedAtMs).map(slotLabel));
+  const failed = new Set(updateStatus?.failedSlots).intersection(wanted).intersection(older).difference(serving);
   if (failed.size === wanted.size) failed.clear();
   const tasks = all.filter((task) => (serving.has(slotLabel(task)) ? isServing(task) : !failed.has(slotLabel(task))));
   return { tasks: tasks.map((task) => ({ ...task, specVersion })), excused: failed.size };

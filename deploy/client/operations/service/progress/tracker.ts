@@ -22,6 +22,8 @@ export interface ConvergeRequest {
   readonly isRollback?: boolean;
   /** The change replaces no tasks, so an update that is paused is not its failure. */
   readonly ignoresPause?: boolean;
+  /** When the change was stored, by the leader's clock. */
+  readonly changedAtMs?: number;
   /** Replicas that the limit per node had no room for before the change either. */
   readonly surplus?: number;
   /** The change publishes a new port, so it fails if no node can. */
