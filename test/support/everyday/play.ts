@@ -97,8 +97,10 @@ class Player {
       replicasIn(this.#spec),
       code === 0 && !step.isDetached ? 0 : (action.settings?.replicas ?? 0),
     );
-    for (const access of accesses)
-      this.#check(access, access.phase === "stop" ? Math.max(most, replicasIn(before)) : most);
+    // An earlier detached deploy may crash now, and be rolled back to fewer replicas.
+    const isOfEarlier = ({ phase }: Access): boolean =>
+      phase === "stop" || (phase === "crash" && action.settings === undefined);
+    for (const access of accesses) this.#check(access, isOfEarlier(access) ? Math.max(most, replicasIn(before)) : most);
     this.occurred.push(`${step.command} ${code === 0 ? "succeeded" : "failed"}`);
     if (code === 0) this.#checkHappened(step, action, accesses);
     else if (!accesses.some(({ phase }) => phase === "crash")) assert.deepEqual(this.#spec, before);
