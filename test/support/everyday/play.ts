@@ -98,8 +98,8 @@ class Player {
       code === 0 && !step.isDetached ? 0 : (action.settings?.replicas ?? 0),
     );
     // An earlier detached deploy may crash now, and be rolled back to fewer replicas.
-    const isOfEarlier = ({ phase }: Access): boolean =>
-      phase === "stop" || (phase === "crash" && action.settings === undefined);
+    const isTakenBack = action.settings === undefined && accesses.some(({ phase }) => phase === "crash");
+    const isOfEarlier = ({ phase, slot }: Access): boolean => phase === "stop" || (isTakenBack && slot > most);
     for (const access of accesses) this.#check(access, isOfEarlier(access) ? Math.max(most, replicasIn(before)) : most);
     this.occurred.push(`${step.command} ${code === 0 ? "succeeded" : "failed"}`);
     if (code === 0) this.#checkHappened(step, action, accesses);

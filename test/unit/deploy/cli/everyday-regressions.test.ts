@@ -115,6 +115,18 @@ const CASES: Record<string, Omit<Sequence, "sharing"> & { sharing?: Sequence["sh
     ],
     last: "scale failed",
   },
+  "a scale does not fail for a slot that an earlier rollback was waiting for": {
+    tool: "service",
+    mounts: ["named volume"],
+    steps: [
+      { command: "deploy", replicas: 2 },
+      { command: "down" },
+      { command: "deploy", isDetached: true },
+      { command: "update" },
+      { command: "scale", replicas: 3 },
+    ],
+    last: "scale succeeded",
+  },
   "a service scales up although a drain holds one of its tasks": {
     tool: "service",
     mounts: ["per-slot volume"],

@@ -44,7 +44,9 @@ export function serviceProgress(
   if (isJob(service.spec)) return jobProgress(service, own, sinceMs);
   const isBeside = ignoresPause && isPaused(service.updateStatus);
   const { excused, tasks } = isBeside ? besidePausedUpdate(service, own, changedAtMs) : { excused: 0, tasks: own };
-  const judged = isBeside ? { ...service, updateStatus: undefined } : service;
+  // Nor does such a change fail for the slots that an earlier update has skipped. It waits for them like for any other.
+  const hasSkipped = ignoresPause && service.updateStatus !== undefined && skippedSlots(service.updateStatus);
+  const judged = isBeside || hasSkipped ? { ...service, updateStatus: undefined } : service;
   const replicas = replicasOf(service.spec);
   const wanted = Math.max(0, wantedTasks(judged, tasks) - surplus - (replicas === undefined ? 0 : excused));
   const slots = groupBySlot(tasks.filter((task) => task.specVersion === service.specVersion));
