@@ -48,8 +48,11 @@ export class Ledger {
     const hasCommon = this.#writes.some((write) => write.mount === name && write.isCommon);
     const hasHome = hasCommon && !this.#homeless.has(name);
     if (!hasHome && (!situation.isAlone || this.hasSeveralCopies())) this.#spread.add(name);
-    // A service that is created with several replicas keeps Docker's meaning, so such data is one node's copy.
-    if (this.#homeless.has(name) && !situation.isAlone && this.#hasSeparateCopies(name, situation))
+    // A one-off command gives data no home. Once replicas rightly have separate copies, it is only one node's copy.
+    const isOnlyOfRuns = this.#writes.every(
+      (write) => write.mount !== name || !write.isCommon || write.phase === "run",
+    );
+    if (isOnlyOfRuns && !situation.isAlone && this.#hasSeparateCopies(name, situation))
       this.#writes = this.#writes.map((write) => (write.mount === name ? { ...write, isCommon: false } : write));
     if (situation.isAlone) this.#homeless.delete(name);
     // A one-off command that only reads runs on any of several copies, and does not choose one for the service.
