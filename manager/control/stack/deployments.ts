@@ -26,8 +26,8 @@ export function newestDeployment(view: ReadTx, stack: string): NormalizedDeploym
  */
 export function isSuperseded(view: ReadTx, deployment: NormalizedDeployment): boolean {
   const later = view.deployments.byStack(deployment.stack).filter(({ number }) => number > deployment.number);
-  if (deployment.isRemoval && later.every(({ state }) => state !== DeploymentState.COMPLETE)) return false;
-  return newestDeployment(view, deployment.stack)?.id !== deployment.id && movingEntries(view, deployment).length === 0;
+  const isReplaced = later.some(({ state }) => !deployment.isRemoval || state === DeploymentState.COMPLETE);
+  return isReplaced && movingEntries(view, deployment).length === 0;
 }
 
 /**
