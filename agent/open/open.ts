@@ -89,7 +89,6 @@ export async function openAgentComponents(
     },
     fetchSeed: async (seed, until) =>
       (await imageParts.imageProvider.provide(seedImageOf(seed), () => undefined, until)).layers,
-    imageLayers: () => imageParts.images.layerDirs(),
     removeImages: (images, until) => imageParts.images.removeBuilt(images, until),
     runTestCommand: (...args) => testCommandRunner({ engine, images: imageParts.imageProvider, clock })(...args),
   });

@@ -6,7 +6,7 @@ import type { EventBus } from "../engine/events.ts";
 import { jobHandlers } from "../volume/jobs/handlers.ts";
 import { VolumeJobs } from "../volume/jobs/jobs.ts";
 import { type LeasesOptions, VolumeLeases } from "../volume/lease/leases.ts";
-import { LocalVolumes, type LocalVolumesOptions } from "../volume/local.ts";
+import { LocalVolumes } from "../volume/local.ts";
 import { VolumePlugins } from "../volume/plugins/plugins.ts";
 import { VolumeReporter } from "../volume/reporter.ts";
 import { lazyRestic } from "../volume/restic/lazy.ts";
@@ -31,8 +31,7 @@ type ContainerAccess = Pick<
   Parameters<typeof jobHandlers>[0],
   "containers" | "fetchSeed" | "removeImages" | "runTestCommand"
 > &
-  Pick<LeasesOptions, "setRefusing"> &
-  Required<Pick<LocalVolumesOptions, "imageLayers">>;
+  Pick<LeasesOptions, "setRefusing">;
 
 export function createVolumes(options: SubsystemOptions, events: EventBus, access: ContainerAccess): VolumeComponents {
   const { clock, isMember, random, runDir, signal, stateDir } = options;
@@ -48,7 +47,6 @@ export function createVolumes(options: SubsystemOptions, events: EventBus, acces
     dir: join(stateDir, "volumes"),
     storage: options.storage,
     isMember,
-    imageLayers: access.imageLayers,
     plugins,
     clock,
     random,

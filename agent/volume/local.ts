@@ -33,8 +33,6 @@ export interface LocalVolumesOptions extends CatalogOptions {
   readonly plugins?: VolumePlugins;
   /** Defaults to overlay2. */
   readonly storage?: StorageDriver | undefined;
-  /** The layers of each image on the node, topmost first. */
-  readonly imageLayers?: () => readonly (readonly string[])[];
   /** Whether the node is in a cluster. */
   readonly isMember?: () => boolean;
 }

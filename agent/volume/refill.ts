@@ -27,7 +27,7 @@ import { type MergePlan, applyMerge, asRollback, planMerge } from "./merge.ts";
 import { DATA, type VolumeRecord } from "./record.ts";
 import type { StagedCopies } from "./staging.ts";
 import type { StoredVolume } from "./types.ts";
-import { hasRival, mayHaveFilled } from "./unknown-origin.ts";
+import { mayHaveFilled } from "./unknown-origin.ts";
 
 const IMAGES_MAX = 10;
 const FILES_SHOWN_MAX = 3;
@@ -58,7 +58,6 @@ interface RefillDeps {
   readonly staging: StagedCopies;
   readonly tool: VolumeTool;
   readonly logger: Logger;
-  readonly imageLayers?: (() => readonly (readonly string[])[]) | undefined;
 }
 
 /** A temporary copy of the image's directory. */
@@ -125,13 +124,7 @@ export class Refills {
     const planned = await planFor(volume, { before, image }, signal);
     const plan = images.includes(origin.imageId) ? asRollback(planned, after) : planned;
     const conflicts = plan.conflicts.map((each) => origin.path + Buffer.from(each, "latin1").toString());
-    // Otherwise a service whose tasks edit the image's files could not restart on a volume of 0.4.0.
-    const isSame = async (): Promise<boolean> =>
-      images.length === 0 &&
-      plan.steps.length === 0 &&
-      (await mayHaveFilled(image, { plan, volume })) &&
-      !(await hasRival(image, { plan, volume, images: this.#deps.imageLayers?.() ?? [] }, signal));
-    if (conflicts.length > 0 && !(await isSame())) {
+    if (conflicts.length > 0) {
       const cause =
         before.size === 0
           ? "a task or an earlier image left another version of"

@@ -1,4 +1,4 @@
-// Judges whether an image may have filled a volume that has no record of it. A file keeps its time from the image, so
+// Judges whether a running task's image may have filled a volume that has no record of it. A file keeps its time from the image, so
 // one that a task wrote is younger than the volume. An image's own times may be any age, so its layers must also have
 // been on this node before the volume.
 
@@ -6,7 +6,7 @@ import { lstat, realpath } from "node:fs/promises";
 import { join, posix } from "node:path";
 import type { ImageDirectory } from "../../native/index.ts";
 import { hasErrno } from "../../proto/base/errors.ts";
-import { type ImageFiles, entryOf, pathIn } from "./image-files.ts";
+import { pathIn } from "./image-files.ts";
 import type { MergePlan } from "./merge.ts";
 import { DATA } from "./record.ts";
 import type { StoredVolume } from "./types.ts";
@@ -15,7 +15,6 @@ interface Image {
   readonly origin: ImageDirectory;
   /** A copy of its directory. */
   readonly root: string;
-  readonly files: ImageFiles;
 }
 
 interface Differences {
@@ -36,26 +35,6 @@ export async function mayHaveFilled({ origin, root }: Image, { plan, volume }: D
   const layers = await layersWith(origin);
   // No layer has the path if it leads through a symlink.
   return predate(layers.length > 0 ? layers : origin.layers, volume);
-}
-
-/** Whether one of `images`, given by their layers, predates the volume too and has another version of an edited file. */
-export async function hasRival(
-  { files, origin: { path } }: Image,
-  { images, plan, volume }: Differences & { readonly images: readonly (readonly string[])[] },
-  signal: AbortSignal,
-): Promise<boolean> {
-  for (const all of images) {
-    const layers = await layersWith({ layers: all, path });
-    if (layers.length === 0 || !(await predate(layers, volume))) continue;
-    for (const name of plan.conflicts) {
-      const [layer] = await layersWith({ layers, path: path + Buffer.from(name, "latin1").toString() });
-      if (layer === undefined) continue;
-      const file = pathIn(join(layer, path), name);
-      const { content } = await entryOf(file, await lstat(file, { bigint: true }), signal);
-      if (content !== files.get(name)?.content) return true;
-    }
-  }
-  return false;
 }
 
 /** An image's symlink may point anywhere on the host, so none is followed. */

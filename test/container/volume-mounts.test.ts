@@ -39,9 +39,6 @@ const bed = makeTestBed();
 const database = join(bed.base, "database");
 const dir = join(bed.base, "volumes");
 
-/** What the node's image store has. */
-let storedImages: readonly ContainerImage[] = [];
-
 interface Node {
   readonly executor: ContainerExecutor;
   readonly volumes: LocalVolumes;
@@ -54,7 +51,6 @@ async function openNode(): Promise<Node> {
     clock: systemClock,
     random: systemRandom,
     logger: silentLogger,
-    imageLayers: () => storedImages.map(({ layers }) => layers),
   });
   await volumes.open();
   const config = { config: { Volumes: { "/var/db/": {}, "/cache": {} } } };
@@ -271,6 +267,8 @@ function upVolume(key: string): { readonly name: string; readonly before: Mount[
   return { name, before: [mount(name, "/site")], now };
 }
 
+const withoutCopy = (mounts: readonly Mount[]): Mount[] => mounts.map((each) => ({ ...each, volumeNoCopy: true }));
+
 const OTHER_VERSION = /an earlier image left another version of \/site\/page\. .*volume-nocopy.*discard/;
 
 test("a volume of unknown origin rejects another image's files, also on a retry, and takes its own", async () => {
@@ -288,11 +286,12 @@ test("a volume of unknown origin rejects another image's files, also on a retry,
   await node.volumes.remove(name, bound());
 });
 
-test("a volume of unknown origin keeps a task's edit, unless the image has other changes", async () => {
+test("a volume of unknown origin with a task's edit is used only as the error advises", async () => {
   const { before: unrecorded, name, now } = upVolume("edited");
   await succeeds(await siteTask("v1", taskOf("echo mine > /site/page", unrecorded)));
   await assert.rejects(siteTask("v2", taskOf("true", now)), OTHER_VERSION);
-  await succeeds(await siteTask("v1", taskOf("grep mine /site/page", now)));
+  await assert.rejects(siteTask("v1", taskOf("true", now)), OTHER_VERSION);
+  await succeeds(await siteTask("v1", taskOf("grep mine /site/page", withoutCopy(now))));
   await node.volumes.remove(name, bound());
 });
 
@@ -303,21 +302,19 @@ function pageImage(version: string): ContainerImage {
   return image;
 }
 
-test("a task's edit does not let an image pass that reached the node after the volume was filled", async (t) => {
-  t.after(() => (storedImages = []));
+test("a task's edit does not let an image pass that reached the node after the volume was filled", async () => {
   const { before: unrecorded, name, now } = upVolume("pulled");
-  storedImages = [pageImage("first")];
+  pageImage("first");
   await succeeds(await siteTask("first", taskOf("echo edited >> /site/page", unrecorded)));
-  storedImages = [...storedImages, pageImage("pulled")];
+  pageImage("pulled");
   await assert.rejects(siteTask("pulled", taskOf("true", now)), OTHER_VERSION);
-  await succeeds(await siteTask("first", taskOf("grep edited /site/page", now)));
+  await succeeds(await siteTask("first", taskOf("grep edited /site/page", withoutCopy(now))));
   await node.volumes.remove(name, bound());
 });
 
-test("a task's edit does not let an image pass if another on the node may have filled the volume", async (t) => {
+test("a task's edit does not let an image pass that was on the node before the volume", async () => {
   const { before: unrecorded, name, now } = upVolume("ambiguous");
-  storedImages = [pageImage("one"), pageImage("other")];
-  t.after(() => (storedImages = []));
+  for (const version of ["one", "other"]) pageImage(version);
   await succeeds(await siteTask("one", taskOf("echo edited >> /site/page", unrecorded)));
   await assert.rejects(siteTask("other", taskOf("true", now)), OTHER_VERSION);
   await node.volumes.remove(name, bound());

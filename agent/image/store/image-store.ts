@@ -422,11 +422,6 @@ export class ImageStore {
     });
   }
 
-  /** The layers of each image, as `resolve` returns them. */
-  layerDirs(): readonly (readonly string[])[] {
-    return [...this.#storage.images.values()].map(({ layers }) => this.#storage.layers.dirs(layers));
-  }
-
   /** Adds a tag, moving it from any other image that has it. Rejects with NotFound or InvalidArgument. */
   async tag(ref: string, target: string, tagStacks?: TagStacks): Promise<void> {
     const tag = parseNewTag(target);
