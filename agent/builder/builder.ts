@@ -113,7 +113,6 @@ export class ImageBuilder implements Builder {
     const forbids = restriction === undefined ? undefined : isNodeLocal;
     const { entitlements = [], network } = request.run ?? {};
     const checks = {
-      strict: this.#options.strict,
       isLocal: network === "host" || entitlements.includes("network.host") ? undefined : isNodeLocal,
       // A check fails on any warning, and is only about the Dockerfile.
       warn: request.output.kind === "check" ? () => undefined : buildWarnings(request.progress, id),

@@ -3,7 +3,6 @@
 import type { FileWorkers, StorageDriver } from "../../native/index.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
-import type { Strict } from "../../proto/model/strict.ts";
 import type { ContainerEngine } from "../engine/engine.ts";
 import type { CallLeader } from "../image/peers/tracker-client.ts";
 import type { LayerLease } from "../image/store/build-store.ts";
@@ -29,7 +28,6 @@ export interface BuilderOptions extends Omit<CacheOptions, "store"> {
   readonly loginsFor: ImageProviderOptions["loginsFor"];
   readonly hostPlatform: Platform;
   readonly random: Random;
-  readonly strict: Strict;
   readonly cgroupParent: string;
   readonly callLeader: CallLeader;
 }

@@ -3,7 +3,6 @@
 import type { ContainerRuntime, RuntimeSpec, SizeLimits, StorageDriver } from "../../native/index.ts";
 import type { Clock } from "../../proto/base/clock.ts";
 import type { Logger } from "../../proto/base/log.ts";
-import type { Strict } from "../../proto/model/strict.ts";
 import type { ReportProgress } from "../../proto/model/task/status.ts";
 import type { VolumeLeases } from "../volume/lease/leases.ts";
 import type { LocalVolumes } from "../volume/local.ts";
@@ -39,7 +38,6 @@ export interface ContainerDeps {
   readonly runDir: string;
   /** An absolute path within every cgroup hierarchy, such as "/tsswarm". */
   readonly cgroupParent: string;
-  readonly strict?: Strict;
   /** Writes the container's hosts, resolv.conf and hostname, and returns the runtime spec. */
   readonly compose: (request: PrepareRequest) => Promise<RuntimeSpec>;
   /** The last opportunity to read the container's cgroup. */

@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { type RuntimeSpec, defaultInitPath } from "../../native/index.ts";
 import { errorText, hasErrno, invalid, preconditionError } from "../../proto/base/errors.ts";
 import { type Mount, Mount_Type, type Ulimit } from "../../proto/gen/specs.ts";
-import type { Strict } from "../../proto/model/strict.ts";
 import type { ContainerProfiles } from "./apparmor.ts";
 import { cdiDevices, withCdiEdits } from "./cdi/apply.ts";
 import { requestedEdits } from "./cdi/requests.ts";
@@ -15,7 +14,7 @@ import { etcFiles, isReachable, parseResolvConf } from "./etc-files.ts";
 import { readBounded } from "./host-files.ts";
 import { groupIds } from "./spec/image-groups.ts";
 import { hostDevices } from "./spec/host-devices.ts";
-import { withStrictPids } from "./spec/limits.ts";
+import { withDefaultPids } from "./spec/limits.ts";
 import { hostMaskedPaths } from "./spec/masked-paths.ts";
 import { type NodeNames, withNodeNames } from "./node-names.ts";
 import type { PrepareRequest } from "./deps.ts";
@@ -33,7 +32,6 @@ export interface PrepareOptions {
   readonly cdiSpecDirs?: readonly string[];
   /** If absent, node-specific names are not resolved. */
   readonly names?: NodeNames;
-  readonly strict?: Strict;
   /** If absent, containers get no AppArmor profile. */
   readonly apparmor?: ContainerProfiles;
 }
@@ -73,7 +71,7 @@ export function createPreparer(options: PrepareOptions): (request: PrepareReques
     for (const mount of container.mounts) await checkBindSource(mount);
     if (neighbour === undefined) await writeEtcFiles(input, options);
     const env = withVariables(spec.process.env, request.variables);
-    const linux = { ...spec.linux, resources: withStrictPids(spec.linux.resources ?? {}, options.strict) };
+    const linux = { ...spec.linux, resources: withDefaultPids(spec.linux.resources ?? {}) };
     const apparmorProfile = await options.apparmor?.select({ ...container, privileged: request.options.privileged });
     const process = { ...spec.process, env, ...(apparmorProfile !== undefined && { apparmorProfile }) };
     const composed = withCdiEdits({ ...spec, linux, process }, edits);

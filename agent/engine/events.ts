@@ -5,7 +5,6 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Clock } from "../../proto/base/clock.ts";
 import { exhausted } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
-import { NOT_STRICT, type Strict } from "../../proto/model/strict.ts";
 
 export interface EngineEvent {
   /** For example "container", "image", "volume", "network" or "service". */
@@ -52,7 +51,6 @@ export async function attributeEventsTo<T>(user: string, action: () => T | Promi
 
 export class EventBus {
   readonly #clock: Clock;
-  readonly #strict: Strict;
   readonly #ring: EngineEvent[] = [];
   readonly #listeners = new Set<Notifier>();
   #count = 0;
@@ -61,14 +59,13 @@ export class EventBus {
   #hasForgotten = false;
   #copy: ((event: EngineEvent) => void) | undefined;
 
-  constructor(clock: Clock, strict: Strict = NOT_STRICT) {
-    this.#strict = strict;
+  constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** Opens a bus that starts with the previous daemon's events. */
-  static async open(clock: Clock, files: EventStore, strict?: Strict): Promise<EventBus> {
-    const bus = new EventBus(clock, strict);
+  static async open(clock: Clock, files: EventStore): Promise<EventBus> {
+    const bus = new EventBus(clock);
     const { events, isAll } = await files.load();
     bus.#count = bus.#ring.push(...events.map((event) => bus.#redacted(event)));
     bus.#files = files;
@@ -107,7 +104,6 @@ export class EventBus {
   }
 
   #redacted(event: EngineEvent): EngineEvent {
-    if (!this.#strict.has("exec-arguments")) return event;
     return { ...event, action: EXEC_PROGRAM.exec(event.action)?.[0] ?? event.action };
   }
 

@@ -95,10 +95,8 @@ export function createContainers(options: SubsystemOptions, resources: Resources
     userns,
     runDir: join(runDir, "s"),
     cgroupParent,
-    strict: options.strict,
     compose: createPreparer({
       apparmor,
-      strict: options.strict,
       defaultUlimits: options.defaultUlimits,
       cdiSpecDirs: options.cdiSpecDirs,
       names: { dockerSocket: options.dockerSocket, hostGateway: () => localNetworks.hostGateway() },

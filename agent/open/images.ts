@@ -72,7 +72,6 @@ export function createImages(options: SubsystemOptions, uses: ImageUses): ImageC
   const common = {
     ...options.registries,
     mirrorLogins: hostCredentials,
-    strict: options.strict,
     clock,
     random,
     logger: logger.child("registries"),
@@ -86,7 +85,7 @@ export function createImages(options: SubsystemOptions, uses: ImageUses): ImageC
     });
   const registries: RegistryClient = guarded({ ifUnused: false });
   const untrusted = new RegistryClient({ ...common, forbids: isNodeLocal });
-  const adminRegistries = new RegistryClient({ ...common, isForAdmins: true });
+  const adminRegistries = new RegistryClient(common);
   const logins = new ClusterCredentials(clock);
   const loginsFor: ImageComponents["loginsFor"] = async (registry, until, serviceId) => {
     const shared = await logins.loginsFor(registry, until, serviceId);

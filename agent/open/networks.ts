@@ -67,7 +67,6 @@ export function createNetworks(options: SubsystemOptions): NetworkComponents {
     ...networkOptions,
     subnet: options.bip,
     ipForwardNoDrop: options.ipForwardNoDrop,
-    strict: options.strict,
   });
   const handover = DnsHandover.open({ ...networkOptions, runDir, stateDir });
   const dnsOptions = { ...networkOptions, random, hostServers: hostDnsServers, handover };

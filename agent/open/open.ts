@@ -9,7 +9,6 @@ import { errorText } from "../../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../../proto/base/host-architecture.ts";
 import type { StorageInfo } from "../../proto/gen/local.ts";
 import type { AddressPool } from "../../proto/gen/specs.ts";
-import type { Strict } from "../../proto/model/strict.ts";
 import { parseStorageOptions } from "../../proto/parse/storage-options.ts";
 import { isImageMount } from "../container/image-mounts.ts";
 import { testCommandRunner } from "../engine/test-command.ts";
@@ -38,7 +37,6 @@ export interface AgentComponents extends ContainerComponents, ImageComponents, N
   readonly defaultAddressPools: readonly AddressPool[];
   readonly storage: StorageDriver;
   readonly storageInfo: StorageInfo;
-  readonly strict: Strict;
   readonly files: ContainerFiles;
   readonly builder: () => Promise<Builder>;
   readonly hasBuildCache: () => boolean;
@@ -49,7 +47,7 @@ export async function openAgentComponents(
   given: AgentComponentsOptions,
   signal: AbortSignal,
 ): Promise<AgentComponents> {
-  const { clock, defaultAddressPools, logger, random, runDir, stateDir, storage, strict } = given;
+  const { clock, defaultAddressPools, logger, random, runDir, stateDir, storage } = given;
   const isMember = (): boolean => existsSync(join(stateDir, "node"));
   const options = { ...given, hostname: hostname(), isMember, signal };
   const { sizeLimits, storageInfo } = await openSizeLimits(given, signal);
@@ -59,12 +57,11 @@ export async function openAgentComponents(
     path: join(stateDir, "agent", "redis.json"),
     clock,
     random,
-    strict,
     logger: logger.child("redis"),
   });
   const logs = ContainerLogs.open({ stateDir, clock, random, signal, logger: logger.child("logs") });
   const networks = createNetworks(options);
-  const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }), strict);
+  const events = await EventBus.open(clock, new EventFiles({ dir: join(stateDir, "events"), logger }));
   events.copyTo((event) => offerEvent(redis, event, options.hostname));
   const buildOptions = { dir: join(stateDir, "build"), clock, random, logger: logger.child("build") };
   const records = new CacheRecords(buildOptions);
@@ -133,11 +130,10 @@ export async function openAgentComponents(
     cgroupParent: options.cgroupParent,
     callLeader: resources.peers.tracker.callLeader,
     cacheBytes: options.buildCacheBytes,
-    strict,
     hostPlatform: { architecture: HOST_ARCHITECTURE, os: "linux", variant: "" },
   });
   const hasBuildCache = (): boolean => records.all().length > 0;
-  return { ...resources, ...containers, ...builds, files, hasBuildCache, defaultAddressPools, storage, strict };
+  return { ...resources, ...containers, ...builds, files, hasBuildCache, defaultAddressPools, storage };
 }
 
 /** Throws if the node cannot enforce its default limit. */

@@ -6,7 +6,6 @@ import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type { AddressPool, GenericResource, RegistryLogin, Ulimit } from "../../proto/gen/specs.ts";
 import type { ReservedPort } from "../../proto/model/network/reserved-ports.ts";
-import type { Strict } from "../../proto/model/strict.ts";
 import type { ClusterNeedsOptions } from "../image/cleanup/cluster-needs.ts";
 import type { ImageStoreOptions } from "../image/store/image-store.ts";
 import type { ImageLookupOptions } from "../image/lookup/lookup.ts";
@@ -37,7 +36,6 @@ export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOption
   readonly ipForwardNoDrop: boolean;
   readonly imageCleaning: NonNullable<ImageStoreOptions["cleaning"]>;
   readonly buildCacheBytes: number | undefined;
-  readonly strict: Strict;
   /** Other ports that the daemon listens on. Containers cannot publish them. */
   readonly daemonPorts: readonly ReservedPort[];
   readonly dockerSocket: string;

@@ -15,7 +15,6 @@ import type {
   Series,
 } from "../../proto/model/redis/sink.ts";
 import { isWriteOnly, workerSetting } from "../../proto/model/redis/worker-url.ts";
-import { type Strict, strictError } from "../../proto/model/strict.ts";
 import type { MetricFamily } from "../../proto/model/monitoring/metrics.ts";
 import { Backlog } from "./backlog.ts";
 import { checkWriteOnly } from "./check-write-only.ts";
@@ -36,7 +35,6 @@ const ADDRESS_UNKNOWN = "this node has not received the Redis address from a man
 export interface RedisSinkOptions extends StateFile {
   readonly clock: Clock;
   readonly random: Random;
-  readonly strict?: Strict;
 }
 
 export class RedisSink implements RecordSink {
@@ -128,11 +126,8 @@ export class RedisSink implements RecordSink {
   }
 
   async check(setting: RedisSetting, signal: AbortSignal): Promise<void> {
-    if (setting.workerUrl === undefined && this.#options.strict?.has("redis-worker-url") === true)
-      throw strictError(
-        "redis-worker-url",
-        "workers need a write-only Redis user: set it with --redis-worker-url-stdin",
-      );
+    if (setting.workerUrl === undefined)
+      throw preconditionError("workers need a write-only Redis user: set it with --redis-worker-url-stdin");
     await this.#checkUser(setting, signal);
     if (setting.workerUrl !== undefined) await this.#checkUser(workerSetting(setting), signal);
   }

@@ -55,7 +55,7 @@ export async function saveCapsule(deps: TaskDeps, { exit, monitor, status, task,
         clock,
       };
       const capsule = { ...(await capsuleOf(source, signal)), why: isUnhealthy ? because("unhealthy") : undefined };
-      const omitsLog = deps.strict?.has("redis-log-tails") === true && task.spec.container.logDriver !== REDIS_DRIVER;
+      const omitsLog = task.spec.container.logDriver !== REDIS_DRIVER;
       const sent = omitsLog ? { ...capsule, log: [] } : capsule;
       if (redis !== undefined) offerCapsule(redis, { capsule: sent, nodeId: task.nodeId, nodeName: node.hostname });
       await capsules.put(capsule);

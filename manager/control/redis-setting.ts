@@ -69,13 +69,6 @@ function warningsOf(
         "workers have had the managers' Redis password: change it, and set it with --redis-url-stdin",
       ),
     );
-  if (before === undefined)
-    warnings.push(
-      asWarning(
-        "redis-exposure",
-        "capsules in Redis contain the end of each task's log, except from daemons with --strict redis-log-tails",
-      ),
-    );
   return warnings;
 }
 

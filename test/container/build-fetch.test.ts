@@ -16,7 +16,6 @@ import { gzipSync } from "node:zlib";
 import type { SshAgent } from "../../agent/builder/types.ts";
 import { isNodeLocal } from "../../agent/image/registry/address-rule.ts";
 import { Certificates } from "../../agent/image/registry/certificates.ts";
-import { parseStrict } from "../../proto/model/strict.ts";
 import { makeCertificates } from "../support/registry/certificates.ts";
 import { access, copied, copy, dateOf, scratch, tarOf } from "../build/support/copying.ts";
 
@@ -219,15 +218,15 @@ test("under an address rule, names are checked when dialed, and git uses only HT
 });
 
 /** An admin's checks. `warnings()` returns the new warnings. */
-function checksOf(strict: string, isLocal?: (address: string) => boolean) {
+function checksOf(isLocal?: (address: string) => boolean) {
   const seen: string[] = [];
-  const checks = { strict: parseStrict([strict]), isLocal, warn: (text: string) => void seen.push(text) };
+  const checks = { isLocal, warn: (text: string) => void seen.push(text) };
   return { checks, warnings: () => seen.splice(0).join("\n") };
 }
 
 test("an admin's fetch from the node's own address warns, and fails under the strict check", async () => {
   const isLocal = (address: string): boolean => address === "127.0.0.2";
-  const [usual, strict] = [checksOf("", isLocal), checksOf("build-local-addresses", isLocal)];
+  const [usual, strict] = [checksOf(isLocal), checksOf(isLocal)];
   const modules = blob(`[submodule "s"]\npath=s\nurl=http://${INNER}/r.git\n`);
   commit("heads/local", tree({ ".gitmodules": modules, s: `160000 commit ${V1}` }));
   for (const url of [`http://${INNER}/plain`, `${BASE}/inner`, `${BASE}/inner.git`, `${BASE}/r.git#local`]) {
@@ -247,7 +246,7 @@ test("an admin's fetch from the node's own address warns, and fails under the st
 test("a redirect from https to http warns, and fails for a deployer or under the strict check", async (t) => {
   const tls = { id: "test", isVerified: true, context: createSecureContext({ ca: caPem }) };
   t.mock.method(Certificates.prototype, "verified", () => Promise.resolve(tls));
-  const [usual, strict] = [checksOf(""), checksOf("build-redirects")];
+  const [usual, strict] = [checksOf(), checksOf()];
   for (const [path, files] of Object.entries({ down: "down=text", "down.git#v1": "a=1" })) {
     const line = `ADD ${SECURE}/${path} /`;
     assert.equal(await copied(line, usual), files);
@@ -261,7 +260,7 @@ test("a redirect from https to http warns, and fails for a deployer or under the
 
 test("a git token for http or for any server warns, and is withheld for a deployer or under the strict check", async () => {
   const only = (name: string) => (id: string) => Promise.resolve(id === name ? Buffer.from("sesame") : undefined);
-  const [usual, strict] = [checksOf(""), checksOf("git-token")];
+  const [usual, strict] = [checksOf(), checksOf()];
   const risky = [
     [SECURE, only("GIT_AUTH_TOKEN"), /names no server/],
     [BASE, only(`GIT_AUTH_TOKEN.${HOST}`), /without TLS/],

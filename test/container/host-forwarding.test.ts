@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 
 import { isInstalled } from "../../proto/base/installed.ts";
-import { parseStrict } from "../../proto/model/strict.ts";
 import { BridgeLab, FAMILIES, NODE, NODE_V6, OUTSIDE, OUTSIDE_V6, bound, inside, sh } from "./support/bridge-lab.ts";
 import { LOST_MS, Peer, call } from "./support/network-peer.ts";
 import { inOwnNetwork } from "./support/own-network.ts";
@@ -92,7 +91,7 @@ function tests(): void {
     t.after(() => sh(`ip route delete ${hostV6}`));
     const { peer } = await lab.container(t);
     await expect(peer, [host, hostV6], ["far 10.8.0.1", "far fd88::1"]);
-    await restart({ strict: parseStrict(["link-local"]) });
+    await restart();
     await expect(peer, [host, hostV6, ...FAR], [...LOST, "far 10.8.0.1", "far fd88::1"]);
     for (const protocol of ["udp", "tcp"] as const) {
       await far.serve({ protocol, port: 53, name: "dns" });

@@ -13,7 +13,6 @@ import { systemRandom } from "../../proto/base/random.ts";
 import { RedisSetting } from "../../proto/gen/redis.ts";
 import { DAY_MS, type Series } from "../../proto/model/redis/sink.ts";
 import { workerSetting } from "../../proto/model/redis/worker-url.ts";
-import { parseStrict } from "../../proto/model/strict.ts";
 import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { startRedisServer } from "./support/redis-server.ts";
 
@@ -27,9 +26,9 @@ const ALWAYS = { sinceMs: 0, untilMs: Infinity };
 const NOW_MS = Date.now();
 const DAY = new Date(NOW_MS).toISOString().slice(0, 10);
 
-function open(t: TestContext, setting: RedisSetting | undefined, checks = ""): RedisSink {
+function open(t: TestContext, setting: RedisSetting | undefined): RedisSink {
   const dir = mkdtempSync(`${tmpdir()}/sink-`);
-  const options = { clock: systemClock, random: systemRandom, logger: silentLogger, strict: parseStrict([checks]) };
+  const options = { clock: systemClock, random: systemRandom, logger: silentLogger };
   const sink = RedisSink.open({ ...options, path: `${dir}/redis.json` });
   sink.use(setting);
   t.after(() => {
@@ -86,12 +85,11 @@ test("a worker cannot read or run delete commands, and cannot touch the cluster'
   for (const series of [logs, events]) assert.equal(await texts(manager, series), "kept");
 });
 
-test("the check rejects a workers' user that can read or cannot write, and a strict daemon needs one", async (t) => {
-  const check = (url: string | undefined, checks?: string): Promise<void> =>
-    open(t, undefined, checks).check({ ...SETTING, workerUrl: url }, bound());
-  await check(workerUrl, "redis-worker-url");
-  await check(undefined);
-  await assert.rejects(check(undefined, "redis-worker-url"), /need a write-only Redis user.*"redis-worker-url"/);
+test("the check rejects a workers' user that can read or cannot write, and a setting without one", async (t) => {
+  const check = (url: string | undefined): Promise<void> =>
+    open(t, undefined).check({ ...SETTING, workerUrl: url }, bound());
+  await check(workerUrl);
+  await assert.rejects(check(undefined), /need a write-only Redis user/);
   await assert.rejects(check(`redis://:default-secret@127.0.0.1:${port}`), /workers cannot use .* may run XRANGE/);
   await assert.rejects(check(workerUrl.replace("-secret", "")), /workers cannot use .* check the user and password/);
 });

@@ -7,7 +7,7 @@ import type { HttpResponse } from "../../image/registry/response.ts";
 import { Certificates } from "../../image/registry/certificates.ts";
 import { RegistryError } from "../../image/registry/registry-error.ts";
 import { Transport } from "../../image/registry/transport.ts";
-import { addressRuleOf, warnOrThrow } from "./fetch-checks.ts";
+import { addressRuleOf } from "./fetch-checks.ts";
 import { basicAuthOf, redactUrlCredentials } from "./source-url.ts";
 import { type FetchDeps, transfer } from "./transfer.ts";
 
@@ -38,7 +38,7 @@ export async function download(
   const transport = new Transport({ clock: fetching.clock, environment: process.env, ruleFor: () => rule });
   const onDowngrade = ({ host }: URL): void => {
     const problem = `${shown} redirects to plain http at ${host}: use another URL, or verify it with ADD --checksum`;
-    if (checksum === "") warnOrThrow(fetching, "build-redirects", problem);
+    if (checksum === "") throw invalid(problem);
   };
   try {
     const answer = await follow(transport, url, fetching.signal, onDowngrade);

@@ -5,7 +5,6 @@ import { open } from "node:fs/promises";
 import { invalid } from "../../../proto/base/errors.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import { serveAgent } from "../ssh-socket.ts";
-import { isStrict } from "./fetch-checks.ts";
 import { basicAuthOf } from "./source-url.ts";
 import type { FetchDeps } from "./transfer.ts";
 
@@ -50,13 +49,9 @@ async function tokenFor({ isContext, remote }: GitServer, fetching: FetchDeps): 
     if (/[^ -~]/.test(value)) throw invalid(`the secret ${id} must be one line of ASCII text`);
     if (value === "") continue;
     const risk = riskOf(id, { url, isContext });
-    const isWithheld = risk !== undefined && isStrict(fetching, "git-token");
-    if (risk !== undefined)
-      checks?.warn(
-        asWarning("build-fetch", `the secret ${id} is ${isWithheld ? "not " : ""}sent to ${url.host}: ${risk}`),
-      );
-    if (!isWithheld)
+    if (risk === undefined)
       return header(id.startsWith("GIT_AUTH_HEADER") ? value : `Basic ${btoa(`x-access-token:${value}`)}`);
+    checks?.warn(asWarning("build-fetch", `the secret ${id} is not sent to ${url.host}: ${risk}`));
   }
   return {};
 }

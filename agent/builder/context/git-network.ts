@@ -3,10 +3,9 @@
 
 import { abortable } from "../../../proto/base/abort.ts";
 import { errorText, invalid } from "../../../proto/base/errors.ts";
-import { strictError } from "../../../proto/model/strict.ts";
 import { checkHost } from "../../image/registry/address-rule.ts";
 import { bareHost } from "../../image/registry/proxy.ts";
-import { addressRuleOf, isStrict } from "./fetch-checks.ts";
+import { addressRuleOf } from "./fetch-checks.ts";
 import { type GitProxy, openGitProxy } from "./git-proxy.ts";
 import type { FetchDeps } from "./transfer.ts";
 
@@ -27,26 +26,16 @@ export async function openGitNetwork(
   if (isDeployer && !isHttp)
     throw invalid(`only admins can fetch ${remote} over SSH or the git protocol: use its https URL`);
   const forbids = addressRuleOf(fetching);
-  const isEnforced = forbids !== undefined && isStrict(fetching, "build-local-addresses");
-  if (isEnforced && remote.startsWith("git:"))
-    throw strictError(
-      "build-local-addresses",
-      `${remote} uses the git protocol: use its https URL, or build with --allow network.host`,
-    );
-  const protocols = ["https", ...(isDeployer ? [] : ["ssh"]), ...(isEnforced ? [] : ["git"])];
-  if (forbids === undefined) return { protocols };
-  // For a mere warning, git keeps using the daemon's proxy itself, because not every proxy tunnels to port 80.
-  const isRelayed =
-    isEnforced ||
-    !Object.entries(process.env).some(([name, value]) => /^(?:https?|all)_proxy$/i.test(name) && value !== "");
-  if (!isHttp || !isRelayed) {
+  if (forbids === undefined) return { protocols: ["https", "ssh", "git"] };
+  if (remote.startsWith("git:"))
+    throw invalid(`${remote} uses the git protocol: use its https URL, or build with --allow network.host`);
+  if (!isHttp) {
     const host = bareHost(URL.parse(remote)?.hostname ?? /@([^:]*)/.exec(remote)?.[1] ?? "");
     const checked = checkHost(host, { forbids, isProxied: true }).catch((error: unknown) => {
       throw invalid(errorText(error));
     });
     await abortable(checked, fetching.signal);
   }
-  return isRelayed
-    ? { protocols, proxy: held.use(await openGitProxy({ clock: fetching.clock, forbids })) }
-    : { protocols };
+  const proxy = held.use(await openGitProxy({ clock: fetching.clock, forbids }));
+  return { protocols: isDeployer ? ["https"] : ["https", "ssh"], proxy };
 }

@@ -1,12 +1,11 @@
 // Checks out one commit of a repository, with its submodules, for ADD or as a context.
 
 import { existsSync } from "node:fs";
-import { mkdir, rm, statfs } from "node:fs/promises";
+import { mkdir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { SwarmError, exhausted, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { type GitRepository, redactUrlCredentials } from "./source-url.ts";
-import { warnOrThrow } from "./fetch-checks.ts";
 import { type GitServer, gitAuthEnv } from "./git-auth.ts";
 import { type GitOptions, git, gitOutput } from "./git-command.ts";
 import { openGitNetwork } from "./git-network.ts";
@@ -46,9 +45,7 @@ export async function checkOut(
       : await attempt(protocols).catch(async (error: unknown) => {
           if (!isSwarmError(error) || !NEEDS_HTTP.test(error.message)) throw error;
           const problem = `${redactUrlCredentials(request.remote)} redirects to plain http, or has a submodule that uses it: use https URLs`;
-          warnOrThrow(fetching, "build-redirects", problem);
-          await rm(dir, { recursive: true });
-          return attempt(withHttp);
+          throw invalid(problem);
         });
     return { commit, dateS: Number(await git(["log", "-1", "--format=%ct", commit], { dir, env, signal })) };
   }).catch((error: unknown) => {

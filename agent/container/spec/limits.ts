@@ -3,7 +3,6 @@
 import { posix } from "node:path";
 import type { SpecResources } from "../../../native/index.ts";
 import { invalid } from "../../../proto/base/errors.ts";
-import type { Strict } from "../../../proto/model/strict.ts";
 import { isNetworkSysctl } from "../../../proto/model/task/sysctl.ts";
 import type { ContainerRequest } from "../request.ts";
 
@@ -13,7 +12,7 @@ export const PERIOD_US = 100_000;
 const QUOTA_US_MIN = 1_000;
 
 /** Threads count too. */
-const STRICT_PIDS = 4_096;
+const DEFAULT_PIDS = 4_096;
 
 type Limited = Pick<ContainerRequest, "limits" | "options">;
 
@@ -46,10 +45,10 @@ export function changedResources({
   };
 }
 
-/** With the strict check, a container that has no limit on its processes gets one. */
-export function withStrictPids(resources: SpecResources, strict: Strict | undefined): SpecResources {
+/** A container that has no limit on its processes gets one. */
+export function withDefaultPids(resources: SpecResources): SpecResources {
   const isUnlimited = (resources.pids?.limit ?? 0) <= 0;
-  return isUnlimited && strict?.has("pids-limit") === true ? { ...resources, pids: { limit: STRICT_PIDS } } : resources;
+  return isUnlimited ? { ...resources, pids: { limit: DEFAULT_PIDS } } : resources;
 }
 
 function specCpu({ limits, options }: Limited): NonNullable<SpecResources["cpu"]> {

@@ -5,7 +5,7 @@ import { SwarmError, invalid, preconditionError } from "../../../proto/base/erro
 import type { NetworkPlace } from "../../../proto/gen/containers.ts";
 import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
 import { prepareContainer } from "../../container/create.ts";
-import { changedResources, withStrictPids } from "../../container/spec/limits.ts";
+import { changedResources, withDefaultPids } from "../../container/spec/limits.ts";
 import type { Reservation } from "../../network/request.ts";
 import { checkCpus, checkEnforced, peerOf } from "../config.ts";
 import { checkName } from "../container-index.ts";
@@ -39,7 +39,7 @@ export async function update(
   if (limits.nanoCpus !== container.stored.config.limits.nanoCpus) checkCpus(limits);
   checkEnforced({ before: container.stored.config, after: after.config }, container.deps);
   const changed = changedResources({ before: container.stored.config, after: after.config });
-  const resources = withStrictPids(changed, container.deps.strict);
+  const resources = withDefaultPids(changed);
   const { running } = container.live;
   if (running !== undefined) await unlessExited(running, () => running.update(resources));
   await container.store(after);

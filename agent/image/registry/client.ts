@@ -8,7 +8,6 @@ import type { Random } from "../../../proto/base/random.ts";
 import type { FoundRepository } from "../../../proto/gen/local.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import type { ImageReference } from "../../../proto/model/image/reference.ts";
-import type { Strict } from "../../../proto/model/strict.ts";
 import type { BlobProgress, Descriptor, Origin, OutgoingImage, Registries } from "../content.ts";
 import { type AddressRule, type Resolver, systemResolver } from "./address-rule.ts";
 import { Certificates } from "./certificates.ts";
@@ -39,16 +38,10 @@ export interface RegistryClientOptions {
    * addresses that this rule forbids only for a configured mirror.
    */
   readonly forbids?: AddressRule;
-  /**
-   * Set if no deployer can choose the registry. Unless the check is strict, a remote registry may then refer to any
-   * server at the node's own addresses. Otherwise that server needs a valid certificate.
-   */
-  readonly isForAdmins?: boolean;
   /** Attempts per request, if not the default. */
   readonly tries?: number;
   /** Whether a registry may lead to the node's own addresses at all, by its name or by referring to them. */
   readonly trusts?: ((registry: string, signal: AbortSignal) => Promise<boolean>) | undefined;
-  readonly strict?: Strict;
   /** Defaults to the host's. */
   readonly resolve?: Resolver;
   /** Defaults to Docker's, /etc/docker/certs.d. */
@@ -75,15 +68,13 @@ export class RegistryClient implements Registries {
   constructor(options: RegistryClientOptions) {
     const { certificatesDir = "/etc/docker/certs.d", hub = "https://registry-1.docker.io/" } = options;
     this.options = options;
-    const { forbids, resolve = systemResolver, settings, strict } = options;
+    const { forbids, resolve = systemResolver, settings } = options;
     this.#certificates = new Certificates(certificatesDir, { isAnonymous: forbids !== undefined });
     this.#endpoints = new Endpoints({
       ...options,
       certificates: this.#certificates,
       hub,
       resolve,
-      isStrict: forbids !== undefined || strict?.has("registry-tls") === true,
-      onWarning: (text) => this.#warn(text),
     });
     this.#transport = new Transport({
       ...options,
@@ -204,7 +195,6 @@ export class RegistryClient implements Registries {
       foreignRoute: async (url) => ({
         ...(await (await this.#endpoints.registry(domain)).routeTo(url)),
         tls: await this.#certificates.verified(),
-        onUnverified: undefined,
       }),
     });
   }

@@ -35,11 +35,7 @@ export interface EndpointsOptions {
   /** The URL of Docker Hub's registry. */
   readonly hub: string;
   readonly resolve: Resolver;
-  /** Whether the servers that a registry refers to fail where they would cause a warning. */
-  readonly isStrict: boolean;
-  readonly isForAdmins?: boolean;
   readonly trusts?: ((registry: string, signal: AbortSignal) => Promise<boolean>) | undefined;
-  readonly onWarning: (text: string) => void;
 }
 
 export class Endpoints {
@@ -100,7 +96,7 @@ export class Endpoints {
 
   /** Another server is judged by its own name and addresses. It shares only the endpoint's certs.d directory. */
   async #referred(url: URL, { bases: [base], name, route }: Omit<Endpoint, "routeTo">): Promise<ServerRoute> {
-    const { certificates, isForAdmins = false, isStrict, onWarning } = this.#options;
+    const { certificates } = this.#options;
     const host = bareHost(base.hostname);
     // A new lookup would let a remote registry's name server choose the answer.
     const isLocal =
@@ -108,25 +104,10 @@ export class Endpoints {
     const insecure = await this.#insecure(url, { name: url.host, includesLoopback: isLocal });
     if (insecure !== undefined)
       return { ...insecure, tls: route.tls.isVerified ? await certificates.unverified(name) : route.tls };
-    const onUnverified = (): Route["tls"] => {
-      onWarning(
-        `the certificate of ${url.host} is not valid, and is accepted only because the insecure registry ${name} refers to it: put its CA in /etc/docker/certs.d/${name}, or add --insecure-registry ${url.host} (strict check "registry-tls")`,
-      );
-      return route.tls;
-    };
-    const onLocal = (): void =>
-      onWarning(
-        `the remote registry ${name} refers to ${url.host}, a loopback or link-local address of the node: if that is intended, add --insecure-registry ${url.host} (strict check "registry-tls")`,
-      );
-    // A name that merely resolves to loopback does not count, or a DNS answer could turn off verification.
-    const isInsecure = route.isListed || base.protocol === "http:" || host === "localhost" || isLoopback(host);
-    const isVerified = url.protocol === "https:" && !isInsecure;
     return {
       tls: route.tls.isVerified ? route.tls : await certificates.verified(name),
       isListed: false,
       isRemote: !isLocal,
-      onLocal: !isStrict && (isForAdmins || isVerified) ? onLocal : undefined,
-      onUnverified: !isStrict && isInsecure ? onUnverified : undefined,
     };
   }
 

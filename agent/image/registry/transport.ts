@@ -9,7 +9,7 @@ import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { HttpResponse } from "./response.ts";
 import type { TlsSettings } from "./certificates.ts";
-import { connectionError, isCertificateError } from "./connection-error.ts";
+import { connectionError } from "./connection-error.ts";
 import { RegistryError } from "./registry-error.ts";
 import {
   type AddressRule,
@@ -38,12 +38,8 @@ export interface Route {
   readonly addresses?: readonly string[] | undefined;
   /** The server must not be at a loopback or link-local address. */
   readonly isRemote?: boolean;
-  /** If set, a server that breaks `isRemote` is used anyway. Called when it has responded. */
-  readonly onLocal?: (() => void) | undefined;
   /** Consulted before a loopback or link-local address is dialed that the fields above allow. */
   readonly isTrusted?: ((signal: AbortSignal) => Promise<boolean>) | undefined;
-  /** Returns the settings for a second attempt, after the server's certificate was rejected. */
-  readonly onUnverified?: (() => TlsSettings) | undefined;
 }
 
 export interface HttpRequest extends Route {
@@ -104,24 +100,17 @@ export class Transport {
    * response, or the signal's reason if it aborts.
    */
   async send(call: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
-    const { isRemote = false, isTrusted, onLocal } = call;
+    const { isRemote = false, isTrusted } = call;
     try {
       return await this.#sendChecked({ ...call, isRemote: isRemote || isTrusted !== undefined }, signal);
     } catch (error) {
-      const mayBeLocal = isRemote ? onLocal !== undefined : isTrusted !== undefined;
+      const mayBeLocal = !isRemote && isTrusted !== undefined;
       if (!mayBeLocal || !(error instanceof RegistryError) || error.code !== FORBIDDEN_ADDRESS) throw error;
-      if ((await isTrusted?.(signal)) === false) {
+      if (!(await isTrusted(signal))) {
         const message = `${call.url.hostname} is a loopback or link-local address of the node, which a deployer's registry may use only if an image or login grant covers it`;
         throw new RegistryError(message, { status: 0, code: FORBIDDEN_ADDRESS, isTransient: false });
       }
-      if (!isRemote) return await this.#sendChecked(call, signal);
-      const answer = await this.#sendChecked({ ...call, isRemote: false }, signal).catch(() => {
-        signal.throwIfAborted();
-        // The second error would tell the registry's owner which of the node's ports are open.
-        throw error;
-      });
-      onLocal?.();
-      return answer;
+      return await this.#sendChecked(call, signal);
     }
   }
 
@@ -140,8 +129,6 @@ export class Transport {
     try {
       return await this.#send(call, signal);
     } catch (error) {
-      if (call.onUnverified !== undefined && isCertificateError(error))
-        return await this.#sendChecked({ ...call, tls: call.onUnverified(), onUnverified: undefined }, signal);
       if (!(error instanceof Stale)) throw error;
       return await this.#send(call, signal);
     }

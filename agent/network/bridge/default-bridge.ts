@@ -30,7 +30,7 @@ import { SharedPorts } from "./shared-ports.ts";
 import { addressAt, gatewayOf, nextAddress, offsetOf } from "./subnet.ts";
 import { CANDIDATES_V6, isFreeV6, routesV6Of } from "./subnet-v6.ts";
 
-export interface DefaultBridgeOptions extends Pick<HostForwardingOptions, "ipForwardNoDrop" | "strict"> {
+export interface DefaultBridgeOptions extends Pick<HostForwardingOptions, "ipForwardNoDrop"> {
   /** `<state>/network`. */
   readonly dir: string;
   readonly clock: Clock;

@@ -5,7 +5,6 @@ import { type NetworkWorker, nftables, rtnetlink } from "../../../native/index.t
 import { isDiskFull } from "../../../proto/base/disk-full.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
-import type { Strict } from "../../../proto/model/strict.ts";
 import { keepAcceptingRouterAdvertisements } from "../bridge/host-v6.ts";
 import type { Family } from "../bridge/rules.ts";
 import { type Message, type TableName, type TableRule, ruleText } from "../rule-helpers.ts";
@@ -35,7 +34,6 @@ export interface HostForwardingOptions {
   readonly logger: Logger;
   /** Lets the host route foreign traffic even if tsswarm turned forwarding on. */
   readonly ipForwardNoDrop?: boolean;
-  readonly strict?: Strict;
   /** Returns the names of our bridges, which users can choose. */
   readonly bridges: () => readonly string[];
 }
@@ -98,8 +96,7 @@ export class HostForwarding {
 
   async #writeRules(guarded: readonly Family[]): Promise<void> {
     const own = withOwnInterfaces(this.#options.bridges());
-    const blocked = this.#options.strict?.has("link-local") === true ? own : [];
-    await this.#writeTable(LINK_LOCAL_TABLE, linkLocalRules(blocked), linkLocalMessages);
+    await this.#writeTable(LINK_LOCAL_TABLE, linkLocalRules(own), linkLocalMessages);
     const wanted = forwardRules({
       guarded,
       own,

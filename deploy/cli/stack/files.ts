@@ -2,11 +2,10 @@
 
 import { keepOutOfCoreFiles } from "../core-files.ts";
 import type { StackSource } from "../../client/operations/stack/load.ts";
-import { STRICT_VARIABLE, parseStrict } from "../../../proto/model/strict.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import { splitCommas } from "../../../proto/model/image/build-job.ts";
 import { addAbortSignal } from "node:stream";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { Context } from "../context.ts";
 import { collect } from "../options.ts";
 import { readInput } from "../../client/small-files.ts";
@@ -50,7 +49,7 @@ export function addFileOptions(command: Command, names: readonly Consent[]): Com
           .map(consentOf),
       ],
     )
-    .option("--strict <list>", `Turn on strict security checks, or "all" (also ${STRICT_VARIABLE})`, collect);
+    .addOption(new Option("--strict <list>", "Has no effect, but deploy scripts may pass it").hideHelp());
 }
 
 /** Reads stdin if it is one of the files. */
@@ -62,7 +61,6 @@ export async function sourceOf(
   keepOutOfCoreFiles();
   return {
     files,
-    strict: [...parseStrict([...(options.strict ?? []), context.env[STRICT_VARIABLE] ?? ""])],
     stdin: files.includes("-") ? await readInput(addAbortSignal(context.signal, context.stdin)) : undefined,
     variables: context.env,
     envFiles: options.envFile,

@@ -112,7 +112,7 @@ function addConfig(stack: Command, context: Context): void {
         throw invalid("--history and --stack-version need --deployed");
       const { readProject } = await import("../../client/operations/stack/load.ts");
       const source = { ...(await sourceOf(context, options)), interpolates: options.skipInterpolation !== true };
-      const project = readProject(source, ({ message }) => warn(context, message));
+      const project = readProject(source);
       const { printProject } = await import("../../docker/compose/print.ts");
       const { dialect, hints, losses, warnings } = project.reading;
       // Compose warns about unset variables, but `docker stack config` does not.

@@ -42,7 +42,6 @@ function infoJson(info: InfoResponse, docker: object, settings: ClusterSpec | un
     { ...hostInfoJson(info), ContainersRunning: info.containersRunning, ...docker },
     {
       RootDir: info.stateDir,
-      StrictChecks: info.strictChecks,
       Swarm: {
         ...membershipJson(info),
         RemoteManagers: info.managers.map((Addr) => ({
@@ -116,7 +115,6 @@ function sections(info: InfoResponse, settings: readonly Section[]): readonly Se
     ["Total Memory", printBytes(description?.resources?.memoryBytes ?? 0)],
     ["Name", description?.hostname ?? ""],
     ["Root Dir", info.stateDir],
-    ["Strict Checks", info.strictChecks.join(", ") || "none"],
     ["Default Address Pools", info.defaultAddressPools.map(({ base, size }) => `Base: ${base}, Size: ${size}`)],
   ];
 }

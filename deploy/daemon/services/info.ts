@@ -31,7 +31,6 @@ export async function nodeInfo(node: {
     defaultAddressPools: components.defaultAddressPools,
     containersRunning: components.engine.list().filter((container) => container.running() !== undefined).length,
     images: (await components.images.list()).length,
-    strictChecks: [...components.strict] as readonly string[],
     stateDir,
     storage: components.storageInfo,
     cgroupVersion: openCgroups().version,

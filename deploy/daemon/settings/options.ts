@@ -10,7 +10,6 @@ import type { LogLevel } from "../../../proto/base/log.ts";
 import type { AddressPool, GenericResource, Ulimit } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { parseNodeResources } from "../../../proto/model/service/generic-resource.ts";
-import { type Strict, parseDaemonStrict } from "../../../proto/model/strict.ts";
 import { checkUlimit, parseUlimit } from "../../../proto/model/task/ulimit.ts";
 import { parseStorageOptions } from "../../../proto/parse/storage-options.ts";
 import {
@@ -87,7 +86,6 @@ export interface DaemonOptions {
   readonly imageCleaning: { readonly fromPercent: number; readonly toPercent: number };
   /** Undefined to use a share of the disk. */
   readonly buildCacheBytes: number | undefined;
-  readonly strict: Strict;
   readonly logLevel: LogLevel;
 }
 
@@ -213,7 +211,8 @@ export function daemonCommand(): Command {
       "Allow plain HTTP or an unverified certificate for a registry (HOST[:PORT] or CIDR)",
       ...REPEATABLE,
     )
-    .option("--strict <checks>", 'Turn on strict security checks (a comma-separated list, or "all")', ...REPEATABLE)
+    // Has no effect, because its checks always apply. A daemon whose settings name it must still start.
+    .addOption(new Option("--strict <checks>").argParser(REPEATABLE[0]).default([]).hideHelp())
     .addOption(
       new Option("--log-level <level>", "Set the logging level")
         .choices(["debug", "info", "warn", "error"])
@@ -251,7 +250,6 @@ function optionsOf(command: Command): DaemonOptions {
     imageGcHighThreshold: string;
     imageGcLowThreshold: string;
     buildCacheSize?: number;
-    strict: readonly string[];
     logLevel: LogLevel;
   }>();
   const { stateDir, runDir, listenAddr, advertiseAddr, cgroupParent, logLevel, imagePort = DEFAULTS.imagePort } = given;
@@ -303,7 +301,6 @@ function optionsOf(command: Command): DaemonOptions {
     ...containers,
     usernsRemap: given.usernsRemap === "" ? undefined : given.usernsRemap,
     ...registries,
-    strict: parseDaemonStrict(given.strict),
     logLevel,
   };
 }

@@ -38,6 +38,6 @@ tsswarm stack ls >/dev/null
 # The URL may contain a token, which the Compose file must not read.
 unset REPOSITORY
 record $((${status:-0} + 1))
-timeout 2700 tsswarm up -p "$STACK" --remove-orphans --strict all
+timeout 2700 tsswarm up -p "$STACK" --remove-orphans
 record deployed
 echo "deployed $commit"

@@ -37,7 +37,7 @@ jobs:
         env:
           TSSWARM_CLIENT_URL: ${{ vars.TSSWARM_CLIENT_URL }}
       - if: github.event.action != 'closed'
-        run: TSSWARM_CONTEXT_DATA="${PREVIEW_CONTEXT:?}" tsswarm up -p "$STACK" --expires 3d --remove-orphans --strict all
+        run: TSSWARM_CONTEXT_DATA="${PREVIEW_CONTEXT:?}" tsswarm up -p "$STACK" --expires 3d --remove-orphans
         env:
           PREVIEW_CONTEXT: ${{ secrets.PREVIEW_CONTEXT }}
       - if: github.event.action == 'closed'

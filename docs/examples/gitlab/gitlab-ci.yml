@@ -26,7 +26,7 @@ preview:
     name: preview/$CI_MERGE_REQUEST_IID
     on_stop: remove-preview
   script:
-    - TSSWARM_CONTEXT_DATA="${PREVIEW_CONTEXT:?}" tsswarm up -p "pr-$CI_MERGE_REQUEST_IID" --expires 3d --remove-orphans --strict all
+    - TSSWARM_CONTEXT_DATA="${PREVIEW_CONTEXT:?}" tsswarm up -p "pr-$CI_MERGE_REQUEST_IID" --expires 3d --remove-orphans
 
 # GitLab starts this job when the merge request is merged or closed.
 remove-preview:

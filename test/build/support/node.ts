@@ -105,7 +105,6 @@ export async function openBuildNode(
     runDir: join(dir, "run"),
     registries: testClient().client,
     loginsFor: () => Promise.resolve([]),
-    strict: new Set(),
     hostPlatform: { os: "linux", architecture: HOST_ARCHITECTURE, variant: "" },
   });
   const builder = await builds.builder();

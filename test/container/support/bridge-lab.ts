@@ -11,7 +11,6 @@ import type { TestContext } from "node:test";
 import { DefaultBridge } from "../../../agent/network/bridge/default-bridge.ts";
 import { type Logger, createLogger } from "../../../proto/base/log.ts";
 import { PortConfig, PortConfig_Protocol, PortConfig_PublishMode } from "../../../proto/gen/specs.ts";
-import type { Strict } from "../../../proto/model/strict.ts";
 import { spinUntil } from "../../support/time/spin-until.ts";
 import { ManualClock } from "../../support/time/manual-clock.ts";
 import { Peer } from "./network-peer.ts";
@@ -94,7 +93,7 @@ export class BridgeLab {
   }
 
   /** Recreates the network object as a restarted daemon would. The caller must start it. */
-  renew(bip?: string, options: { readonly ipForwardNoDrop?: boolean; readonly strict?: Strict } = {}): void {
+  renew(bip?: string, options: { readonly ipForwardNoDrop?: boolean } = {}): void {
     this.clock = new ManualClock();
     this.network = this.#makeNetwork(bip, options);
   }

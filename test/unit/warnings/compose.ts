@@ -31,7 +31,6 @@ export const COMPOSE: WarningTable = {
     "migrate-return": "The user asked to return to Docker's stack, and tsswarm's copies of the data are kept.",
   },
   leak: {
-    "strict-check-off": "The user turned off the check that rejects a file's access to this host.",
     "port-address-ignored": "The address is not applied, so a deploy rejects it unless it means all addresses.",
     "migrate-firewall": "A firewall rule for Docker's chains may not protect the moved ports.",
   },

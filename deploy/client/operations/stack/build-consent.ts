@@ -1,24 +1,24 @@
 // Decides which builds of a Compose file run. The file's author cannot consent for the user, so a preview skips a
-// privileged build without `--allow`, and a deploy objects to it.
+// privileged build without `--allow`, and a deploy is rejected.
 
 import { isAbsolute, join } from "node:path";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import { type BuildJob, isRemoteContext, splitCommas } from "../../../../proto/model/image/build-job.ts";
 import type { ServiceBuild } from "../../../docker/compose/stack/builds.ts";
 import type { OnProgress } from "../../operation.ts";
-import { BUILD_PRIVILEGES, type BuildPrivilege, type ConsentOptions, objectionOf } from "./consent.ts";
+import { BUILD_PRIVILEGES, type BuildPrivilege, type ConsentOptions } from "./consent.ts";
 
 /** Any other network gives access to the host or to running containers. */
 const PLAIN_NETWORKS: readonly string[] = ["", "default", "bridge", "none"];
 
-/** Returns the builds to run. Throws FailedPrecondition under the strict check. */
+/** Returns the builds to run. Throws FailedPrecondition if a deploy lacks consent. */
 export function consentedBuilds(
   builds: readonly ServiceBuild[],
   options: ConsentOptions & { readonly plan: boolean },
   onProgress: OnProgress,
 ): readonly ServiceBuild[] {
   const { allow = [], plan } = options;
-  const object = objectionOf(options, onProgress);
   /** By the context that refers to a skipped image, the privileges that it lacks. */
   const skipped = new Map<string, readonly BuildPrivilege[]>();
   return builds.filter(({ image, job, service }) => {
@@ -26,10 +26,8 @@ export function consentedBuilds(
     const missing = [...new Set([...privilegesOf(job), ...inherited])].filter((name) => !allow.includes(name));
     if (missing.length === 0) return true;
     const flag = `--allow ${missing.join(",")}`;
-    if (!plan) {
-      object("build-privileges", `the build of service ${service} is privileged: if that is intended, add ${flag}`);
-      return true;
-    }
+    if (!plan)
+      throw preconditionError(`the build of service ${service} is privileged: if that is intended, add ${flag}`);
     onProgress({
       kind: "warning",
       message: asWarning(

@@ -16,7 +16,7 @@ import { checkNoVariableLost } from "../../../docker/compose/usage.ts";
 import { type OnProgress, reportWarnings } from "../../operation.ts";
 import { linesOf, readBounded } from "../../small-files.ts";
 import { pathsOf } from "./build-consent.ts";
-import { type ConsentOptions, objectionOf } from "./consent.ts";
+import type { ConsentOptions } from "./consent.ts";
 import { ProjectPaths } from "./project-paths.ts";
 
 export interface StackText {
@@ -57,7 +57,7 @@ export interface StackSource extends ConsentOptions {
 export function loadStack(
   source: StackSource & { readonly name: string; readonly build?: boolean },
   onProgress: OnProgress,
-  project: ReturnType<typeof readProject> = readProject(source, onProgress),
+  project: ReturnType<typeof readProject> = readProject(source),
 ): ConvertedStack {
   const { name, build = false, ignore = [] } = source;
   const { hints, losses, warnings } = project.reading;
@@ -89,9 +89,7 @@ export function readProject(
     Pick<ReadContext, "obstacles"> & {
       readonly name?: string;
       readonly interpolates?: boolean;
-      readonly isConfined?: boolean;
     },
-  onProgress: OnProgress,
 ): Project & { readonly paths: ProjectPaths } {
   const { allow = [], envFiles = [], files = [], interpolates = true, name, obstacles, profiles = [], text } = source;
   const texts = text === undefined ? source.texts : [{ name: "stdin", text }];
@@ -101,8 +99,6 @@ export function readProject(
     composeFiles: files,
     envFiles,
     allow,
-    isConfined: source.isConfined === true,
-    object: objectionOf(source, onProgress),
   });
   const origin =
     texts === undefined

@@ -60,7 +60,7 @@ export async function prepareStack(
   request: PrepareRequest,
   onProgress: OnProgress<ImageKept>,
 ): Promise<PreparedStack> {
-  const project = readProject(request, onProgress);
+  const project = readProject(request);
   const { services = {} } = project.model;
   const mounted = Object.values(services).flatMap(({ volumes = [] }) => volumes.map(({ source }) => source));
   const external = externalVolumesOf(project.model).filter(({ key }) => mounted.includes(key));

@@ -2,59 +2,46 @@
 // the files given with -c.
 
 import { existsSync, realpathSync } from "node:fs";
-import { devNull, homedir } from "node:os";
+import { devNull } from "node:os";
 import { dirname, resolve } from "node:path";
 import { subpathOf } from "../../../docker/compose/up/layout.ts";
 import { invalid } from "../../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import type { Files } from "../../../docker/compose/read-context.ts";
-import { type Consent, type Objection, READ_PREFIX } from "./consent.ts";
+import { type Consent, READ_PREFIX } from "./consent.ts";
 
 export interface ProjectPathsOptions {
   /** As typed by the user. "-" is stdin. */
   readonly composeFiles: readonly string[];
   readonly envFiles: readonly string[];
   readonly allow: readonly Consent[];
-  readonly object: Objection;
-  /** Rejects paths beyond the project's repository, even without the strict check. */
-  readonly isConfined?: boolean;
 }
 
 export class ProjectPaths {
   readonly #roots: readonly string[];
-  readonly #confinedTo: readonly string[] | undefined;
   readonly #typed: ReadonlySet<string>;
-  readonly #reported = new Set<string>();
   readonly #allowsAll: boolean;
-  readonly #object: Objection;
 
-  constructor({ allow, composeFiles, envFiles, isConfined = false, object }: ProjectPathsOptions) {
+  constructor({ allow, composeFiles, envFiles }: ProjectPathsOptions) {
     const isStream = (path: string): boolean =>
       path === "-" || /^\/(?:dev\/(?:stdin$|fd\/)|proc\/self\/fd\/)/.test(path);
     const dirs = composeFiles.map((path) => (isStream(path) ? resolve() : dirname(resolve(path))));
     const allowed = allow.filter((each) => each.startsWith(READ_PREFIX)).map((each) => each.slice(READ_PREFIX.length));
     this.#allowsAll = allowed.includes("*");
-    this.#roots = [...dirs, ...allowed].map((path) => targetOf(resolve(path)));
+    this.#roots = [...dirs, devNull, ...allowed].map((path) => targetOf(resolve(path)));
     // An env file in the project is the project's: its author may have replaced it with a symlink.
     const foreign = envFiles.map((path) => resolve(path)).filter((path) => !dirs.some((dir) => isWithin(path, dir)));
     this.#typed = new Set(["-", ...composeFiles.map((path) => resolve(path)), ...foreign]);
-    this.#object = object;
-    this.#confinedTo = isConfined ? [devNull, ...dirs.map(targetOf).map(repositoryOf)] : undefined;
   }
 
-  /** Warns about a path outside the project, or throws under the strict check. */
+  /** Throws for a path outside the project. */
   check(path: string): void {
-    const beyond = this.#confinedTo && this.#outside(path, [...this.#roots, ...this.#confinedTo]);
-    const target = beyond ?? this.#outside(path);
-    // One warning covers a build context and the Dockerfile in it.
-    if (target === undefined || [...this.#reported].some((known) => isWithin(target, known))) return;
+    const target = this.#outside(path);
+    if (target === undefined) return;
     const name = target === resolve(path) ? target : `${path} (${target})`;
-    const problem = sanitizeLine(
-      `${name} is outside the project: if that is intended, add --allow ${READ_PREFIX}${target}`,
+    throw invalid(
+      sanitizeLine(`${name} is outside the project: if that is intended, add --allow ${READ_PREFIX}${target}`),
     );
-    if (beyond !== undefined) throw invalid(problem);
-    this.#object("compose-paths", problem);
-    this.#reported.add(target);
   }
 
   /** Returns `files` with every read checked. */
@@ -71,20 +58,12 @@ export class ProjectPaths {
     };
   }
 
-  #outside(path: string, roots: readonly string[] = this.#roots): string | undefined {
+  #outside(path: string): string | undefined {
     if (this.#allowsAll || this.#typed.has(path)) return undefined;
     // The kernel applies ".." after a symlink, and parts of Node before it.
     const targets = [path, resolve(path)].filter((each) => existsSync(each)).map(targetOf);
-    return targets.find((target) => !roots.some((root) => isWithin(target, root)));
+    return targets.find((target) => !this.#roots.some((root) => isWithin(target, root)));
   }
-}
-
-/** The root of the Git checkout, or the parent without one. Never the home directory, or one that contains it. */
-function repositoryOf(dir: string): string {
-  const home = targetOf(homedir());
-  const isTooWide = (path: string): boolean => isWithin(home, path) || dirname(path) === path;
-  for (let root = dir; !isTooWide(root); root = dirname(root)) if (existsSync(resolve(root, ".git"))) return root;
-  return isTooWide(dirname(dir)) ? dir : dirname(dir);
 }
 
 function targetOf(path: string): string {

@@ -9,7 +9,6 @@ import { type LoadRequest, loadName, loadVariables } from "../../../docker/compo
 import { Losses } from "../../../docker/compose/losses.ts";
 import type { Variables } from "../../../docker/compose/read-context.ts";
 import { type OnProgress, reportWarnings } from "../../operation.ts";
-import { objectionOf } from "../stack/consent.ts";
 import { type StackSource, diskFiles } from "../stack/load.ts";
 import { ProjectPaths } from "../stack/project-paths.ts";
 
@@ -29,7 +28,7 @@ export function findProject(request: ProjectRequest, onProgress: OnProgress): St
   const disk = diskFiles(request.stdin);
   const envFiles = request.envFiles ?? splitCommas([shell["COMPOSE_ENV_FILES"] ?? ""]);
   const projectOf = (composeFiles: readonly string[]): ProjectPaths =>
-    new ProjectPaths({ composeFiles, envFiles, allow, isConfined: true, object: objectionOf(request, onProgress) });
+    new ProjectPaths({ composeFiles, envFiles, allow });
   const loading = (paths: readonly string[], env: Variables): LoadRequest => {
     const files = projectOf(paths).guard(disk);
     return { paths, env, files, envFiles: [], profiles: [], interpolates: true, isUp: true, cwd: resolve() };

@@ -37,7 +37,7 @@ export async function loadForUp(
   const { keep = [], name: stack, replace = [] } = request;
   const build = request.build !== undefined;
   const obstacles = new Obstacles();
-  const project = readProject({ ...request, obstacles, isConfined: true }, onProgress);
+  const project = readProject({ ...request, obstacles });
   const written = { ...project, stack, notes: new Notes(), obstacles, allowed: [] };
   const model = build ? withChosenBuilds(written, existsSync) : project.model;
   const deployed = await deployedServices(client, stack);

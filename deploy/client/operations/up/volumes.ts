@@ -17,7 +17,7 @@ export async function projectVolumes(
   project: StackSource & { readonly name: string },
 ): Promise<Partial<Record<"deleted" | "kept", readonly string[]>>> {
   const { name: stack } = project;
-  const { services = {}, volumes: declared = {} } = readProject(project, () => undefined).model;
+  const { services = {}, volumes: declared = {} } = readProject(project).model;
   const sources = Object.entries(declared)
     .filter(([key, { external }]) => external !== true && directoryOfKey(key) === undefined)
     .map(([key, { name }]) => name || `${stack}_${key}`);

@@ -37,7 +37,7 @@ test("the exec-arguments check also applies to events from before it was on", as
   const dir = folder(t);
   await publish(await open(dir), "exec_create: mysql -pold");
   const files = new EventFiles({ dir, logger: silentLogger });
-  const strict = await EventBus.open(systemClock, files, new Set(["exec-arguments"]));
+  const strict = await EventBus.open(systemClock, files);
   for (const action of ["exec_start: mysql\n-pnew x", "health_status: healthy"]) await publish(strict, action);
   const later = ["exec_start: mysql", "health_status: healthy"];
   assert.deepEqual(actions(strict), ["exec_create: mysql", ...later]);

@@ -8,9 +8,7 @@ import { isNodeLocal } from "../../../../agent/image/registry/address-rule.ts";
 import { Certificates } from "../../../../agent/image/registry/certificates.ts";
 import type { RegistryClientOptions } from "../../../../agent/image/registry/client.ts";
 import { Endpoints } from "../../../../agent/image/registry/endpoints.ts";
-import { silentLogger } from "../../../../proto/base/log.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
-import { parseStrict } from "../../../../proto/model/strict.ts";
 import { makeCertificates } from "../../../support/registry/certificates.ts";
 import { bytesOf, loginOf, testClient } from "../../../support/registry/client.ts";
 import { type MockOptions, reply, startMockRegistry } from "../../../support/registry/mock-registry.ts";
@@ -20,14 +18,8 @@ import { startSocksProxy } from "../../../support/servers/socks-proxy.ts";
 const signal = new AbortController().signal;
 const image = sampleImage();
 const { caPem, server: tls } = await makeCertificates({ names: ["localhost", "r.test"] });
-const strict = parseStrict(["registry-tls"]);
 const loopback = () => Promise.resolve(["127.0.0.1"]);
 const webAt = (host: string) => parseImageReference(`${host}/library/web:1`);
-
-function recorder() {
-  const warnings: string[] = [];
-  return { warnings, logger: { ...silentLogger, warn: (text: string) => void warnings.push(text) } };
-}
 
 async function serve(t: TestContext, options: MockOptions = {}) {
   const registry = await startMockRegistry(options);
@@ -65,20 +57,18 @@ test("a registry that is named by an address in a listed range is not pinned, so
     settings: { mirrors: [], insecure: ["192.0.2.0/24"] },
     environment: {},
     hub: "",
-    isStrict: false,
     certificates: new Certificates("/nonexistent"),
     resolve: () => Promise.resolve(["192.0.2.1"]),
-    onWarning: (text) => assert.fail(text),
   });
   const [byAddress, byName] = [await endpoints.registry("192.0.2.1:5000"), await endpoints.registry("r.test")];
   assert.deepEqual([byAddress.route.isListed, byAddress.route.addresses], [true, undefined]);
   assert.deepEqual(byName.route.addresses, ["192.0.2.1"]);
 });
 
-test("a loopback registry's token server and storage are verified under the strict check", async (t) => {
+test("a loopback registry's token server and storage are verified", async (t) => {
   const other = await serve(t, { tls });
   const environment = await remote(t, other.port);
-  const { client } = testClient({ environment, strict });
+  const { client } = testClient({ environment });
   const access = { kind: "token", username: "anna", password: "a", realm: "https://auth.test/token" } as const;
   const guarded = await serve(t, { access });
   await assert.rejects(client.logIn(loginOf(guarded.host, "anna", "a"), signal), /--insecure-registry auth.test/);
@@ -86,9 +76,6 @@ test("a loopback registry's token server and storage are verified under the stri
   open.change(/manifests/, (_, { path }) => reply(307, { location: `https://storage.test${path}` }), 9);
   await assert.rejects(client.resolve(webAt(open.host), undefined, signal), /--insecure-registry storage.test/);
   assert.deepEqual(other.calls(), []);
-  const { logger, warnings } = recorder();
-  await testClient({ environment, logger }).client.resolve(webAt(open.host), undefined, signal);
-  assert.match(warnings.join(), /certificate of storage.test is not valid/);
 });
 
 test("a name that only resolves to loopback does not turn off verification for its token server", async (t) => {
@@ -96,31 +83,23 @@ test("a name that only resolves to loopback does not turn off verification for i
   const access = { kind: "token", username: "anna", password: "a", realm: "https://auth.test/token" } as const;
   const host = `r.test:${(await serve(t, { access })).port}`;
   const environment = { ...(await remote(t, other.port)), NO_PROXY: "r.test" };
-  const { client } = testClient({ environment, resolve: loopback, isForAdmins: true });
+  const { client } = testClient({ environment, resolve: loopback });
   await assert.rejects(client.logIn(loginOf(host, "anna", "a"), signal), /--insecure-registry auth.test/);
   assert.deepEqual(other.calls(), []);
 });
 
-test("a server that a listed registry names is used unverified with a warning, unless the check is on", async (t) => {
+test("a server that a listed registry names is verified, unless it is listed too", async (t) => {
   const [registry, other] = [await serve(t), await serve(t, { tls })];
   registry.change(/manifests/, (_, { path }) => reply(307, { location: `https://storage.test${path}` }), 99);
   const environment = await remote(t, other.port);
-  const { logger, warnings } = recorder();
   const pull = (insecure: readonly string[], more: Partial<RegistryClientOptions> = {}) => {
     const settings = { mirrors: [], insecure: [registry.host, ...insecure] };
-    return testClient({ environment, logger, settings, ...more }).client.resolve(
-      webAt(registry.host),
-      undefined,
-      signal,
-    );
+    return testClient({ environment, settings, ...more }).client.resolve(webAt(registry.host), undefined, signal);
   };
-  await assert.rejects(pull([], { strict }), /unknown authority/);
+  await assert.rejects(pull([]), /unknown authority/);
   await assert.rejects(pull([], { forbids: () => false }), /unknown authority/);
   assert.deepEqual(other.calls(), []);
-  await pull(["storage.test"], { strict });
-  assert.deepEqual(warnings.slice(), []);
-  await pull([]);
-  assert.match(warnings.join(), /certificate of storage.test is not valid.*--insecure-registry storage.test/);
+  await pull(["storage.test"]);
 });
 
 test("a remote registry cannot send a pull to the node's loopback address, unless that server is listed", async (t) => {
@@ -143,7 +122,7 @@ test("a remote registry cannot send a pull to the node's loopback address, unles
   assert.deepEqual(await read(clientWith(target)), Buffer.from(bytes));
 });
 
-test("by default an admin's pull follows to loopback with a warning, and a service's only if TLS is valid", async (t) => {
+test("a remote registry cannot refer to loopback, even with a valid certificate", async (t) => {
   const verified = { id: "test", isVerified: true, context: createSecureContext({ ca: caPem }) };
   t.mock.method(Certificates.prototype, "verified", () => Promise.resolve(verified));
   const [registry, plain, valid] = [await serve(t, { tls }), await serve(t), await serve(t, { tls })];
@@ -151,19 +130,14 @@ test("by default an admin's pull follows to loopback with a warning, and a servi
   const environment = await remote(t, registry.port);
   let target = "";
   registry.change(/manifests/, (_, { path }) => reply(307, { location: `${target}${path}` }), 99);
-  const pull = async (url: string, options: Partial<RegistryClientOptions> = {}): Promise<string> => {
-    const { logger, warnings } = recorder();
+  const pull = async (url: string, options: Partial<RegistryClientOptions> = {}): Promise<void> => {
     target = url;
-    await testClient({ environment, logger, ...options }).client.resolve(webAt("r.test"), undefined, signal);
-    return warnings.join();
+    await testClient({ environment, ...options }).client.resolve(webAt("r.test"), undefined, signal);
   };
   const secure = `https://localhost:${valid.port}`;
   const forbidden = /loopback or link-local/;
   for (const url of [plain.url, invalid.url]) await assert.rejects(pull(url), forbidden);
   for (const url of [plain.url, secure])
-    for (const options of [{ strict }, { forbids: isNodeLocal }])
-      await assert.rejects(pull(url, { ...options, isForAdmins: true }), forbidden);
+    for (const options of [{}, { forbids: isNodeLocal }]) await assert.rejects(pull(url, options), forbidden);
   assert.deepEqual([...plain.calls(), ...valid.calls(), ...invalid.calls()], []);
-  assert.match(await pull(plain.url, { isForAdmins: true }), /r.test refers to 127.0.0.1:\d+.*"registry-tls"/);
-  assert.match(await pull(secure), /r.test refers to localhost/);
 });

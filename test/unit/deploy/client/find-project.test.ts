@@ -66,10 +66,10 @@ test("COMPOSE_FILE in .env selects files, but only within the project", () => {
   assert.throws(() => find({ "../a.yml": WEB, ".env": "COMPOSE_FILE=../a.yml" }), /a.yml is outside the project/);
 });
 
-test("a file beyond the project's repository needs consent even without strict checks", () => {
+test("a file beyond the project's repository needs consent", () => {
   const texts = { "a.yml": WEB, "repo/.git/HEAD": "", "repo/.env": "COMPOSE_FILE=../a.yml" };
-  assert.throws(() => find(texts, { from: "repo", strict: [] }), /a.yml is outside the project/);
-  assert.deepEqual(find(texts, { from: "repo", strict: [], allow: ["fs.read=.."] }).files, ["a.yml"]);
+  assert.throws(() => find(texts, { from: "repo" }), /a.yml is outside the project/);
+  assert.deepEqual(find(texts, { from: "repo", allow: ["fs.read=.."] }).files, ["a.yml"]);
 });
 
 test("--env-file replaces .env, and a directory of that name is skipped", () => {

@@ -7,9 +7,9 @@ import { securityWarnings } from "../../../../deploy/daemon/settings/security-wa
 
 const warnings = (line: string): string => securityWarnings(parseDaemonOptions(line.split(" "))).join("\n");
 
-test("one line names the checks that are off", () => {
-  assert.match(warnings("--strict link-local"), /^events store [^\n]* use --strict exec-arguments,pids-limit$/);
-  assert.equal(warnings("--strict all"), "");
+test("--strict is accepted with any check, and the defaults cause no warning", () => {
+  assert.equal(warnings("--strict link-local,pids-limit --strict all"), "");
+  assert.deepEqual(parseDaemonOptions(["--strict", "all"]), parseDaemonOptions([]));
 });
 
 test("Docker's TLS listener is said to give root access", () => {
