@@ -31,8 +31,8 @@ export const EVENTS_RETAINED = 4_096;
 /** Actions that originate in the container, and are never attributed to the current request. */
 const UNATTRIBUTED_ACTIONS = /^(die|oom|exec_die|health_status)/;
 
-/** An exec's action, up to the first word of its command. */
-const EXEC_PROGRAM = /^exec_(create|start): \S*/;
+/** An exec's action up to the program, because arguments and a mistaken "NAME=VALUE" before it may be passwords. */
+const EXEC_PROGRAM = /^exec_(create|start): [^\s=]*/;
 
 const requests = new AsyncLocalStorage<{ by?: string }>();
 

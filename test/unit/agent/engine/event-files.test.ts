@@ -33,15 +33,21 @@ test("events survive a restart, and a torn line affects no other", async (t) => 
   assert.deepEqual([actions(bus), bus.hasForgotten], [["start", "die"], false]);
 });
 
-test("the exec-arguments check also applies to events from before it was on", async (t) => {
+test("events have an exec's program without its arguments, also those that an earlier release stored", async (t) => {
   const dir = folder(t);
-  await publish(await open(dir), "exec_create: mysql -pold");
   const files = new EventFiles({ dir, logger: silentLogger });
-  const strict = await EventBus.open(systemClock, files);
-  for (const action of ["exec_start: mysql\n-pnew x", "health_status: healthy"]) await publish(strict, action);
-  const later = ["exec_start: mysql", "health_status: healthy"];
-  assert.deepEqual(actions(strict), ["exec_create: mysql", ...later]);
-  assert.deepEqual(actions(await open(dir)).slice(1), later);
+  files.add({ type: "container", action: "exec_create: mysql -pold", id: "c1", attributes: {}, atUs: 1 });
+  await files.flush();
+  const bus = await open(dir);
+  for (const action of ["exec_start: mysql\n-pnew x", "exec_start: KEY=new", "health_status: healthy"])
+    await publish(bus, action);
+  assert.deepEqual(actions(bus), [
+    "exec_create: mysql",
+    "exec_start: mysql",
+    "exec_start: KEY",
+    "health_status: healthy",
+  ]);
+  assert.doesNotMatch(JSON.stringify(await files.load()), /new/);
 });
 
 test("event files are limited in size, and dropped events are reported as forgotten", async (t) => {

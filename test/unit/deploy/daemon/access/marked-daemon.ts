@@ -30,7 +30,7 @@ const TASK_LABELS = { "com.docker.swarm.task.id": "t1", "com.docker.stack.namesp
 function markedComponents({ cluster: { clock } }: MarkedCluster): object {
   const events = new EventBus({ ...clock, now: () => clock.now() - 1_000 });
   const ofTask = { ...TASK_LABELS, name: "shop_web.1.t1", "org.example.build": "LEAK_image_label" };
-  events.publish({ type: "container", action: "exec_create: sh -c LEAK_exec", id: "c1", attributes: ofTask });
+  events.publish({ type: "container", action: "exec_create: LEAK_exec", id: "c1", attributes: ofTask });
   events.publish({ type: "container", action: "start", id: "c2", attributes: { name: "LEAK_standalone" } });
   for (const type of ["image", "network", "volume"])
     events.publish({ type, action: "create", id: `LEAK_local_${type}`, attributes: {} });

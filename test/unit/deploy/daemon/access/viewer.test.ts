@@ -163,7 +163,7 @@ test("an admin gets every marker, and a task's error wherever it is quoted", asy
 });
 
 test("event filters match only what the caller sees", async () => {
-  const guesses = { event: ["exec_create: sh -c LEAK_exec"], label: [`reason=${failed.status.error}`] };
+  const guesses = { event: ["exec_create: LEAK_exec"], label: [`reason=${failed.status.error}`] };
   for (const [key, values] of Object.entries(guesses)) {
     const target = `GET ${EVENTS}&${filtersQuery({ [key]: values })}`;
     assert.notEqual(await call("admin", target), "", key);
