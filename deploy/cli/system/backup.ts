@@ -19,26 +19,31 @@ export function addBackup(command: Command, context: Context): void {
     .description("Back up the state of a running cluster (run on a manager)")
     .requiredOption("-o, --output <file>", "New file to write, or - for STDOUT")
     .option("--passphrase-file <file>", "Encrypt with the passphrase in this file, or - for STDIN (required)")
-    .action((flags: BackupFlags) => backupAction(context, flags, () => context.exit(1))());
+    .action(async (flags: BackupFlags) => {
+      if (!(await backupAction(context, flags)()).isComplete) context.exit(1);
+    });
 }
 
 /** Checks the flags at once, and returns the function that makes the backup. Throws InvalidArgument. */
 export function backupAction(
   context: Context,
   { output, passphraseFile }: BackupFlags,
-  onIncomplete: () => void = () => undefined,
-): () => Promise<void> {
+): () => Promise<{ readonly isComplete: boolean }> {
   if (passphraseFile === undefined)
     throw invalid(
       "a backup has the cluster's keys and secrets, so it must be encrypted: write a passphrase into a file, keep a copy outside the cluster, and add --passphrase-file FILE",
     );
   return async () => {
     const passphrase = await readPassphrase(context, passphraseFile);
-    const chunks = (): AsyncGenerator<BackupChunk> => takeBackup(context, passphrase, onIncomplete);
-    if (output === "-") return pipeBackup(context.stdout, chunks());
-    const bytes = await writeBackup(output, chunks);
-    print(context, `Backup of the swarm written to ${output} (${printBytes(bytes)}).`);
-    print(context, "The backup is encrypted and cannot be read or restored without the passphrase.");
+    let isComplete = true;
+    const chunks = (): AsyncGenerator<BackupChunk> => takeBackup(context, passphrase, () => (isComplete = false));
+    if (output === "-") await pipeBackup(context.stdout, chunks());
+    else {
+      const bytes = await writeBackup(output, chunks);
+      print(context, `Backup of the swarm written to ${output} (${printBytes(bytes)}).`);
+      print(context, "The backup is encrypted and cannot be read or restored without the passphrase.");
+    }
+    return { isComplete };
   };
 }
 

@@ -96,5 +96,5 @@ function backupOf(context: Context, { backup, backupTo, passphraseFile }: Flags)
   if (backup === "-") throw invalid("--backup must be a file");
   if (typeof backup === "string") return backupAction(context, { output: backup, passphraseFile });
   if (passphraseFile !== undefined) throw invalid("--passphrase-file needs --backup");
-  return backup === false ? (): Promise<void> => Promise.resolve() : { to: backupTo };
+  return backup === false ? () => Promise.resolve({ isComplete: true }) : { to: backupTo };
 }

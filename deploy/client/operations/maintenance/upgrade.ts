@@ -5,6 +5,7 @@ import { asWarning } from "../../../../proto/base/warning.ts";
 import { Maintenance, type PackageImage, UpgradeTimes } from "../../../../proto/gen/maintenance.ts";
 import { blocksUpgrade } from "../../../../proto/model/monitoring/risk.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { whyIncomplete } from "../../../../proto/model/volume/backup-health.ts";
 import { checkCluster } from "../../queries/readiness.ts";
 import { isTransient } from "../../follow.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
@@ -14,8 +15,8 @@ import { type PackagePaths, packageImage, readPackages, uploadPackage } from "./
 export interface UpgradeRequest extends PackagePaths {
   readonly times?: Partial<UpgradeTimes>;
   /** By default, the state is backed up to the only destination. A function takes the backup instead. */
-  readonly backup?: { readonly to: string | undefined } | (() => Promise<void>);
-  /** Upgrade a cluster in which something is broken or unknown. */
+  readonly backup?: { readonly to: string | undefined } | (() => Promise<{ readonly isComplete: boolean }>);
+  /** Upgrade a cluster in which something is broken or unknown, or whose backup is incomplete. */
   readonly force?: boolean | undefined;
   /** Only check. */
   readonly plan?: boolean | undefined;
@@ -48,11 +49,21 @@ export async function startUpgrade(
   }
   if (plan === true) return planned.maintenance ?? Maintenance.create();
 
-  if (typeof backup === "function") await backup();
-  else {
+  const backUp = async (): Promise<{ readonly isComplete: boolean }> => {
     report(`Backing up the cluster's state to ${to}`);
-    await backupVolume(client, { volume: "", to }, (event) => event.kind === "warning" && onProgress(event));
-  }
+    const state = await backupVolume(
+      client,
+      { volume: "", to },
+      (event) => event.kind === "warning" && onProgress(event),
+    );
+    reportLabeled(onProgress, state.warnings);
+    return { isComplete: whyIncomplete(state) === "" };
+  };
+  const { isComplete } = await (typeof backup === "function" ? backup : backUp)();
+  if (!isComplete && force !== true)
+    throw preconditionError(
+      "the backup lacks images or files that services need, so the upgrade did not start: deploy those services again, or use --force",
+    );
   const packages: PackageImage[] = [];
   try {
     for (const file of files) {

@@ -40,6 +40,7 @@ const response = (fields = {}) =>
 
 interface Script {
   backupError?: string;
+  missingImages?: object[];
   destinations?: readonly string[];
   end?: object;
   risks?: object[];
@@ -62,13 +63,15 @@ async function upgrade(words: readonly string[], script: Script = {}) {
       writes.push(`backup ${destination}`);
       return Promise.resolve({ started: true, warnings: [] });
     },
-    watchBackup: () => Readable.from([{ state: { error: backupError } }]),
+    watchBackup: () =>
+      Readable.from([{ state: { error: backupError, warnings: [], missingImages: script.missingImages ?? [] } }]),
   };
   const local = {
     async *importImage(upload: AsyncIterable<{ part: { value: Record<string, string> } }>) {
       const { platform, reference } = (await Array.fromAsync(upload))[0].part.value;
       yield { imageId: `i${writes.push(`${reference} ${platform}`)}` };
     },
+    backup: () => Readable.from([{ chunk: new Uint8Array(), warning: "project files are NOT in this backup" }]),
     removeImage: ({ ref }) => Promise.resolve(writes.push(`remove ${ref}`)),
   };
   return { ...(await runCommand(["system", "upgrade", ...words], { control, local })), writes };
@@ -86,6 +89,18 @@ test("it backs up, uploads each package and starts, despite warnings and accepte
     "start i2,i3,i4",
   ]);
   assert.match(out, /The upgrade to 0.5.0-7 succeeded.*\n.*--finish/);
+});
+
+test("an incomplete backup stops the upgrade, unless it is forced", async () => {
+  const toFile = (name: string) => ["--backup", join(folder, name), "--passphrase-file", join(folder, "passphrase")];
+  writeFileSync(join(folder, "passphrase"), "open sesame");
+  const script = { missingImages: [{ name: "web:1" }] };
+  for (const flags of [[], toFile("lacking")]) {
+    const { code, err, writes } = await upgrade([NEW, ...flags], script);
+    assert.match(err, /the backup lacks images or files .* --force/);
+    assert.deepEqual([code, writes], [1, flags.length === 0 ? ["backup disk"] : []]);
+  }
+  for (const flags of [[], toFile("forced")]) assert.equal((await upgrade([NEW, "--force", ...flags], script)).code, 0);
 });
 
 test("a plan changes nothing", async () => {
