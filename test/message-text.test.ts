@@ -57,6 +57,8 @@ const RELEASED: Readonly<Record<string, number>> = {
   "executable file not found": 2,
   // `redactReason` finds a command line by it.
   '"exec: \\"%s\\"': 5,
+  // And a health check's output by this.
+  ", last exit code ${": 1,
 };
 
 /** Viewers get the messages of these files through `withoutCause`. */

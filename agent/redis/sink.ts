@@ -126,8 +126,6 @@ export class RedisSink implements RecordSink {
   }
 
   async check(setting: RedisSetting, signal: AbortSignal): Promise<void> {
-    if (setting.workerUrl === undefined)
-      throw preconditionError("workers need a write-only Redis user: set it with --redis-worker-url-stdin");
     await this.#checkUser(setting, signal);
     if (setting.workerUrl !== undefined) await this.#checkUser(workerSetting(setting), signal);
   }

@@ -55,14 +55,18 @@ export async function saveCapsule(deps: TaskDeps, { exit, monitor, status, task,
         clock,
       };
       const capsule = { ...(await capsuleOf(source, signal)), why: isUnhealthy ? because("unhealthy") : undefined };
-      const omitsLog = task.spec.container.logDriver !== REDIS_DRIVER;
-      const sent = omitsLog ? { ...capsule, log: [] } : capsule;
+      const sent = task.spec.container.logDriver === REDIS_DRIVER ? capsule : withoutOutput(capsule);
       if (redis !== undefined) offerCapsule(redis, { capsule: sent, nodeId: task.nodeId, nodeName: node.hostname });
       await capsules.put(capsule);
     });
   } catch (error) {
     logger.warn("failed to save a task's capsule", { task: task.id, error: errorText(error) });
   }
+}
+
+/** A program may print its passwords, so its output leaves the node only if the service asks for that. */
+function withoutOutput(capsule: Capsule): Capsule {
+  return { ...capsule, log: [], checks: capsule.checks.map((check) => ({ ...check, output: "" })) };
 }
 
 async function capsuleOf(source: CapsuleSource, signal: AbortSignal): Promise<Capsule> {

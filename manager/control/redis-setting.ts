@@ -10,7 +10,7 @@ import { normalizeRedisSetting } from "../../proto/model/objects.ts";
 import { parseRedisUrl, redisAddress } from "../../proto/model/redis/url.ts";
 import { checkWorkerUrl } from "../../proto/model/redis/worker-url.ts";
 import { CA_BUNDLE } from "../../proto/base/size-limits.ts";
-import { type WarningText, asWarning } from "../../proto/base/warning.ts";
+import { asWarning } from "../../proto/base/warning.ts";
 import type { Store } from "../store/store.ts";
 import { fieldError } from "./validate/fields.ts";
 
@@ -39,7 +39,8 @@ export async function setRedis(
   const [before] = store.view().redisSettings.all();
   const first = RedisSetting.create({ id: newId(random), clusterId: cluster.id, retentionMs: RETENTION_DAYS * DAY_MS });
   const setting = normalizeRedisSetting(changed(before ?? first, request));
-  checkWorkerUrl(setting);
+  // A setting that an earlier release stored may lack the workers' user until one of its URLs changes.
+  if ((request.url ?? request.workerUrl) !== undefined) checkWorkerUrl(setting);
   if ((request.url ?? request.workerUrl ?? request.caPem) !== undefined) await redis?.check(setting, signal);
   await store.update((tx) => {
     if (tx.redisSettings.all()[0]?.meta.version !== before?.meta.version)
@@ -47,29 +48,9 @@ export async function setRedis(
     if (before === undefined) tx.redisSettings.create(setting);
     else tx.redisSettings.update(setting);
   });
-  return { warnings: warningsOf({ before, after: setting }, request) };
-}
-
-function warningsOf(
-  { after, before }: { readonly before: RedisSetting | undefined; readonly after: RedisSetting },
-  request: SetRedisRequest,
-): readonly WarningText[] {
-  const warnings: WarningText[] = [];
-  if (after.workerUrl === undefined && (request.url ?? request.workerUrl) !== undefined)
-    warnings.push(
-      asWarning(
-        "redis-exposure",
-        "every worker can read all records in Redis: give workers a write-only user with --redis-worker-url-stdin",
-      ),
-    );
-  if (after.workerUrl !== undefined && before?.workerUrl === undefined && before?.url === after.url)
-    warnings.push(
-      asWarning(
-        "redis-exposure",
-        "workers have had the managers' Redis password: change it, and set it with --redis-url-stdin",
-      ),
-    );
-  return warnings;
+  const wasShared = before !== undefined && before.workerUrl === undefined && before.url === setting.url;
+  const advice = "workers have had the managers' Redis password: change it, and set it with --redis-url-stdin";
+  return { warnings: wasShared && setting.workerUrl !== undefined ? [asWarning("redis-exposure", advice)] : [] };
 }
 
 function changed(before: RedisSetting, request: SetRedisRequest): RedisSetting {

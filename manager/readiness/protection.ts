@@ -54,6 +54,11 @@ export function* monitoringRisks(view: ReadTx): Generator<Risk> {
         detail: `alerts do not reach ${origin}: ${url === "" ? URL_LOST : error}`,
         remedy: 'repair the receiver and run "tsswarm swarm webhook test", or replace the webhook',
       });
+  if (view.redisSettings.all().some(({ workerUrl }) => workerUrl === undefined))
+    yield unprotected("redis-shared-user", {
+      detail: "workers have the managers' Redis password, so each can read all records",
+      remedy: 'add a write-only user to Redis, and run "tsswarm swarm update --redis-worker-url-stdin"',
+    });
   if (heartbeatOrigin === "")
     yield unprotected("no-heartbeat", {
       detail: "nobody is notified if the whole cluster is down",

@@ -15,7 +15,7 @@ import { makeCertificates } from "../support/registry/certificates.ts";
 import { folderOf } from "../unit/deploy/daemon/http/served.ts";
 import { bound, eventually } from "./support/timeouts.ts";
 import type { Ran } from "./support/program.ts";
-import { REDIS_PASSWORD, type TestRedis, startRedis } from "./support/redis.ts";
+import { REDIS_PASSWORD, type TestRedis, bothUrls, startRedis } from "./support/redis.ts";
 import { openTestcontainers } from "./support/testcontainers.ts";
 
 const machine = await openTestcontainers("redis", { workers: 1, metrics: true });
@@ -70,8 +70,9 @@ describe("with a real Redis", { concurrency: true }, () => {
     const manual = readFileSync(new URL("../../docs/guide/redis.md", import.meta.url), "utf8");
     const user = /^ +(user tsswarm .*)/m.exec(manual)?.[1]?.replace("PASSWORD", "hush-hush") ?? "";
     const [plain, tls] = await Promise.all([startRedis(machine), startTlsRedis([user])]);
-    const set = (input: string, ...flags: string[]): Promise<Ran> =>
-      lab.tsswarm("m1", ["swarm", "update", "--redis-url-stdin", ...flags], { input });
+    const update = ["swarm", "update", "--redis-url-stdin"];
+    const set = (url: string, ...flags: string[]): Promise<Ran> =>
+      lab.tsswarm("m1", [...update, "--redis-worker-url-stdin", ...flags], { input: bothUrls(url) });
     const onWorker = (address?: string, state?: string): Promise<true> =>
       eventually(async () => {
         const { redis } = await lab.local("w1").info({}, { signal: bound() });
@@ -80,12 +81,17 @@ describe("with a real Redis", { concurrency: true }, () => {
 
     const wrong = await set(`redis://:hush-hush@${plain.addr}`);
     assert.match(wrong.stderr, /cannot use Redis at redis:\/\/[\d.:]+ check the user and password/);
-    assert.match((await set(`redis://${plain.addr}`)).stderr, /check the user and password/);
-    assert.match((await set(`${plain.url}/99`)).stderr, /DB index is out of range/);
+    assert.match((await set(`redis://${plain.addr}`)).stderr, /has no password/);
     assert.match(
-      (await set(`\uFEFF${plain.url}\r\n`, "--redis-retention", "2d")).stderr,
-      /^WARNING: every worker can read .*\nWARNING: capsules .*\n$/,
+      (await lab.tsswarm("m1", update, { input: plain.url })).stderr,
+      /workers need a write-only Redis user/,
     );
+    assert.match((await set(`${plain.url}/99`)).stderr, /DB index is out of range/);
+    const input = `\uFEFF${bothUrls(plain.url).replace("\n", "\r\n")}\r\n`;
+    const first = await lab.tsswarm("m1", [...update, "--redis-worker-url-stdin", "--redis-retention", "2d"], {
+      input,
+    });
+    assert.deepEqual([first.code, first.stderr], [0, ""]);
     await onWorker(`redis://${plain.addr}`, "ready");
     const scrape = async (node: string): Promise<string> =>
       (await lab.http(node, "http://127.0.0.1:9323/metrics")) ?? "";
@@ -101,10 +107,10 @@ describe("with a real Redis", { concurrency: true }, () => {
     const url = `rediss://tsswarm:hush-hush@${tls.addr}/2`;
     assert.match((await set(url)).stderr, /--redis-ca/);
     writeFileSync(`${lab.scratch}/ca.pem`, caPem);
-    assert.match(
-      (await set(url, "--redis-ca", `${lab.scratch}/ca.pem`)).stderr,
-      /^WARNING: every worker can read .*\n$/,
-    );
+    assert.equal((await set(url, "--redis-ca", `${lab.scratch}/ca.pem`)).stderr, "");
+    // The leader has tried the commands that workers must not have.
+    assert.doesNotMatch(await tls.cli("acl", "log"), /^tsswarm$/m);
+    await tls.cli("acl", "log", "reset");
     await onWorker(`rediss://${tls.addr}/2`, "ready");
     assert.match((await lab.tsswarm("w1", ["info"])).stdout, /Retention:\s+48h0m0s\s+State:\s+ready/);
     assert.equal(await tls.cli("acl", "log"), "");

@@ -85,11 +85,9 @@ test("a worker cannot read or run delete commands, and cannot touch the cluster'
   for (const series of [logs, events]) assert.equal(await texts(manager, series), "kept");
 });
 
-test("the check rejects a workers' user that can read or cannot write, and a setting without one", async (t) => {
-  const check = (url: string | undefined): Promise<void> =>
-    open(t, undefined).check({ ...SETTING, workerUrl: url }, bound());
+test("the check rejects a workers' user that can read or cannot write", async (t) => {
+  const check = (url: string): Promise<void> => open(t, undefined).check({ ...SETTING, workerUrl: url }, bound());
   await check(workerUrl);
-  await assert.rejects(check(undefined), /need a write-only Redis user/);
   await assert.rejects(check(`redis://:default-secret@127.0.0.1:${port}`), /workers cannot use .* may run XRANGE/);
   await assert.rejects(check(workerUrl.replace("-secret", "")), /workers cannot use .* check the user and password/);
 });

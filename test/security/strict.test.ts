@@ -96,10 +96,10 @@ test("link-local applies at once to every kind of bridge", async (t) => {
   assert.equal(await on("m1", "exec web.1 sh -c", fetch), "blocked");
 });
 
-test("a worker ships with its own Redis user, and redis-log-tails leaves other drivers' logs out", async () => {
+test("a worker ships with its own Redis user, and capsules have output only with the redis driver", async () => {
   const input = `${redis.managerUrl}\n${redis.workerUrl}\n`;
   const set = await lab.tsswarm("m1", ["swarm", "update", "--redis-url-stdin", "--redis-worker-url-stdin"], { input });
-  assert.match(set.stderr, /^WARNING: capsules in Redis .*\n$/);
+  assert.deepEqual([set.code, set.stderr], [0, ""]);
   // The leader has tried the commands that workers must not have.
   await redis.cli("default", "acl", "log", "reset");
   await untilConnected("tsswarm-worker");
@@ -112,7 +112,7 @@ test("a worker ships with its own Redis user, and redis-log-tails leaves other d
     const all = await inRedis("capsules:task:*");
     return all.match(/^exit$/gm)?.length === 3 ? all : undefined;
   });
-  assert.deepEqual(capsules.match(/said-\w+-(local|redis)/g)?.sort(), ["said-m1-local", "said-w1-redis"]);
+  assert.deepEqual(capsules.match(/said-\w+-(local|redis)/g)?.sort(), ["said-w1-redis"]);
   await eventually(async () => (await inRedis("logs:task:*")).includes("said-w1-redis") || undefined);
   assert.match(await on("m1", "capsule inspect --pretty w1-local.1"), /said-w1-local/, "the node still has the log");
   assert.match(await on("w1", "info"), /State: +ready\s+Workers: +write only/);

@@ -1,6 +1,6 @@
 // The Redis flags of `swarm update`. The URL contains a password, so it is never passed on the command line.
 
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { decodeTextFile } from "../../../proto/base/text-file.ts";
 import { parseDuration } from "../../../proto/base/units.ts";
@@ -15,7 +15,6 @@ import { readBounded, readInput } from "../../client/small-files.ts";
 export interface RedisOptions {
   readonly redisUrlStdin?: boolean;
   readonly redisWorkerUrlStdin?: boolean;
-  readonly redisWorkerUrlRm?: boolean;
   readonly redisCa?: string;
   readonly redisRetention?: string;
   readonly redisRm?: boolean;
@@ -34,12 +33,7 @@ export function addRedisFlags(command: Command): Command {
     .option("--redis-url-stdin", "Store events, stats, capsules and logs in Redis, reading its URL from STDIN")
     .option(
       "--redis-worker-url-stdin",
-      "Give workers a write-only Redis user, reading its URL from STDIN (after the managers' URL, if both are set)",
-    )
-    .addOption(
-      new Option("--redis-worker-url-rm", "Give workers the managers' Redis URL again").conflicts(
-        "redisWorkerUrlStdin",
-      ),
+      "Read the URL of the workers' write-only Redis user from STDIN, after the managers' URL (required for a new server)",
     )
     .option("--redis-ca <pem-file>", 'Trust only this CA for TLS to Redis ("" restores the public CAs)')
     .option(
@@ -53,8 +47,8 @@ export function addRedisFlags(command: Command): Command {
 /** Returns undefined if no Redis flag is set. Throws InvalidArgument. */
 export async function redisRequest(context: Context, options: RedisOptions): Promise<SetRedisRequest | undefined> {
   const { redisCa, redisRetention, redisRm: remove = false, redisUrlStdin = false } = options;
-  const { redisWorkerUrlRm = false, redisWorkerUrlStdin = false } = options;
-  if (!redisUrlStdin && !redisWorkerUrlStdin && !redisWorkerUrlRm && (redisCa ?? redisRetention) === undefined)
+  const { redisWorkerUrlStdin = false } = options;
+  if (!redisUrlStdin && !redisWorkerUrlStdin && (redisCa ?? redisRetention) === undefined)
     return remove ? { remove } : undefined;
   if (remove) throw invalid("--redis-rm cannot be combined with other --redis flags");
   const request = {
@@ -64,8 +58,7 @@ export async function redisRequest(context: Context, options: RedisOptions): Pro
   };
   const inputs = [...(redisUrlStdin ? [MANAGERS] : []), ...(redisWorkerUrlStdin ? [WORKERS] : [])];
   const urls = await readUrls(context, inputs);
-  const workerUrl = redisWorkerUrlRm ? "" : urls[inputs.indexOf(WORKERS)];
-  return { ...request, url: urls[inputs.indexOf(MANAGERS)], workerUrl };
+  return { ...request, url: urls[inputs.indexOf(MANAGERS)], workerUrl: urls[inputs.indexOf(WORKERS)] };
 }
 
 function retention(text: string): number {

@@ -2,11 +2,20 @@
 // restarts.
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { REDIS_IMAGE, importRedis } from "../../support/servers/redis-image.ts";
 import { eventually } from "./timeouts.ts";
 import type { StandaloneNode } from "./standalone-node.ts";
 
 export const REDIS_PASSWORD = "open-sesame";
+
+const GUIDE = readFileSync(new URL("../../../docs/guide/redis.md", import.meta.url), "utf8");
+const WORKER = /user tsswarm-worker .*/.exec(GUIDE)?.[0] ?? "";
+
+/** The input of both URL flags: this URL, and the same with the guide's write-only user. */
+export function bothUrls(url: string): string {
+  return `${url}\n${url.replace(/\/\/([^@]*@)?/, "//tsswarm-worker:WORKER-PASSWORD@")}`;
+}
 
 export interface TestRedis {
   readonly port: number;
@@ -38,6 +47,7 @@ export async function startRedis({ api, lab }: StandaloneNode, options: TestRedi
   const { GenericContainer, Wait } = await import("testcontainers");
   await (imported ??= importRedis(api));
   const config = [`port ${port}`, "unixsocket /data/socket", `requirepass ${REDIS_PASSWORD}`, "appendonly yes"];
+  if (options.isSentinel !== true) config.push(WORKER);
   const files = { ...options.files, "/data/redis.conf": [...config, ...(options.config?.(port) ?? [])].join("\n") };
   const container = await new GenericContainer(REDIS_IMAGE)
     .withExposedPorts({ container: port, host: port })
@@ -69,6 +79,7 @@ export async function startRedis({ api, lab }: StandaloneNode, options: TestRedi
 
 /** Configures the cluster to use this Redis. */
 export async function setRedis({ lab }: StandaloneNode, { url }: TestRedis): Promise<void> {
-  const ran = await lab.tsswarm(lab.entryNode, ["swarm", "update", "--redis-url-stdin"], { input: url });
+  const flags = ["--redis-url-stdin", "--redis-worker-url-stdin"];
+  const ran = await lab.tsswarm(lab.entryNode, ["swarm", "update", ...flags], { input: bothUrls(url) });
   assert.equal(ran.code, 0, ran.stderr);
 }

@@ -10,6 +10,10 @@ import { MemorySink } from "../../../support/agent/memory-sink.ts";
 test("a reason keeps the program and the device, without arguments and credentials", () => {
   const plain = 'exec: "db": executable file not found in $PATH';
   for (const [reason, told] of [
+    [
+      "health check failed 3 times in a row, last exit code 1: bad hunter2",
+      "health check failed 3 times in a row, last exit code 1",
+    ],
     [plain, plain],
     ['web.1: exec: "/db -p pw": stat /db -p pw: no such file', 'web.1: exec: "/db ...": cannot be run'],
     ['exec: ""db"\n-p pw', 'exec: ""db" ...": cannot be run'],
