@@ -15,6 +15,10 @@ export interface PruneOptions {
   readonly force?: boolean;
 }
 
+export function showValuesOption(): Option {
+  return new Option("--show-values", "Show the values of variables, commands, labels and options in differences");
+}
+
 /** A commander parser that collects the values of a repeatable flag. */
 export function collect(value: string, previous: readonly string[] | undefined): readonly string[] {
   return [...(previous ?? []), value];

@@ -6,7 +6,6 @@ import { BOUND_FILES } from "./bound-files.ts";
 import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
 import type { Migration } from "./migration.ts";
 import { OPTIONAL_LIMITS } from "./optional-limits.ts";
-import { SHARED_CREDENTIALS } from "./shared-credentials.ts";
 import { STATUS_REASONS } from "./status-reasons.ts";
 import { TASK_LOGS } from "./task-logs.ts";
 import { PLAIN_VOLUMES } from "./plain-volumes.ts";
@@ -22,5 +21,4 @@ export const MIGRATIONS: readonly Migration[] = [
   PLAIN_VOLUMES,
   BOUND_FILES,
   OPTIONAL_LIMITS,
-  SHARED_CREDENTIALS,
 ];

@@ -69,7 +69,7 @@ test("expands templates on the task's node and rejects unknown fields", async ()
   const refused = await lab.tsswarm("m1", ["service", "create", "--name", "x", "--env", "A={{.Task.Number}}", DEMO]);
   assert.match(
     refused.stderr,
-    /task\.container\.env\[0\] "A=\{\{\.Task\.Number\}\}" is not valid: .*unknown field \.Task\.Number; valid fields are /,
+    /task\.container\.env\[0\] "A=<hidden>" is not valid: .*unknown field \.Task\.Number; valid fields are /,
   );
   await lab.remove("tpl");
 });

@@ -82,7 +82,7 @@ test("the environment keeps multi-line values and the variables that were not ed
   await lab.run("service", "update", "-d", "--env-add", "KEY=newer", "web");
   await button(dialog, "Review").click();
   const plan = await planned('TEXT="${TEXT?}" tsswarm service update --env-add=TEXT --env-rm=OLD web');
-  assert.match(plan, /env.TEXT.: ••••••/);
+  assert.match(plan, /env.TEXT.: <hidden>/);
   assert.doesNotMatch(await page.content(), /--two/);
   await confirm("Update");
   assert.deepEqual((await service()).spec.task.container.env, ["KEY=newer", "TEXT=it's\n--two"]);

@@ -137,6 +137,8 @@ test("revisions have their author and differences, and are marked in the charts"
   assert.equal(await lines.count(), 1);
   await select("From revision").selectOption("1");
   await untilTexts(lines, ["~ task.container.image: tsswarm/demo:1 -> tsswarm/demo:2"]);
+  await card("Differences").getByRole("button", { name: "Reveal values" }).click();
+  await card("Differences").getByRole("button", { name: "Conceal values" }).waitFor();
   assert.equal(new URL(page.url()).search, "?from=1&to=3");
   await checkPage(page);
   await page.goto("/services/shop_web/revisions?from=99");

@@ -52,10 +52,11 @@ test("an edit keeps the file's encoding and its local secret, and no variable's 
   const file = `\uFEFF# ${HOSTILE}\n${IDLE}${uses}`.replaceAll("\n", "\r\n");
   await writeFile(`${lab.scratch}/vars`, "KEY=first\n");
   await deploy("shop", file, "--env-file", `${lab.scratch}/vars`);
-  await lab.run("service", "update", "-d", "--label-add", `note=${HOSTILE}`, "shop_web");
+  await lab.run("service", "update", "-d", "--label-add", "note=hunter2", "--workdir", `/${HOSTILE}`, "shop_web");
   await page.goto("/stacks/shop");
   await follow("Edit and deploy");
-  await shown(`labels[note]: ${HOSTILE}`);
+  await shown("labels[note]: <hidden>");
+  await shown(`task.container.dir: /${HOSTILE}`);
   await shown("secret key keeps its current content");
   await shown("This file needs KEY");
   await button("Line 6").waitFor();

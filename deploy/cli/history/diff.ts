@@ -7,6 +7,7 @@ import { TIMESTAMP_EXAMPLES, printEarliestTimestamp, printTimestamp } from "../.
 import { compileTemplate } from "../../../proto/base/template.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import type { ObjectDiff, ObjectEdit } from "../../../proto/gen/past.ts";
+import { type ValueOptions, shownChange } from "../../../proto/model/service/hidden-values.ts";
 import { tasksText } from "../../client/describe/service/summary.ts";
 import { showChangedFiles } from "../container/logs-diff.ts";
 import { type Context, printable, warn, writeAll } from "../context.ts";
@@ -14,8 +15,9 @@ import type { Period } from "../period.ts";
 import { UsageError } from "../usage.ts";
 import { gapText } from "./coverage.ts";
 import { parsePastTime, printHistoryNotice } from "./source.ts";
+import { showValuesOption } from "../options.ts";
 
-interface Flags extends Period {
+interface Flags extends Period, ValueOptions {
   readonly format?: string;
 }
 
@@ -23,6 +25,7 @@ export function addDiff(command: Command, context: Context): void {
   command
     .argument("[container]")
     .option("--format <string>", "Format the cluster's changes using a Go template, or 'json'")
+    .addOption(showValuesOption())
     .option("--since <string>", `Show what changed in the cluster since a time (${TIMESTAMP_EXAMPLES})`)
     .option("--until <string>", "Compare with this time instead of the present")
     .action((ref: string | undefined, flags: Flags) => {
@@ -32,7 +35,7 @@ export function addDiff(command: Command, context: Context): void {
     });
 }
 
-async function showChanges(context: Context, since: string, { format, until }: Flags): Promise<void> {
+async function showChanges(context: Context, since: string, { format, showValues, until }: Flags): Promise<void> {
   const nowMs = context.now();
   const sinceMs = parsePastTime(since, { name: "since", nowMs });
   const untilMs = until === undefined ? undefined : parsePastTime(until, { name: "until", nowMs });
@@ -60,7 +63,8 @@ async function showChanges(context: Context, since: string, { format, until }: F
           ),
         );
     }
-    await writeAll(context.stdout, printable(context, objects.map((object) => `${show(object)}\n`).join(""), format));
+    const lines = objects.map((object) => `${show(shownChange(object, { showValues }))}\n`);
+    await writeAll(context.stdout, printable(context, lines.join(""), format));
   }
 }
 

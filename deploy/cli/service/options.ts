@@ -5,6 +5,7 @@ import type { ImageOptions } from "../../client/operations/service/prepare.ts";
 import { addSwitch } from "../options.ts";
 import type { Context } from "../context.ts";
 import type { FlagValues } from "./flags/types.ts";
+import type { ValueOptions } from "../../../proto/model/service/hidden-values.ts";
 
 export function addDetachFlag(command: Command): Command {
   return addSwitch(command, {
@@ -22,11 +23,15 @@ export function addQuietFlag(command: Command): Command {
 }
 
 /** The options that `create` and `update` share. */
-export function changeOptions({ env }: Context, given: FlagValues): ImageOptions & { readonly detach: boolean } {
+export function changeOptions(
+  { env }: Context,
+  given: FlagValues,
+): ImageOptions & ValueOptions & { readonly detach: boolean } {
   return {
     resolveImage: given["resolveImage"] === false ? "never" : "always",
     credentialEnv: env,
     withRegistryAuth: given["withRegistryAuth"] === true,
     detach: given["detach"] === true,
+    showValues: given["showValues"] === true,
   };
 }

@@ -13,12 +13,13 @@ import {
 import { completionsOf, replicasOf } from "../../../proto/model/service/mode.ts";
 import { specDifferences } from "../../../proto/model/service/spec-diff.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
+import { type ValueOptions, shownDifferences } from "../../../proto/model/service/hidden-values.ts";
 import { rollbackService } from "../../client/operations/service/rollback.ts";
 import { networkNameResolver } from "../../client/queries/network-names.ts";
 import { confirmUnless } from "../confirm.ts";
 import { type Context, print } from "../context.ts";
 import { type Columns, type ListOptions, printList } from "../format/list.ts";
-import { FORMAT_HELP, parseIntegerFlag } from "../options.ts";
+import { FORMAT_HELP, parseIntegerFlag, showValuesOption } from "../options.ts";
 import { addDetachFlag, addQuietFlag, addYesFlag } from "./options.ts";
 import { showProgress } from "./progress.ts";
 
@@ -46,12 +47,9 @@ export function addRevisions(command: Command, context: Context): void {
     .argument("<service>")
     .argument("[revision]")
     .argument("[revision2]")
-    .action((ref: string, from: string | undefined, to: string | undefined) =>
-      serviceDiff(
-        context,
-        ref,
-        [from, to].filter((text) => text !== undefined),
-      ),
+    .addOption(showValuesOption())
+    .action((ref: string, from: string | undefined, to: string | undefined, flags: ValueOptions) =>
+      serviceDiff(context, { ref, numbers: [from, to].filter((text) => text !== undefined) }, flags),
     );
 
   addYesFlag(addQuietFlag(addDetachFlag(command.command("rollback"))))
@@ -82,7 +80,11 @@ async function serviceHistory(context: Context, ref: string, options: ListOption
 }
 
 /** Compares two revisions. One number is compared with the latest revision, and none means the last two. */
-async function serviceDiff(context: Context, ref: string, numbers: readonly string[]): Promise<void> {
+async function serviceDiff(
+  context: Context,
+  { numbers, ref }: { readonly ref: string; readonly numbers: readonly string[] },
+  flags: ValueOptions,
+): Promise<void> {
   const revisions = await revisionsOf(context, ref);
   const [newest, before] = revisions;
   const [from = before?.number, to = newest?.number] = numbers.map((text) =>
@@ -97,7 +99,7 @@ async function serviceDiff(context: Context, ref: string, numbers: readonly stri
     const available = revisions.map((revision) => revision.number).join(", ");
     throw notFound(`service ${ref} has no revision ${number}: available revisions are ${available}`);
   };
-  const lines = specDifferences(specOf(from), specOf(to));
+  const lines = shownDifferences(specDifferences(specOf(from), specOf(to)), flags);
   if (lines.length === 0) print(context, `revisions ${from} and ${to} are the same`);
   for (const line of lines) print(context, line);
 }

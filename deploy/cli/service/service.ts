@@ -17,7 +17,7 @@ import { removeService } from "../../client/operations/service/control.ts";
 import { confirmUnless } from "../confirm.ts";
 import { type Context, inform, print, warn } from "../context.ts";
 import { inspectObjects } from "../inspect.ts";
-import { FORMAT_HELP, collect, filterOption, filtersOf } from "../options.ts";
+import { FORMAT_HELP, collect, filterOption, filtersOf, showValuesOption } from "../options.ts";
 import { forEachRef } from "../refs.ts";
 import { addStats } from "../stats/flags.ts";
 import { runCreate } from "./create.ts";
@@ -51,6 +51,7 @@ export function addService(command: Command, context: Context, words?: readonly 
     .option("--name <string>", "Service name")
     .option(MODE_FLAG, MODE_HELP)
     .option("--plan", PLAN_HELP)
+    .addOption(showValuesOption())
     .option("-q, --quiet", "Suppress progress output")
     .argument("<image>")
     .argument("[command...]")
@@ -64,6 +65,7 @@ export function addService(command: Command, context: Context, words?: readonly 
     .option("--args <command>", "Service command args")
     .option("--force", "Force update even if no changes require it")
     .option("--plan", PLAN_HELP)
+    .addOption(showValuesOption())
     .option("--rollback", "Rollback to previous specification")
     .option("--canary <uint>", "Update only this many tasks, then wait for `service promote`")
     .option(

@@ -6,7 +6,7 @@ import { parseDuration, NS_PER_MS, durationNs } from "../../../proto/base/units.
 import { ALLOWANCES } from "../../../proto/model/service/privileges.ts";
 import type { Context } from "../context.ts";
 import { BUILD_PRIVILEGES } from "../../client/operations/stack/consent.ts";
-import { collect } from "../options.ts";
+import { collect, showValuesOption } from "../options.ts";
 import type { DeployFlags } from "./deploy.ts";
 import { addComposeFile, addFileOptions, sourceOf } from "./files.ts";
 import { LIFETIME_MS } from "../../../proto/model/service/expiry.ts";
@@ -21,6 +21,7 @@ export function addDeploy(noun: Command, context: Context): void {
 
   addStackOptions(noun.command("diff").description("Show the differences between Compose files and the deployed stack"))
     .option("--exit-code", "Exit with status 2 if there are differences")
+    .addOption(showValuesOption())
     .action(run("showDifferences"));
 }
 
@@ -36,6 +37,7 @@ export function addDeployOptions(command: Command): Command {
     .option("--no-rollback", "Do not roll back the stack if the deploy fails")
     .option("--plan", "Show the steps of the deploy in order, without applying them")
     .option("-q, --quiet", "Suppress progress output")
+    .addOption(showValuesOption())
     .option(
       "--timeout <duration>",
       "Fail if the deploy takes longer than this (ms|s|m|h) (default 10m, longer for rolling updates)",

@@ -4,11 +4,12 @@ import { invalid, notFound } from "../../../proto/base/errors.ts";
 import { printTimestamp } from "../../../proto/base/timestamp.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import type { StoredSource } from "../../../proto/gen/stack-versions.ts";
+import type { ValueOptions } from "../../../proto/model/service/hidden-values.ts";
 import { type DeployedVersion, differenceLines, stackVersions } from "../../client/operations/stack/versions.ts";
 import { type Context, inform, print, warnAll } from "../context.ts";
 import { type Columns, printList } from "../format/list.ts";
 
-export interface DeployedFlags {
+export interface DeployedFlags extends ValueOptions {
   readonly deployed?: string;
   readonly composeFile?: readonly string[];
   readonly history?: boolean;
@@ -24,8 +25,8 @@ const COLUMNS: Columns = [
 ];
 
 export async function showDeployed(context: Context, name: string, flags: DeployedFlags): Promise<void> {
-  const { stackVersion: version = 0 } = flags;
-  const { differences, source, versions } = await stackVersions(context, { name, version });
+  const { showValues, stackVersion: version = 0 } = flags;
+  const { differences, source, versions } = await stackVersions(context, { name, showValues, version });
   if (versions.length === 0)
     throw notFound(
       `stack ${name} has no stored file: "tsswarm stack deploy" stores it, if every manager runs 0.4.0 or later`,

@@ -4,7 +4,7 @@
 import { type Command, Option } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { type Context, print, warn } from "../context.ts";
-import { FORMAT_HELP, filterOption } from "../options.ts";
+import { FORMAT_HELP, filterOption, showValuesOption } from "../options.ts";
 import type { TaskListOptions } from "../service/tasks.ts";
 import { addDeploy } from "./deploy-flags.ts";
 import type { DeployedFlags } from "./deployed.ts";
@@ -105,6 +105,7 @@ function addConfig(stack: Command, context: Context): void {
     )
     .addOption(new Option("--history", "With --deployed, list the stored versions").conflicts("stackVersion"))
     .option("--stack-version <uint>", "With --deployed, print this version", versionOf)
+    .addOption(showValuesOption())
     .action(async (options: FileOptions & DeployedFlags) => {
       if (options.deployed !== undefined)
         return (await import("./deployed.ts")).showDeployed(context, options.deployed, options);

@@ -163,7 +163,7 @@ export interface ServiceViews {
   readonly serviceRuns: View<Ref, { readonly total: number; readonly runs: readonly JobRun[] }>;
   /** History has no revisions, so for a past time the page reads the present ones up to the number `last`. */
   readonly serviceRevisions: View<
-    Ref & { readonly from: string; readonly to: string; readonly last: string },
+    Ref & { readonly from: string; readonly to: string; readonly last: string; readonly values?: "shown" },
     ServiceRevisions
   >;
   /** Null if the service does not autoscale. */

@@ -2,6 +2,7 @@
 // be valid. Pure.
 
 import { SwarmError } from "../../../proto/base/errors.ts";
+import { isFreeText, shownValue } from "../../../proto/model/service/hidden-values.ts";
 
 /** An untrusted value and its path, such as "task.container.env[2]". */
 export interface Field<T> {
@@ -10,10 +11,9 @@ export interface Field<T> {
 }
 
 /** Builds the InvalidArgument error `path "value" is not valid: expected`. The path is also in the `field` detail. */
-export function invalidField(field: Field<unknown>, expected: string): SwarmError {
-  return new SwarmError("InvalidArgument", `${field.path} ${show(field.value)} is not valid: ${expected}`, {
-    details: { field: field.path },
-  });
+export function invalidField({ path, value }: Field<unknown>, expected: string): SwarmError {
+  const shown = typeof value === "string" && isFreeText(path) ? shownValue(path, value) : value;
+  return fieldError(path, `${path} ${show(shown)} is not valid: ${expected}`);
 }
 
 /** Builds an InvalidArgument error for a field, with a custom message. */

@@ -15,10 +15,7 @@ export function hasSucceeded({ state }: NormalizedRegistryCredential): boolean {
   return state === CredentialState.SUCCEEDED || state === CredentialState.WITHDRAWN;
 }
 
-/**
- * Of one registry's credentials, returns those that 0.4.0 shares among services. Once an upgrade has finished there are
- * none, because no credentials are in the state SUCCEEDED (manager/migrations/shared-credentials.ts).
- */
+/** Of one registry's credentials, returns those of the latest successful deploy that was not a deployer's. */
 export function fallbackCredential(
   credentials: readonly NormalizedRegistryCredential[],
 ): NormalizedRegistryCredential | undefined {
@@ -51,18 +48,13 @@ export function newestFirst(
   return credentials.toSorted((a, b) => (isLater(a, b) ? -1 : 1));
 }
 
-/** Orders one registry's credentials: the service's own (newest first), the cluster's, then those from 0.4.0. */
+/** Orders one registry's credentials: the service's own (newest first), then the cluster's, then the fallbacks. */
 export function credentialsInOrder(
   credentials: readonly NormalizedRegistryCredential[],
   serviceId: string,
 ): readonly NormalizedRegistryCredential[] {
   const own = newestFirst(credentials.filter((each) => serviceId !== "" && each.serviceId === serviceId));
-  const all = [
-    ...own.filter(({ inherited }) => !inherited),
-    ...credentials.filter(isClusterCredential),
-    ...own.filter(({ inherited }) => inherited),
-    ...fallbackCredentials(credentials),
-  ];
+  const all = [...own, ...credentials.filter(isClusterCredential), ...fallbackCredentials(credentials)];
   return all.filter(({ spec }, at) => all.findIndex((other) => isSameCredential(spec, other.spec)) === at);
 }
 

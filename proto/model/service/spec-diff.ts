@@ -66,7 +66,7 @@ const SECCOMP = "task.container.seccomp";
 
 /**
  * Returns lines such as "~ task.container.image: web:1 -> web:2", "+ task.container.env[A]: 1" and "- labels[tier]:
- * web". Without `before`, lists every field that is set.
+ * web". Without `before`, lists every field that is set. Pass them through `shownDifferences` before printing them.
  */
 export function specDifferences(before: ServiceSpec | undefined, after: ServiceSpec): readonly string[] {
   const root = { path: "", key: "" };
@@ -124,7 +124,10 @@ function withReadableFiles(mount: Mount): object {
   const { digest = "", files, subpath = "" } = mount.image ?? {};
   if (files === undefined) {
     const seed = mount.volumeSeed?.files;
-    return { ...mount, volumeSeed: seed?.path, ...(isBoundFile(mount) && { version: seed?.content.slice(0, 12) }) };
+    const version = isBoundFile(mount) ? seed?.content.slice(0, 12) : undefined;
+    // The options come last, because a line is hidden from them to its end.
+    const { volumeOptions, ...others } = mount;
+    return { ...others, volumeSeed: seed?.path, version, volumeOptions };
   }
   const { privateCopy } = files;
   const version = digest === PLANNED_DIGEST ? "new" : digest.replace("sha256:", "").slice(0, 12);

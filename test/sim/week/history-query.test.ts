@@ -104,7 +104,7 @@ test("diff shows the differences, the objects created and removed in between, an
     ),
   );
   assert.equal(
-    timeless(await must(cluster, "diff --since 9m")),
+    timeless(await must(cluster, "diff --since 9m --show-values")),
     `node node0: changed and changed back
   TIME updated by root on m1: availability
   TIME updated by root on m1: availability
@@ -132,6 +132,8 @@ service app2: unchanged
   tasks: 2 -> 1 running, 0 created, 1 failed
 `,
   );
+  for (const format of ["table", "json"])
+    assert.match(await must(cluster, `diff --since 9m --format ${format}`), /env\[A\]: <hidden>/);
   assert.equal(
     await must(cluster, "diff --since 6m57s --until 6m --format {{.Name}}:{{.Change}}"),
     "app0:unchanged\napp1:removed\n",

@@ -6,6 +6,7 @@ import { ServiceSpec } from "../../../../proto/gen/specs.ts";
 import { withPinnedImage } from "../../../../proto/model/image/service-image.ts";
 import { type NormalizedService, normalizeService, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { checkRoom } from "../../../../proto/model/service/surplus.ts";
+import type { ValueOptions } from "../../../../proto/model/service/hidden-values.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type ChangeRequest, type ServiceProgress, followChange } from "./change.ts";
 import { type ImageKept, UNPINNED, specCall } from "./images.ts";
@@ -38,11 +39,11 @@ export async function createService(
 
 export async function planCreateService(
   client: OperationClient,
-  request: CreateRequest,
+  request: CreateRequest & ValueOptions,
   onProgress: OnProgress<ImageKept>,
 ): Promise<TaskPlan> {
   const { imageVolumes, spec } = await prepare(client, { ...request, withRegistryAuth: false }, onProgress);
-  return planService(client, { id: "", spec, imageVolumes });
+  return planService(client, { id: "", spec, imageVolumes }, request);
 }
 
 async function prepare(

@@ -7,6 +7,7 @@ import {
   PlannedTask_Action,
 } from "../../../../proto/gen/control.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { type ValueOptions, shownDifferences } from "../../../../proto/model/service/hidden-values.ts";
 import type { OperationClient } from "../../operation.ts";
 import { specCall } from "./images.ts";
 
@@ -22,8 +23,13 @@ export const TASK_ACTIONS: Readonly<Record<PlannedTask_Action, { readonly sign: 
   [PlannedTask_Action.REMOVE]: { sign: "-", done: "removed" },
 };
 
-export async function planService(client: OperationClient, change: PlanServiceRequest): Promise<TaskPlan> {
-  return withNodeNames(client, await (await client.control()).planService(change, specCall(client)));
+export async function planService(
+  client: OperationClient,
+  change: PlanServiceRequest,
+  options?: ValueOptions,
+): Promise<TaskPlan> {
+  const plan = await (await client.control()).planService(change, specCall(client));
+  return withNodeNames(client, { ...plan, differences: shownDifferences(plan.differences, options) });
 }
 
 export async function withNodeNames(client: OperationClient, plan: PlanServiceResponse): Promise<TaskPlan> {

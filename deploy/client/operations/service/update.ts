@@ -9,6 +9,7 @@ import { imageWithDigest, pinnedImageOf } from "../../../../proto/model/image/se
 import type { NormalizedService, NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
 import { withReplicas } from "../../../../proto/model/service/mode.ts";
 import { isPaused } from "../../../../proto/model/service/update-plan.ts";
+import type { ValueOptions } from "../../../../proto/model/service/hidden-values.ts";
 import { withoutStaleEdits } from "../../../docker/json/swarm/api-spec.ts";
 import type { OnProgress, OperationClient } from "../../operation.ts";
 import { type ChangeRequest, type ServiceProgress, changeService, currentService, followChange } from "./change.ts";
@@ -54,12 +55,12 @@ export async function updateService(
 
 export async function planUpdateService(
   client: OperationClient,
-  request: UpdateRequest,
+  request: UpdateRequest & ValueOptions,
   onProgress: OnProgress<ImageKept>,
 ): Promise<TaskPlan> {
   const before = await currentService(client, request.ref);
   const { change } = await prepare(client, { ...request, before, withRegistryAuth: false }, onProgress);
-  return planService(client, change);
+  return planService(client, change, request);
 }
 
 export function editedSpec(

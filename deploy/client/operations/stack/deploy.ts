@@ -10,6 +10,7 @@ import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { IGNORE_UNAVAILABLE } from "../../../../proto/model/service/cluster-losses.ts";
 import { backupSchedulesOf } from "../../../../proto/model/volume/backup-schedule.ts";
 import { scheduleWarnings } from "../../../../proto/model/volume/schedule-warnings.ts";
+import { type ValueOptions, shownDifferences } from "../../../../proto/model/service/hidden-values.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import type { ImageKept } from "../service/images.ts";
 import { prepareUp } from "../up/prepare.ts";
@@ -21,7 +22,7 @@ import { sendStack } from "./send.ts";
 import { type StackEvent, type StackResult, type StackTarget, followDeployment } from "./wait.ts";
 import { type ExpiryEvent, type ExpiryOptions, checkedExpiry, reportExpiry, willExpire } from "./expiry.ts";
 
-export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOptions {
+export interface StackDeployRequest extends StackTarget, StackOptions, ExpiryOptions, ValueOptions {
   /** Default: 10 minutes, and longer for rolling updates. */
   readonly timeoutMs?: number | undefined;
   /** False leaves a failed deploy as it is. */
@@ -45,7 +46,8 @@ export async function planStack(
   const response = await sendStack(client, spec, options, onProgress);
   reportExpiry(onProgress, request.name, response);
   reportWarnings(onProgress, replacements.map(replacementText));
-  const { dataChanges, steps } = response;
+  const { dataChanges } = response;
+  const steps = response.steps.map((step) => ({ ...step, differences: shownDifferences(step.differences, request) }));
   return { steps, ...(dataChanges !== undefined && { dataChanges }) };
 }
 

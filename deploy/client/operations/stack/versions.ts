@@ -2,6 +2,7 @@
 
 import { type StackDifference, StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import { OMISSION_TEXTS, Outcome } from "../../../../proto/model/service/stack-versions.ts";
+import { type ValueOptions, shownDifferences } from "../../../../proto/model/service/hidden-values.ts";
 import type { OperationClient } from "../../operation.ts";
 
 export interface DeployedVersion {
@@ -36,7 +37,7 @@ const CHANGES: Readonly<Record<string, string>> = { added: "is not in the file",
 /** For admins and the stack's deployers. Throws NotFound for an unknown `version`. */
 export async function stackVersions(
   client: Pick<OperationClient, "control" | "signal">,
-  { name, version = 0 }: { readonly name: string; readonly version?: number | undefined },
+  { name, showValues, version = 0 }: ValueOptions & { readonly name: string; readonly version?: number | undefined },
 ): Promise<StackVersions> {
   const control = await client.control();
   const { current, differences, source, versions } = await control.getStackVersions(
@@ -52,7 +53,7 @@ export async function stackVersions(
       isCurrent: number === current,
       missing: OMISSION_TEXTS[omission],
     })),
-    differences,
+    differences: differences.map((each) => ({ ...each, lines: shownDifferences(each.lines, { showValues }) })),
     source: source.length === 0 ? undefined : StoredSource.decode(source),
   };
 }

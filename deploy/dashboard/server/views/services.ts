@@ -6,6 +6,7 @@ import { type NormalizedService, normalizeRevision } from "../../../../proto/mod
 import { downDelayMs, idleMs } from "../../../../proto/model/service/autoscale.ts";
 import { specDifferences } from "../../../../proto/model/service/spec-diff.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
+import { shownDifferences } from "../../../../proto/model/service/hidden-values.ts";
 import { clusterSettings } from "../../../client/queries/cluster-settings.ts";
 import { withNetworkNames } from "../../../client/queries/network-names.ts";
 import type { ServiceRevisions, ServiceScaling, ServiceViews } from "../../api/services.ts";
@@ -65,7 +66,7 @@ export const SERVICE_VIEWS: ViewHandlers<ServiceViews> = {
 async function serviceRevisions(
   { control, signal, snapshot }: ViewContext,
   { id }: NormalizedService,
-  range: { readonly from?: string; readonly to?: string; readonly last?: string },
+  range: { readonly from?: string; readonly to?: string; readonly last?: string; readonly values?: string },
 ): Promise<ServiceRevisions> {
   const stored = await collectPages(control.listRevisions({ ref: id }, { signal }));
   const last = numberOf(range.last) ?? Infinity;
@@ -86,7 +87,8 @@ async function serviceRevisions(
     })),
     from,
     to,
-    lines: before && after && specDifferences(before, after),
+    lines:
+      before && after && shownDifferences(specDifferences(before, after), { showValues: range.values === "shown" }),
   };
 }
 

@@ -107,7 +107,7 @@ const REFUSED: readonly (readonly [Change, string | RegExp])[] = [
   [{ spec: { mode: { $case: "replicated", value: { replicas: 100_001 } } } }, /replicas 100001 is not valid/],
   [{ container: { image: "" } }, /image reference must be provided/],
   [{ container: { image: "Web:1" } }, /must be lowercase/],
-  [{ container: { env: ["=x"] } }, /task\.container\.env\[0\] "=x" is not valid: it must be KEY=VALUE/],
+  [{ container: { env: ["=x"] } }, /task\.container\.env\[0\] "=<hidden>" is not valid: it must be KEY=VALUE/],
   [{ container: { env: ["A=\0"] } }, /NUL/],
   [{ container: { dir: "srv" } }, /absolute path/],
   [{ container: { user: "a:b:c" } }, /name\|uid/],

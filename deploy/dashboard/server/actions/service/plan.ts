@@ -9,6 +9,7 @@ import { specDifferences } from "../../../../../proto/model/service/spec-diff.ts
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { isRollback, isUpdateHeld } from "../../../../../proto/model/service/update-plan.ts";
 import { workingSpecOf } from "../../../../../proto/model/service/working-spec.ts";
+import { shownDifferences } from "../../../../../proto/model/service/hidden-values.ts";
 import type { OperationClient } from "../../../../client/operation.ts";
 import { currentService } from "../../../../client/operations/service/change.ts";
 import type { TaskPlan } from "../../../../client/operations/service/plan.ts";
@@ -41,7 +42,7 @@ export async function describeChange(
   const isChange = action.kind !== "run" && (planned?.differences.length ?? 0) > 0;
   const service = await currentService(client, action.service);
   const change = changeIn(action);
-  const released = releases(service, change, isChange) ? concealed(await heldChanges(client, service)) : [];
+  const released = releases(service, change, isChange) ? shownDifferences(await heldChanges(client, service)) : [];
   if (planned === undefined) return { note, changes: released };
   const found = describeTasks(planned);
   const route = change.kind === "route" && isChange ? describeRoute(service, change) : undefined;
@@ -62,22 +63,13 @@ export async function describeChange(
   ];
   const summary = (isChange ? "" : "No settings change. ") + found.summary;
   return {
-    ...(action.kind !== "run" && { ...found, changes: concealed(found.changes), summary }),
+    ...(action.kind !== "run" && { ...found, summary }),
     note,
     ...route,
     warnings,
     ...(planned.losses !== undefined && { loss: { name: service.spec.name, text: planned.losses } }),
     dependsOn: [released, planned.losses],
   };
-}
-
-/** Variables and some options of routes often hold passwords. */
-function concealed(differences: readonly string[]): readonly string[] {
-  return differences.map((line) =>
-    line
-      .replace(/^(. task\.container\.env(?:\[.*?\])?): .*/s, "$1: ••••••")
-      .replace(/^(. routes: .*?(?:request-header=|forward-auth=[^,?]*\?)).*/s, "$1••••••"),
-  );
 }
 
 function noteOf(action: ServiceAction): string {

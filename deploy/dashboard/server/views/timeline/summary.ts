@@ -5,6 +5,7 @@ import { normalizeService } from "../../../../../proto/model/objects.ts";
 import { isJob } from "../../../../../proto/model/service/mode.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import type { ObjectDiff } from "../../../../../proto/gen/past.ts";
+import { shownChange } from "../../../../../proto/model/service/hidden-values.ts";
 import { tasksText } from "../../../../client/describe/service/summary.ts";
 import type { Status } from "../../../api/common.ts";
 import type { Change, Changes, ClusterSummary } from "../../../api/timeline.ts";
@@ -39,7 +40,7 @@ export async function changesSince(
   let omitted = 0;
   for await (const { objects } of local.diffPast({ sinceMs }, { signal }))
     for (const object of objects) {
-      if (changes.length < CHANGES_MAX) changes.push(changeOf(object));
+      if (changes.length < CHANGES_MAX) changes.push(changeOf(shownChange(object)));
       else omitted += 1;
     }
   return { changes, omitted };

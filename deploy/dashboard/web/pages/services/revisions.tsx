@@ -1,6 +1,7 @@
 // A service's revisions, and the differences between two of them.
 
 import type { VNode } from "preact";
+import { useState } from "preact/hooks";
 import type { RevisionRow, ServiceRevisions, ServiceSummary } from "../../../api/services.ts";
 import { RollbackButton } from "../../actions/buttons.tsx";
 import { useView } from "../../connection/calls.ts";
@@ -16,7 +17,15 @@ export function Revisions({ service }: { readonly service: ServiceSummary }): VN
   const [[from], [to]] = [useQuery("from"), useQuery("to")];
   const isPast = usePastTime() !== undefined;
   const params = { service: service.id, from, to, last: isPast ? String(service.revision) : "" };
-  const view = useView("serviceRevisions", params, { isLive: true, keepsValue: true });
+  // This is not part of the URL, so that a link never opens with the values on the screen.
+  const [isRevealed, setRevealed] = useState(false);
+  const shown = isRevealed ? ({ ...params, values: "shown" } as const) : params;
+  const view = useView("serviceRevisions", shown, { isLive: true, keepsValue: true });
+  const toggle = (
+    <button type="button" class="small" onClick={() => setRevealed(!isRevealed)}>
+      {isRevealed ? "Conceal values" : "Reveal values"}
+    </button>
+  );
   const path = pathOf("services", service.name, "revisions");
   const empty = (
     <Empty icon="timeline" title="The revisions of that time are no longer stored">
@@ -48,7 +57,7 @@ export function Revisions({ service }: { readonly service: ServiceSummary }): VN
     <Loaded view={view}>
       {(value) => (
         <>
-          {value.revisions.length > 1 && <Differences {...value} />}
+          {value.revisions.length > 1 && <Differences {...value} toggle={toggle} />}
           <Card title="Revisions" isFlush>
             <Table
               label="Revisions"
@@ -64,7 +73,7 @@ export function Revisions({ service }: { readonly service: ServiceSummary }): VN
   );
 }
 
-function Differences({ from, lines, revisions, to }: ServiceRevisions): VNode {
+function Differences({ from, lines, revisions, to, toggle }: ServiceRevisions & { readonly toggle: VNode }): VNode {
   const [[, setFrom], [, setTo]] = [useQuery("from"), useQuery("to")];
   const select = (label: string, value: number, set: (value: string) => void): VNode => (
     <select aria-label={label} value={String(value)} onChange={(event) => set(event.currentTarget.value)}>
@@ -85,6 +94,7 @@ function Differences({ from, lines, revisions, to }: ServiceRevisions): VNode {
       {select("From revision", from, (value) => choose({ from: value, to: String(to) }))}
       to
       {select("To revision", to, (value) => choose({ from: String(from), to: value }))}
+      {toggle}
     </>
   );
   return (
