@@ -33,7 +33,7 @@ test("events name the user who changed the cluster or the node", async () => {
 
 test("commands that show an admin confidential values show a viewer placeholders", async () => {
   await lab.until((view) => view.tasks("web").find(({ status }) => status.error.includes("LEAK")));
-  const commands = ["inspect web", "service ps --no-trunc web", "why web", "diff --since 1h"];
+  const commands = ["inspect web", "service ps --no-trunc web", "why web", "diff --since 1h --show-values"];
   for (const words of [...commands.map((line) => line.split(" ")), EVENTS]) {
     const [whole, masked] = await Promise.all([as("admin", words), as("viewer", words)]);
     assert.match(whole, /LEAK/);
