@@ -20,3 +20,4 @@ export { Manager } from "./manager.ts";
 export type { ImageLookupState } from "./image-lookup.ts";
 export { visibleEvent } from "./users/view/events.ts";
 export { visibleInfo } from "./users/view/info.ts";
+export type { AuditedChange } from "./events/audit.ts";

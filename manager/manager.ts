@@ -57,6 +57,7 @@ import type { ReplicatedLog } from "./replication/replicated-log.ts";
 import { restoreGroup } from "./backup/restore.ts";
 import { neededAmong } from "./store/image-needs.ts";
 import type { Store } from "./store/store.ts";
+import { auditChanges } from "./events/audit.ts";
 import { DashboardRoute } from "./routing/dashboard-route.ts";
 import { UserDirectory } from "./users/directory.ts";
 import { pauseExpiriesAsLeader } from "./backup/pause-expiries.ts";
@@ -111,6 +112,7 @@ export class Manager implements GroupManager {
     this.dashboardRoute = new DashboardRoute(store);
     this.#services = managerServices({ store, log, leadership, peers });
     this.control = this.#services.control;
+    if (options.auditChange !== undefined) auditChanges(store, this.#lastIndexAtStart, options.auditChange);
     log.subscribe(() => this.#noticeRemoval());
     this.#noticeRemoval();
   }

@@ -33,6 +33,7 @@ import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
 import type { DashboardRoute } from "./routing/dashboard-route.ts";
 import type { UserDirectory } from "./users/directory.ts";
+import type { AuditedChange } from "./events/audit.ts";
 import type { Audit } from "./leader/expiry-audit.ts";
 
 export interface GroupManagerOptions {
@@ -59,6 +60,7 @@ export interface GroupManagerOptions {
   readonly repositories?: Repositories | undefined;
   readonly imageExporter?: ImageExporter | undefined;
   readonly audit?: Audit | undefined;
+  readonly auditChange?: ((change: AuditedChange) => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;

@@ -215,7 +215,7 @@ export const EXAMPLES: Readonly<Record<string, readonly Example[]>> = {
   ],
   "lab exec": [["Run a command on a lab node", "tsswarm lab exec m1 -- tsswarm node ls"]],
   audit: [
-    ["Show the last day's execs and denied requests", "tsswarm audit --since 24h"],
+    ["Show who changed a service in the last day", "tsswarm audit --since 24h --filter target=shop_web"],
     ["Show what was denied to one user", "tsswarm audit --filter user=ci --filter action=denied"],
   ],
   build: [

@@ -4,7 +4,7 @@
 import { chmod } from "node:fs/promises";
 import { setDefaultAutoSelectFamilyAttemptTimeout } from "node:net";
 import { CommanderError } from "commander";
-import type { AgentComponents } from "../../agent/index.ts";
+import { type AgentComponents, attributeEventsTo } from "../../agent/index.ts";
 import type { GroupManager } from "../../manager/index.ts";
 import {
   disableCoreDumps,
@@ -27,8 +27,10 @@ import { RpcServer, localCaller } from "../../proto/rpc/server.ts";
 import { isInstalled } from "../../proto/base/installed.ts";
 import { VERSION } from "../version.ts";
 import { AuditLog } from "./access/audit/log.ts";
+import { auditNodeChanges } from "./access/audit/node-changes.ts";
 import { Gate } from "./access/gate.ts";
 import { type EngineApi, openEngineApi } from "./http/listeners/api.ts";
+import { eventAuthor } from "./http/server/peer.ts";
 import { checkNotDockers, claimSocket, claimStateDir } from "./host/claim.ts";
 import { controlHandlers, localAccess, localHandlers } from "./grpc/handlers.ts";
 import { migrateHandlers } from "./grpc/migrate-handlers.ts";
@@ -153,7 +155,13 @@ async function serveApis(daemon: Daemon, signal: AbortSignal): Promise<void> {
   const services = { control, components, role: () => node.role(), clock: systemClock };
   const manager = (): GroupManager | undefined => (node.role() === "manager" ? node.manager() : undefined);
   const serving = api.run({ ...services, local, gate, manager }, signal);
-  const server = new RpcServer({ logger: logger.child("rpc"), callerOf: localCaller });
+  const server = new RpcServer({
+    logger: logger.child("rpc"),
+    callerOf: localCaller,
+    around: ({ caller }, handle) =>
+      caller.kind === "local" ? attributeEventsTo(eventAuthor(caller), handle) : handle(),
+  });
+  void auditNodeChanges(components.engine.events, { audit, logger }, signal);
   server.add(LocalService, local, localAccess(LocalService));
   server.add(ControlService, withNetworkService(services), localAccess(ControlService));
   await server.listenUnix(options.socket);

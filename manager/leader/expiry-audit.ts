@@ -2,10 +2,11 @@
 
 import type { AuditEntry } from "../../proto/gen/audit.ts";
 import { hasExpired, printLifetime } from "../../proto/model/service/expiry.ts";
+import { splitAuthor } from "../../proto/model/users/user.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { Store } from "../store/store.ts";
 
-export type Audit = (entry: Omit<AuditEntry, "address" | "atMs">) => void;
+export type Audit = (entry: Pick<AuditEntry, "user" | "action" | "target" | "detail">) => void;
 
 /** Returns the function that stops it. */
 export function auditExpiries(store: Store, audit: Audit | undefined): () => void {
@@ -13,7 +14,7 @@ export function auditExpiries(store: Store, audit: Audit | undefined): () => voi
     for (const event of events) {
       if (event.kind !== "expiration") continue;
       const detail = detailOf(event);
-      const user = (author ?? event.object.author).replace(/ (\(user\)|on \S+)$/, "");
+      const { user } = splitAuthor(author ?? event.object.author);
       if (detail !== undefined) audit?.({ action: "expiry", user, target: `stack ${event.object.stack}`, detail });
     }
   });

@@ -148,6 +148,7 @@ test("the audit log names the user of a denied call", async () => {
   await unaware.goto("/services/web/logs");
   const words = ["audit", "--filter", "user=vera", "--format", "{{.Node}} {{.Action}} {{.Target}} {{.Address}}"];
   await eventually(async () => /^m2 denied Logs dashboard$/m.exec(await lab.run(...words)) ?? undefined);
+  assert.match(await lab.run(...words), /^m2 sign-in dashboard link \S+:\d+$/m);
 });
 
 test("a deployer deploys and opens a terminal as themselves, until they lose the role", async () => {

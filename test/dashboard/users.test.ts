@@ -171,7 +171,7 @@ test("the audit log merges and filters the managers' entries, and names a manage
       async () => (await admin.locator("td.mono").allTextContents()).join(" ") === expected || undefined,
       () => expected,
     );
-  await admin.goto("/audit");
+  await admin.goto("/audit?action=exec");
   await admin.getByText("the newest 500 entries").waitFor();
   assert.match(await rows(admin).first().innerText(), /web\.599\s+<img.*\sm3/s);
   await admin.getByLabel("User", { exact: true }).selectOption("ci");

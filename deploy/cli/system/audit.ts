@@ -1,10 +1,11 @@
-// `tsswarm audit`: prints the audit logs of all managers.
+// `tsswarm audit`: prints the audit logs of all nodes.
 
 import type { Command } from "commander";
 import { sanitizeLine } from "../../../proto/base/sanitize.ts";
 import { TIMESTAMP_EXAMPLES, parseTimestamp, printTimestamp } from "../../../proto/base/timestamp.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
-import { type NodeAuditEntry, readAudit } from "../../client/queries/audit.ts";
+import type { AuditEntry } from "../../../proto/gen/audit.ts";
+import { readAudit } from "../../client/queries/audit.ts";
 import { type Context, failureText, warn, writeAll } from "../context.ts";
 import { type Columns, type Row, formatList } from "../format/list.ts";
 import { FORMAT_HELP, collectFilter, filtersOf } from "../options.ts";
@@ -22,8 +23,8 @@ const COLUMNS: Columns = [
 
 export function addAudit(command: Command, context: Context): void {
   command
-    .description("Show who ran commands in containers, and which requests were denied")
-    .option("-f, --filter <filter>", "Filter entries (user, action)", collectFilter)
+    .description("Show who changed what, signed in, entered a container or was denied")
+    .option("-f, --filter <filter>", "Filter entries (user, action, target)", collectFilter)
     .option("--format <string>", FORMAT_HELP)
     .option("--since <string>", `Show entries since a time (${TIMESTAMP_EXAMPLES})`)
     .option("--until <string>", "Show entries until a time")
@@ -42,7 +43,7 @@ export function addAudit(command: Command, context: Context): void {
     });
 }
 
-function rowOf({ action, address, atMs, detail, node, target, user }: NodeAuditEntry): Row {
+function rowOf({ action, address, atMs, detail, node, target, user }: AuditEntry): Row {
   const texts = { Node: node, User: user, Address: address, Action: action, Target: target, Detail: detail };
   const shown = Object.entries(texts).map(([name, text]): [string, string] => [name, sanitizeLine(text)]);
   return { Time: printTimestamp(atMs), ...Object.fromEntries(shown) };

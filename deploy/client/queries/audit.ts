@@ -1,19 +1,16 @@
-// Reads the audit logs of all managers, because a user may have connected to any of them.
+// Merges the audit logs of all nodes, because each records the requests that it took.
 
 import { abortable, withDeadline } from "../../../proto/base/abort.ts";
 import { type SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { AuditEntry, ReadAuditRequest } from "../../../proto/gen/audit.ts";
-import { NodeRole } from "../../../proto/gen/specs.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import { normalizeNode } from "../../../proto/model/objects.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
 import type { DaemonClient } from "../client.ts";
 import type { OperationClient } from "../operation.ts";
 
-export type NodeAuditEntry = AuditEntry & { readonly node: string };
-
 interface AuditQuery extends ReadAuditRequest {
-  readonly selects?: (entry: NodeAuditEntry) => boolean;
+  readonly selects?: (entry: AuditEntry) => boolean;
   /** Keeps only this many of the newest entries. */
   readonly limit?: number;
   /** For each call. */
@@ -22,8 +19,8 @@ interface AuditQuery extends ReadAuditRequest {
 
 interface Audit {
   /** Oldest first. */
-  readonly entries: readonly NodeAuditEntry[];
-  /** The managers that could not be read, such as "node m2". */
+  readonly entries: readonly AuditEntry[];
+  /** The nodes that could not be read, such as "node m2". */
   readonly missing: readonly { readonly source: string; readonly error: SwarmError }[];
 }
 
@@ -38,12 +35,14 @@ export async function readAudit(
       : withDeadline({ clock, ms: timeoutMs, what: "the response", parent }, (signal) =>
           abortable(call(signal), signal),
         );
-  const read = (from: DaemonClient, node: string): Promise<readonly NodeAuditEntry[]> =>
+  const read = (from: DaemonClient, node: string): Promise<readonly AuditEntry[]> =>
     inTime(async (signal) => {
-      let newest: readonly NodeAuditEntry[] = [];
-      for await (const { entries } of (await from.local()).readAudit(request, { signal }))
-        newest = [...newest, ...entries.map((entry) => ({ ...entry, node })).filter(selects)].slice(-limit);
-      return newest;
+      const found: AuditEntry[] = [];
+      for await (const { entries } of (await from.local()).readAudit(request, { signal })) {
+        found.push(...entries.map((entry) => (entry.changeId === "" ? { ...entry, node } : entry)).filter(selects));
+        found.splice(0, found.length - limit);
+      }
+      return found;
     });
   const missing: Audit["missing"][number][] = [];
   const skip = (source: string) => (error: unknown) => {
@@ -57,11 +56,14 @@ export async function readAudit(
   const control = await client.control();
   const nodes = await inTime((signal) => collectPages(control.listNodes({ filters: [] }, { signal }))).then(
     (listed) => listed.nodes.map(normalizeNode),
-    skip("the other managers"),
+    skip("the other nodes"),
   );
   const others = nodes
-    .filter(({ id, role }) => role === NodeRole.MANAGER && id !== nodeId)
+    .filter(({ id }) => id !== nodeId)
     .map((node) => read(onNode(node.id), nodeName(node)).catch(skip(`node ${nodeName(node)}`)));
-  const all = [own, ...(await Promise.all(others))].flat();
+  const seen = new Set<string>();
+  const all = [own, ...(await Promise.all(others))]
+    .flat()
+    .filter(({ changeId }) => changeId === "" || (!seen.has(changeId) && seen.add(changeId)));
   return { entries: all.sort((a, b) => a.atMs - b.atMs).slice(-limit), missing };
 }

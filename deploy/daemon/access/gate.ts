@@ -1,4 +1,4 @@
-// Authorizes calls on the daemon that took them, and audits execs and denials. gRPC and the Docker API reach handlers
+// Authorizes calls on the daemon that took them, and audits them. gRPC and the Docker API reach handlers
 // only through the gate. Callers on the local sockets have full access. Users are looked up for every call.
 
 import type { RestrictedImages } from "../../../agent/index.ts";
@@ -11,8 +11,9 @@ import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { type Call, invoke, rpcName } from "../../../proto/rpc/intercept.ts";
 import type { Handlers, Service } from "../../../proto/rpc/methods.ts";
+import { auditedControl } from "./audit/control-calls.ts";
+import { auditedLocal } from "./audit/local-calls.ts";
 import type { AuditLog } from "./audit/log.ts";
-import { auditedExec } from "./audit/task-exec.ts";
 import type { GateDeps } from "./deps.ts";
 import { restrictLocalImages, restrictedImages } from "./images/local.ts";
 import { LOCAL_PERMISSIONS } from "./local-permissions.ts";
@@ -50,67 +51,8 @@ export class Gate {
       if (call.name === "checkImages") await this.audit.listing(call.context.caller, "outdated images");
       return invoke(deps.control, call);
     });
-    this.control = {
-      ...control,
-      exec: (frames, context) => control.exec(auditedExec(deps, frames, context), context),
-      portForward: (frames, context) => control.portForward(auditedExec(deps, frames, context), context),
-      copyFiles: (frames, context) => control.copyFiles(auditedExec(deps, frames, context), context),
-      removeStackVolume: async (request, context) => {
-        const response = await control.removeStackVolume(request, context);
-        await deps.audit.access(context.caller, { action: "volume-rm", target: request.name, detail: "" });
-        return response;
-      },
-      startUpgrade: async (request, context) => {
-        // The entries come first, because an upgrade can start even if the response is lost.
-        await control.startUpgrade({ ...request, plan: true }, context);
-        for (const { info, sha256 } of request.plan ? [] : request.packages) {
-          const detail = [info?.version, info?.format, info?.architecture, `sha256:${sha256}`].join(" ");
-          await deps.audit.access(context.caller, { action: "upgrade", target: request.version, detail });
-        }
-        return control.startUpgrade(request, context);
-      },
-      startReboot: async (request, context) => {
-        const response = await control.startReboot(request, context);
-        const target = request.all ? "all nodes" : request.nodeRefs.join(", ");
-        const detail = request.allowDowntime ? "downtime allowed" : "";
-        if (!request.plan) await deps.audit.access(context.caller, { action: "reboot", target, detail });
-        return response;
-      },
-      endMaintenance: async (request, context) => {
-        const response = await control.endMaintenance(request, context);
-        const target = response.maintenance?.upgrade?.version;
-        const detail = request.finish ? "finish" : "rollback";
-        if (target !== undefined) await deps.audit.access(context.caller, { action: "upgrade", target, detail });
-        else await deps.audit.access(context.caller, { action: "reboot", target: "", detail: "cancel" });
-        return response;
-      },
-      acceptRisk: async (request, context) => {
-        const response = await control.acceptRisk(request, context);
-        const action = request.undo ? "risk-unaccept" : "risk-accept";
-        for (const target of request.ids) await deps.audit.access(context.caller, { action, target, detail: "" });
-        return response;
-      },
-      runService: async (request, context) => {
-        // The command starts only after the client has this response.
-        const response = await control.runService(request, context);
-        const detail = request.entrypoint[0] ?? request.args[0] ?? "";
-        await deps.audit.access(context.caller, { action: "run", target: `service ${response.serviceName}`, detail });
-        return response;
-      },
-      async *maintainBackupDestination(request, context) {
-        const { action, destination: target } = request;
-        for await (const progress of control.maintainBackupDestination(request, context)) {
-          if (action?.$case === "remove" && progress.removed > 0)
-            await deps.audit.access(context.caller, {
-              action: "backup-rm",
-              target,
-              detail: action.value.refs.join(" "),
-            });
-          yield progress;
-        }
-      },
-    };
-    this.local = this.#guard(LocalService, deps.local, async (call) => {
+    this.control = auditedControl(control, deps);
+    const local = this.#guard(LocalService, deps.local, async (call) => {
       const rule = LOCAL_PERMISSIONS[call.name];
       const context = await this.authorize(call.context, rule);
       const user = limitedUser(context);
@@ -121,6 +63,7 @@ export class Gate {
         { ...call, context },
       );
     });
+    this.local = auditedLocal(local, deps.audit);
   }
 
   /** The node's images as a deployer may use them. */

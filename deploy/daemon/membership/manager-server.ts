@@ -151,6 +151,7 @@ export function managerOptions(
     repositories: options.components.repositories,
     imageExporter: options.components.images,
     audit: ({ user, ...entry }) => void options.audit.access({ kind: "local", user }, entry),
+    auditChange: (change) => void options.audit.clusterChange(change),
     queryTag: (query, signal) => options.components.tagChecker.query(query, signal),
     verifyImage: (rights, query, signal) => options.components.restrictImages(rights).verify(query, signal),
     clock,

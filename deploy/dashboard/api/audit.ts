@@ -1,4 +1,4 @@
-// A query of the managers' audit logs.
+// A query of the nodes' audit logs.
 
 import type { Stream } from "./common.ts";
 
@@ -13,7 +13,7 @@ export interface AuditResult {
   /** Newest first. */
   readonly rows: readonly AuditRow[];
   readonly hasOlder: boolean;
-  /** The managers that did not respond, with the reasons. */
+  /** The nodes that did not respond, with the reasons. */
   readonly missing: readonly string[];
 }
 

@@ -40,6 +40,12 @@ export function userAuthor(name: string): string {
   return `${name} (user)`;
 }
 
+/** Splits "ci (user)" or "root on m1" into the caller's name and, for a local caller, their node. */
+export function splitAuthor(author: string): { readonly user: string; readonly node: string } {
+  const [, user = author, node = ""] = /^(.*) (?:\(user\)|on (\S+))$/.exec(author) ?? [];
+  return { user, node };
+}
+
 export function normalizeUser(user: User): NormalizedUser {
   const spec = user.spec ?? UserSpec.create();
   return { ...user, meta: user.meta ?? Meta.create(), spec: { ...spec, limits: spec.limits ?? UserLimits.create() } };

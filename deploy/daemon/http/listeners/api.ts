@@ -4,6 +4,7 @@
 import { abortable, aborted } from "../../../../proto/base/abort.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import { linkSockets } from "../../../../proto/base/socket-links.ts";
+import { callerName } from "../../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { gateRoutes } from "../../access/routes.ts";
 import { ApiServer } from "../server/server.ts";
@@ -22,10 +23,16 @@ export interface EngineApi extends RemoteApi {
   ): Promise<void>;
 }
 
-export async function openEngineApi({ options, clock, logger: parent }: DaemonContext): Promise<EngineApi> {
+export async function openEngineApi({ audit, options, clock, logger: parent }: DaemonContext): Promise<EngineApi> {
   const logger = parent.child("api");
   const ready = Promise.withResolvers<Backend>();
-  const server = new ApiServer({ routes: gateRoutes(ROUTES), backend: ready.promise, clock, logger });
+  const server = new ApiServer({
+    routes: gateRoutes(ROUTES),
+    backend: ready.promise,
+    onTcpClient: (caller, host) => void audit.connection(caller, "Docker API", host),
+    clock,
+    logger,
+  });
   const activated = takeActivatedSockets(process.env, process.pid);
   const listeners = await ApiListeners.open({
     ...options.api,
@@ -42,7 +49,11 @@ export async function openEngineApi({ options, clock, logger: parent }: DaemonCo
       const { gate } = await abortable(ready.promise, signal);
       const context: CallContext = { caller, signal };
       try {
-        return defined((await gate.authorize(context, "view")).user, "the authenticated user");
+        const user = defined((await gate.authorize(context, "view")).user, "the authenticated user");
+        // The dashboard's connections have no host. Its sign-ins are recorded when they start.
+        const host = /^(.+):\d+$/.exec(caller.addr)?.[1];
+        if (host !== undefined) void audit.connection({ ...caller, name: callerName(user) }, "context", host);
+        return user;
       } catch (error) {
         await gate.auditFailure(context, "connect", error);
         throw error;

@@ -26,6 +26,7 @@ export interface ApiServerOptions extends Pick<Backend, "clock" | "logger"> {
   readonly routes: Routes;
   /** Requests wait until this resolves. */
   readonly backend: Promise<Backend>;
+  readonly onTcpClient?: (caller: Peer["caller"], host: string) => void;
 }
 
 interface Exchange {
@@ -67,6 +68,8 @@ export class ApiServer {
   accept(socket: Socket): void {
     const isOnUnixSocket = socket.remoteAddress === undefined;
     const peer = this.#users.at(socket).then((user): Peer => ({ caller: { kind: "local", user }, isOnUnixSocket }));
+    const { remoteAddress: host } = socket;
+    if (host !== undefined) void peer.then(({ caller }) => this.#options.onTcpClient?.(caller, host));
     this.#connections.add(socket);
     this.#read(socket, peer);
   }

@@ -1,10 +1,10 @@
-// The audit log of all managers.
+// The audit log of all nodes.
 
 import type { VNode } from "preact";
 import { useEffect } from "preact/hooks";
 import type { AuditResult, AuditRow } from "../../../api/audit.ts";
 import { useIsConnected, useView } from "../../connection/calls.ts";
-import { Link, useQuery } from "../../router.tsx";
+import { useQuery } from "../../router.tsx";
 import { Filter, Search } from "../../ui/filters.tsx";
 import { Card, Page } from "../../ui/layout.tsx";
 import { PresentOnly } from "../../ui/present-only.tsx";
@@ -17,6 +17,10 @@ import { useRequest } from "../resources/request.ts";
 
 const TYPING_MS = 400;
 const ACTIONS = [
+  "create",
+  "update",
+  "remove",
+  "deploy",
   "denied",
   "sign-in",
   "exec",
@@ -52,7 +56,7 @@ const COLUMNS: readonly Column<AuditRow>[] = [
   },
   { title: "Target", class: "mono", cell: ({ target }) => target },
   { title: "Detail", class: "wide", cell: ({ detail }) => detail },
-  { title: "Manager", class: "nowrap", cell: ({ node }) => node },
+  { title: "Node", class: "nowrap", cell: ({ node }) => node },
 ];
 
 export function AuditPage(): VNode {
@@ -116,7 +120,7 @@ function Entries({ hasOlder, missing, rows }: AuditResult): VNode {
   return (
     <>
       {missing.length > 0 && (
-        <Notice tone="warning" title="Not every manager responded">
+        <Notice tone="warning" title="Not every node responded">
           {missing.join("\n")}
         </Notice>
       )}
@@ -131,9 +135,8 @@ function Entries({ hasOlder, missing, rows }: AuditResult): VNode {
           keyOf={({ id }) => id}
           empty={
             <Empty icon="search" title="No entries">
-              The audit log records access to containers and denied requests. Deploys and other changes are in the{" "}
-              <Link to="/timeline">timeline</Link>.
-            </Empty>
+              The audit log records changes, sign-ins, access to containers and denied requests.
+</Empty>
           }
         />
       </Card>

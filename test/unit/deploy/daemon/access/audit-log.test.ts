@@ -42,7 +42,7 @@ test("execs and denials are read in order, by user, action and time", async (t) 
   assert.deepEqual(await read({ filters: [{ key: "user", values: ["ci"] }] }), all.slice(0, 2));
   assert.deepEqual(await read({ filters: [{ key: "action", values: ["exec"] }] }), [all[1]]);
   assert.deepEqual(await read({ sinceMs: clock.now() - 1_000, untilMs: clock.now() - 1 }), [all[1]]);
-  await assert.rejects(read({ filters: [{ key: "who", values: ["ci"] }] }), /valid filters are user, action/);
+  await assert.rejects(read({ filters: [{ key: "who", values: ["ci"] }] }), /valid filters are user, action, target/);
 });
 
 test("one user's flood of denials is cut short, says so, and hides nobody else's", async (t) => {

@@ -12,7 +12,7 @@ test("audits the packages of an upgrade, but not a plan or a rejected request", 
   const entries: unknown[] = [];
   const startUpgrade = ({ plan, version }: StartUpgradeRequest): Promise<unknown> =>
     plan && version === NEW ? Promise.resolve({}) : Promise.reject(new Error(plan ? "rejected" : "lost"));
-  const audit = { access: (_caller: unknown, entry: unknown) => entries.push(entry) };
+  const audit = { operation: (_caller: unknown, entry: unknown) => entries.push(entry) };
   const { control } = new Gate({ control: { startUpgrade }, audit } as unknown as GateDeps);
   const request = StartUpgradeRequest.create({ version: NEW, packages: [packageOf(NEW)] });
   await control.startUpgrade({ ...request, plan: true }, LOCAL);
