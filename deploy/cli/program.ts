@@ -170,7 +170,7 @@ export const TOP_LEVEL_COMMANDS: readonly TopLevelCommand[] = [
   },
   {
     name: "audit",
-    description: "Show who ran commands in containers, and which requests were denied",
+    description: "Show who changed what, signed in, entered a container or was denied",
     load: async () => (await import("./system/audit.ts")).addAudit,
   },
   {

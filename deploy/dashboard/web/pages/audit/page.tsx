@@ -136,7 +136,7 @@ function Entries({ hasOlder, missing, rows }: AuditResult): VNode {
           empty={
             <Empty icon="search" title="No entries">
               The audit log records changes, sign-ins, access to containers and denied requests.
-</Empty>
+            </Empty>
           }
         />
       </Card>
