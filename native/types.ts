@@ -21,6 +21,8 @@ export interface ContainerOptions {
    * values are redacted in the log.
    */
   readonly secretEnv?: readonly string[] | undefined;
+  /** The container's name. A secret value that is part of it counts as common. */
+  readonly title?: string | undefined;
   /** The read-only layer directories, topmost first. */
   readonly layers: readonly string[];
   readonly log: LogOptions;

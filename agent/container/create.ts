@@ -88,6 +88,7 @@ export async function createContainer(options: CreateContainerOptions, signal: A
         runDir: deps.runDir,
         spec: deps.storage?.trees === undefined ? runtimeSpec : withClonedImages(runtimeSpec, dir),
         secretEnv: request.secretEnv,
+        title: request.title,
         layers: image.layers,
         log: request.isTrial === true ? DISCARD_LOG : await prepareLog(options, runtimeSpec),
         isDurable: request.isLasting === true,

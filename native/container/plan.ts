@@ -9,18 +9,17 @@ import { type Bundle, addHooks } from "./hooks.ts";
 import { addMounts, addWritableRoot, rootPropagation } from "./plan-mounts.ts";
 import { PlanWriter } from "./plan-records.ts";
 import { addUserNamespace, idMapOf, withHostIds } from "./plan-userns.ts";
+import { redactedTexts } from "./redacted-texts.ts";
 import type { NamespaceType, RuntimeSpec, SpecMount, SpecProcess } from "./runtime-spec.ts";
 import type { ExecOptions, LogOptions } from "../types.ts";
 
 /** If this spec annotation is "true", stdin stays open for attach. */
 export const STDIN_ANNOTATION = "tsswarm.stdin";
 
-/** Shorter texts, such as the braces of a JSON value, occur in any output. */
-const REDACTED_LENGTH_MIN = 4;
-
 export interface PlanOptions extends Bundle {
   readonly spec: RuntimeSpec;
   readonly secretEnv?: readonly string[] | undefined;
+  readonly title?: string | undefined;
   /** Topmost first. If empty, `spec.root.path` is used directly as the root. */
   readonly layers: readonly string[];
   /** The container's directory. */
@@ -53,7 +52,7 @@ export function compilePlan(options: PlanOptions): Buffer {
     plan.add("STDIN");
   }
   addProcess(plan, process, options.filter);
-  addSecretEnv(plan, options.secretEnv ?? []);
+  addSecretEnv(plan, options);
   return plan.finish();
 }
 
@@ -197,14 +196,15 @@ function addProcess(plan: PlanWriter, process: SpecProcess, filter: Uint8Array |
   for (const arg of process.args) plan.add("ARG", arg);
 }
 
-/** Each line of a value is redacted on its own, because terminals and loggers change what is between them. */
-function addSecretEnv(plan: PlanWriter, pairs: readonly string[]): void {
+function addSecretEnv(
+  plan: PlanWriter,
+  { secretEnv: pairs = [], title = "" }: Pick<PlanOptions, "secretEnv" | "title">,
+): void {
   // The error of `add` would quote the value.
   if (pairs.some((pair) => pair.includes("\0"))) throw invalid("a secret variable contains a NUL byte");
   for (const pair of pairs) plan.add("ENV", pair);
-  const lines = pairs.flatMap((pair) => pair.slice(pair.indexOf("=") + 1).split("\n")).map((line) => line.trim());
-  const texts = new Set(lines.filter((line) => line.length >= REDACTED_LENGTH_MIN));
-  if (texts.size > 0) plan.bytes("REDACT", Buffer.from(`${[...texts].join("\0")}\0`));
+  const texts = redactedTexts(pairs, title);
+  if (texts.length > 0) plan.bytes("REDACT", Buffer.from(`${texts.join("\0")}\0`));
 }
 
 function limit(value: number): bigint {

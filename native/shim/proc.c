@@ -200,8 +200,8 @@ void proc_close(struct proc *proc) {
     close_fd(&proc->in);
     close_fd(&proc->outs[0]);
     close_fd(&proc->outs[1]);
-    buffer_free(&proc->redactors[0].held);
-    buffer_free(&proc->redactors[1].held);
+    redactor_free(&proc->redactors[0]);
+    redactor_free(&proc->redactors[1]);
 }
 
 int proc_exit_signal(const struct proc *proc) { return WIFSIGNALED(proc->status) ? WTERMSIG(proc->status) : 0; }

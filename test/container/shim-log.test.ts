@@ -170,11 +170,58 @@ test("a container that writes constantly is never blocked, and its log stays wit
 });
 
 test("secret variables are redacted when they overlap, span lines or writes, or end the output", async () => {
-  const secretEnv = ["A=abcdef", "B=efgh", 'C={\r\n  "key": 1\r\n}', "D=on"];
-  const slowly = "for c in x a b c d e f g h - a b c - 1 2 3 4 5 6 7 8; do printf $c; sleep 0.01; done; echo";
+  const secretEnv = ["A=abCdeF", "B=eFgh", 'C={\r\n  "key": 1\r\n}', "D=on"];
+  const slowly = "for c in x a b C d e F g h - a b c - 1 2 3 4 5 6 7 8; do printf $c; sleep 0.01; done; echo";
   const script = `echo "<$A> $D"; echo "$C"; ${slowly}; printf "end $A"; printf abc >&2`;
   const { stderr, stdout } = await harness.run({ args: sh(script), secretEnv });
   assert.deepEqual([stdout, stderr], ["<***> on\n{\r\n  ***\r\n}\nx***-abc-12345678\nend ***", "abc"]);
   const long = await harness.run({ args: sh("yes $A- | head -n 30000 | tr -d '\\n'"), secretEnv });
   assert.equal(long.stdout, "***-".repeat(30_000));
+});
+
+/** Prints the lines at once and then byte by byte. A pair is a line and what the log shows instead. */
+async function checkMasking(secretEnv: readonly string[], lines: readonly (string | [string, string])[]) {
+  const text = (side: 0 | 1) => lines.map((line) => `${typeof line === "string" ? line : line[side]}\n`).join("");
+  const script = 'printf %s "$0"; printf %s "$0" | { dd bs=1 2>/dev/null; } >&2';
+  const { stderr, stdout } = await harness.run({ args: [...sh(script), text(0)], secretEnv, title: "my-shop.1.x" });
+  assert.deepEqual([stdout, stderr], [text(1), text(1)]);
+}
+
+test("a common value is masked only where it is written as a credential", async () => {
+  const values = ["DB_PASSWORD=postgres", "SIGNUP=true", "PORT=5432", "STAGE=production", "HOST=db.example.com"];
+  await checkMasking(
+    [...values, "ADMIN_PASS=my-shop", "PIN=x7", "API_TOKEN=top-secret"],
+    [
+      '{"dir":"/var/lib/postgresql","ready":true,"port":5432,"has_password":true}',
+      "user postgres of my-shop connected to db.example.com:5432 in production at 15432",
+      "password=postgresql user=postgres MY_PORT=5432 x7",
+      [
+        "postgres://postgres:postgres@db.example.com:5432/postgres",
+        "postgres://postgres:***@db.example.com:5432/postgres",
+      ],
+      ["PGPASSWORD=postgres --password x7 STAGE=production", "PGPASSWORD=*** --password *** STAGE=***"],
+      [
+        String.raw`{"Password": "my-shop","m":"{\"pwd\":\"x7\"}"}`,
+        String.raw`{"Password": "***","m":"{\"pwd\":\"***\"}"}`,
+      ],
+      [`${"-".repeat(200)} secret: postgres ${"-".repeat(200)}`, `${"-".repeat(200)} secret: *** ${"-".repeat(200)}`],
+      ["got xtop-secrets", "got x***s"],
+    ],
+  );
+});
+
+test("masked JSON and logfmt lines keep their syntax", async () => {
+  const [odd, pem] = ['a"b\\c&é1\\', "-----BEGIN KEY-----\nMIIEvQ+IBADAN\n-----END KEY-----"];
+  await checkMasking(
+    [`A=${odd}`, `B=${pem}`, "C=123456789012", 'D={"id":[7,"k9"]}', "E=nQ7-zzz", "F=4711"],
+    [
+      [JSON.stringify({ odd, pem }), String.raw`{"odd":"***","pem":"***\n***\n***"}`],
+      [String.raw`{"go":"a\"b\\c\u0026é1\\","py":"a\"b\\c&\u00e91\\"}`, '{"go":"***","py":"***"}'],
+      ['{"n":-9123456789012.5e3,"s":"123456789012","token":4711}', '{"n":"***","s":"***","token":"***"}'],
+      ['12:00 [INFO] {"d":{"id":[7,"k9"]}} 123456789012', '12:00 [INFO] {"d":{"***":["***","***"]}} ***'],
+      [String.raw`{"m":"x\nQ7-zzz"}`, '{"m":"x***"}'],
+      [`level=info msg=${JSON.stringify(`got ${odd}`)} id=123456789012`, 'level=info msg="got ***" id=***'],
+      [`plain ${odd} text`, "plain *** text"],
+    ],
+  );
 });

@@ -32,6 +32,7 @@ export interface Made {
 export interface MakeChange extends SpecChange {
   readonly layers?: readonly string[];
   readonly secretEnv?: readonly string[];
+  readonly title?: string;
   readonly log?: Omit<LogOptions, "path">;
 }
 
@@ -58,6 +59,7 @@ export class Harness {
         runDir: this.bed.runDir,
         spec,
         secretEnv: change.secretEnv,
+        title: change.title,
         layers: storedLayers(change.layers ?? [this.bed.layer]),
         log: { path: logPath, ...log },
       },
