@@ -100,7 +100,8 @@ void redact(struct redactor *redactor, const struct record *texts, const char *d
     if (total == 0)
         return;
     char *bytes = buffer_bytes(&redactor->held), *marks = buffer_bytes(&redactor->marks);
-    size_t undecided = mark_secrets(texts, bytes, total, length == 0, marks) + MARK_CONTEXT;
+    struct piece piece = {bytes, total, .continues_line = redactor->continues_line, .is_last = length == 0};
+    size_t undecided = mark_secrets(texts, &piece, marks) + MARK_CONTEXT;
     while (length > 0 && ready > 0 && total - ready < undecided && bytes[ready - 1] != '\n')
         ready--;
     while (at < ready) {
@@ -116,6 +117,8 @@ void redact(struct redactor *redactor, const struct record *texts, const char *d
         }
         at = write_tokens(redactor, at, after == NULL ? ready : (size_t)(after - bytes), out);
     }
+    if (at > 0)
+        redactor->continues_line = bytes[at - 1] != '\n';
     buffer_take(&redactor->held, at);
     buffer_take(&redactor->marks, at);
 }

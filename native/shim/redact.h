@@ -19,6 +19,7 @@ struct redactor {
     struct buffer held;     /* the end of an unfinished line, in which a text may have begun */
     struct buffer marks;    /* for each of its bytes, 1 if it belongs to a text */
     struct line_state line; /* at its first byte */
+    bool continues_line;
 };
 
 /*

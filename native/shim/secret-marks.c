@@ -28,44 +28,47 @@ static bool is_answer(const char *value) {
 }
 
 /* Whether the value at `at` follows a key, as in `KEY=`, `--key ` or `"key": "`. */
-static bool follows_key(const struct common *common, const char *data, const char *at) {
-    const char *end = at;
+static bool follows_key(const struct common *common, const struct piece *piece, const char *at) {
+    const char *data = piece->data, *end = at;
     while (end > data && at - end < SEPARATOR_BYTES_MAX && end[-1] != '\0' && strchr(" \t=:>\"'\\", end[-1]) != NULL)
         end--;
     size_t before = (size_t)(end - data), size = common->variable_size;
     if (end == at)
         return false;
     if (size <= before && memcmp(end - size, common->variable, size) == 0 &&
-        (size == before || !is_word(*(end - size - 1))))
+        (size == before ? !piece->continues_line : !is_word(*(end - size - 1))))
         return true;
     for (size_t i = 0; i < sizeof KEYS / sizeof *KEYS; i++)
-        if ((size = strlen(KEYS[i])) <= before && strncasecmp(end - size, KEYS[i], size) == 0)
+        if ((size = strlen(KEYS[i])) <= before && (*(end - size) | 0x20) == KEYS[i][0] &&
+            strncasecmp(end - size, KEYS[i], size) == 0)
             return !is_answer(common->value);
     return false;
 }
 
-static void mark_common(const char *text, const char *data, size_t length, bool is_last, char *marks) {
-    const char *equals = strchr(text, '='), *end = data + length;
+static void mark_common(const char *text, const struct piece *piece, char *marks) {
+    const char *data = piece->data;
+    const char *equals = strchr(text, '='), *end = data + piece->length;
     if (equals == NULL || equals[1] == '\0')
         return;
     struct common common = {.variable = text, .value = equals + 1, .variable_size = (size_t)(equals - text)};
     size_t size = strlen(common.value);
     for (const char *at = data; (at = memmem(at, (size_t)(end - at), common.value, size)); at++) {
         const char *next = at + size;
-        if (at == data || (next == end ? !is_last : is_word(*next)))
+        if (at == data || (next == end ? !piece->is_last : is_word(*next)))
             continue;
-        if ((at[-1] == ':' && next < end && *next == '@') || follows_key(&common, data, at))
+        if ((at[-1] == ':' && next < end && *next == '@') || follows_key(&common, piece, at))
             memset(marks + (at - data), 1, size);
     }
 }
 
-size_t mark_secrets(const struct record *texts, const char *data, size_t length, bool is_last, char *marks) {
-    size_t longest = 0, size;
+size_t mark_secrets(const struct record *texts, const struct piece *piece, char *marks) {
+    const char *data = piece->data;
+    size_t length = piece->length, longest = 0, size;
     for (const char *text = texts->payload; text < texts->payload + texts->length; text += size + 1) {
         size = strlen(text);
         longest = size > longest ? size : longest;
         if (text[0] == '\n')
-            mark_common(text + 1, data, length, is_last, marks);
+            mark_common(text + 1, piece, marks);
         else if (size > 0)
             for (const char *at = data; (at = memmem(at, length - (size_t)(at - data), text, size)); at += size)
                 memset(marks + (at - data), 1, size);

@@ -9,10 +9,16 @@
 /* Besides a text itself, at most this many bytes around it decide whether it is marked. */
 #define MARK_CONTEXT 64
 
+struct piece {
+    const char *data;
+    size_t length;
+    bool continues_line, is_last;
+};
+
 /*
  * Sets `marks` to 1 for the bytes of every match, and returns the longest text's length. A text "\nVARIABLE=VALUE" is a
  * common value, which matches only as a URL's password, or after VARIABLE or a key such as "password".
  */
-size_t mark_secrets(const struct record *texts, const char *data, size_t length, bool is_last, char *marks);
+size_t mark_secrets(const struct record *texts, const struct piece *piece, char *marks);
 
 #endif

@@ -183,6 +183,33 @@ test("a deployer deploys and opens a terminal as themselves, until they lose the
   await lab.run("stack", "rm", "shop");
 });
 
+test("a draft survives its user's new session, but not another user or a sign-out in another tab", async () => {
+  const bea = await createTestUser(lab.control, { name: "bea", role: "admin" });
+  const page = await signIn(ada, "m2");
+  const tab = await page.context().newPage();
+  const editor = page.getByLabel("Stack file");
+  const untilUser = async (user: TestUser): Promise<void> => {
+    await tab.goto("about:blank");
+    await tab.goto(await linkFor(user, "m2"));
+    for (const each of [tab, page]) await each.getByText(user.user.spec.name, { exact: true }).first().waitFor();
+  };
+  await page.goto("/deploy");
+  await editor.fill(`# ${SECRET}`);
+  process.kill((await serverPid("m2")) ?? assert.fail("it listens"), "SIGKILL");
+  await page.getByText("The session has ended").waitFor();
+  await untilUser(ada);
+  assert.match(await editor.innerText(), new RegExp(SECRET));
+
+  await untilUser(bea);
+  assert.doesNotMatch(await editor.innerText(), new RegExp(SECRET));
+
+  await editor.fill(`# ${SECRET}`);
+  await tab.getByRole("button", { name: "Sign out" }).click();
+  await page.getByText("You signed out").waitFor();
+  await untilUser(bea);
+  assert.doesNotMatch(await editor.innerText(), new RegExp(SECRET));
+});
+
 test("a link works once", async () => {
   const link = await linkFor(vera, "m2");
   await openPage(browser, link, UNVERIFIED);

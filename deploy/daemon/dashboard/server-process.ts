@@ -92,7 +92,7 @@ export class ServerProcess {
   }
 
   async request(
-    message: { readonly type: "ping" } | { readonly type: "link"; readonly ticket: string },
+    message: { readonly type: "ping" } | { readonly type: "link"; readonly ticket: string; readonly user: string },
   ): Promise<string> {
     const id = ++this.#lastId;
     const reply = new Promise<string>((resolve) => this.#replies.set(id, resolve));

@@ -92,7 +92,7 @@ export class TeamDashboard {
       },
     );
     await this.#renew(run);
-    const url = await run.server.request({ type: "link", ticket: run.tickets.issue(caller) });
+    const url = await run.server.request({ type: "link", ticket: run.tickets.issue(caller), user: caller.name });
     const { entry, origins } = this.#settings;
     if (!url.startsWith(`${entry}#`)) throw new SwarmError("Internal", "the dashboard returned a link to another site");
     return { url, usesUserCa: files === undefined && origins.includes(new URL(entry).origin) };
@@ -125,7 +125,8 @@ export class TeamDashboard {
       onSso: (request) => sso.answer(request),
       onSignOut: (ticket) => sso.signOut(ticket),
     });
-    const link = (ticket: string): Promise<string> => server.request({ type: "link", ticket });
+    const link = (ticket: string): Promise<string> =>
+      server.request({ type: "link", ticket, user: tickets.callerOf(ticket).name });
     const sso = new SingleSignOn({ ...this.#options, tickets, link, signal: server.signal });
     const stop = (): void => server.kill("the dashboard was stopped");
     parent.addEventListener("abort", stop, { once: true });

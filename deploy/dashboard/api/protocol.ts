@@ -43,8 +43,8 @@ export type PageMessage =
 export type ServerMessage =
   /** Empty for an unknown session. */
   | { readonly type: "proof"; readonly proof: string }
-  /** `script` is the path of the page's script, which differs between versions. */
-  | { readonly type: "welcome"; readonly session: string; readonly script: string }
+  /** `script` is the path of the page's script, which differs between versions. `user` identifies the user. */
+  | { readonly type: "welcome"; readonly session: string; readonly user: string; readonly script: string }
   | { readonly type: "signed-out"; readonly reason: string }
   /** A limit was reached. The link or session remains valid. */
   | { readonly type: "full"; readonly reason: string }

@@ -5,6 +5,8 @@ import type { DaemonClient } from "../../client/client.ts";
 export interface Access {
   /** The context, lab or manager, for the page's header. */
   readonly cluster: string;
+  /** The user's name, on a server for several users. */
+  readonly user?: string | undefined;
   /**
    * Opens a client as the user. It stays with one daemon, so callers open another after a failure. Aborting the signal
    * cancels its calls and closes its connections.

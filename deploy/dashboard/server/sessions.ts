@@ -17,6 +17,8 @@ export type AccountCalls = Pick<Account, "prefetch" | "signal" | "stream" | "vie
 export interface Session {
   readonly id: string;
   readonly account: AccountCalls;
+  /** The same for all of a user's sessions, also after a restart. */
+  readonly user: string;
   readonly proofKey: string;
   /** Each function signs out one open page. */
   readonly pages: Set<(reason: string) => void>;
@@ -36,7 +38,7 @@ export class Sessions {
   readonly #clock: Clock;
   readonly #accountOf: (access: Access) => AccountCalls;
   readonly #accounts = new WeakMap<Access, AccountCalls>();
-  readonly #links = new Map<string, Pick<Session, "account" | "expiresAtMs" | "onEnd">>();
+  readonly #links = new Map<string, Pick<Session, "account" | "expiresAtMs" | "onEnd" | "user">>();
   readonly #sessions = new Map<string, Session>();
 
   constructor(clock: Clock, accountOf: (access: Access) => AccountCalls) {
@@ -53,7 +55,12 @@ export class Sessions {
     const own = [...this.#links].filter(([, link]) => link.account === account);
     for (const [id] of own.slice(0, 1 - SESSION_LIMITS.linksPerUser)) this.#links.delete(id);
     const token = newToken();
-    this.#links.set(sha256(token), { account, onEnd, expiresAtMs: this.#clock.now() + LINK_LIFETIME_MS });
+    this.#links.set(sha256(token), {
+      account,
+      onEnd,
+      user: access.user ?? access.cluster,
+      expiresAtMs: this.#clock.now() + LINK_LIFETIME_MS,
+    });
     account.prefetch();
     return token;
   }
@@ -94,6 +101,7 @@ export class Sessions {
     const session: Session = {
       id: sha256(token),
       account,
+      user: link?.user ?? "",
       proofKey: sha256(`proof:${token}`),
       pages: new Set(),
       onEnd: link?.onEnd,

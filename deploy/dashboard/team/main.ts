@@ -48,7 +48,7 @@ function receive(message: DaemonMessage, socket: Socket | undefined): void {
   } else if (message.type === "revoke") running.tickets.revoke(message);
   else if (message.type === "link") {
     const onEnd = (): void => send({ type: "sign-out", ticket: message.ticket });
-    const text = running.dashboard.link(running.tickets.accessOf(message.ticket), running.entry, onEnd);
+    const text = running.dashboard.link(running.tickets.accessOf(message.ticket, message.user), running.entry, onEnd);
     send({ type: "reply", id: message.id, text });
   } else running.tickets.settle(message, socket);
 }

@@ -38,7 +38,7 @@ export type DaemonMessage =
   | { readonly type: "router"; readonly hello: string }
   | { readonly type: "certificate"; readonly tls: Certificate }
   | { readonly type: "ping"; readonly id: number }
-  | { readonly type: "link"; readonly id: number; readonly ticket: string }
+  | { readonly type: "link"; readonly id: number; readonly ticket: string; readonly user: string }
   | { readonly type: "revoke"; readonly ticket: string; readonly reason: string }
   /** `text` is JSON, or the message of an error. */
   | { readonly type: "sso"; readonly id: number; readonly isError: boolean; readonly text: string }

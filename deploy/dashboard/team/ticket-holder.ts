@@ -23,12 +23,13 @@ export class TicketHolder {
   }
 
   /** Returns the same object for the same ticket. */
-  accessOf(ticket: string): Access {
+  accessOf(ticket: string, user?: string): Access {
     const known = this.#tickets.get(ticket);
     if (known !== undefined) return known.access;
     const ended = new AbortController();
     const access: Access = {
       cluster: this.#cluster,
+      user,
       connect: (signal) => openDialedClient("the manager", (until) => this.#dial(ticket, until), signal),
       env: undefined,
       signal: ended.signal,

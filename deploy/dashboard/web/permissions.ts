@@ -4,9 +4,9 @@ import { useLayoutEffect } from "preact/hooks";
 import { matchesStack } from "../../../proto/model/users/stacks.ts";
 import type { Need, Permissions } from "../api/permissions.ts";
 import { useView } from "./connection/calls.ts";
-import { Store, useStore } from "./store.ts";
+import { useStore, userStore } from "./store.ts";
 
-const permissions = new Store<Permissions>({ denied: {} });
+const permissions = userStore<Permissions>({ denied: {} });
 
 /** Called once, by the frame around all pages. */
 export function useFollowPermissions(): void {

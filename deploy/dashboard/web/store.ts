@@ -25,6 +25,19 @@ export class Store<T> {
   }
 }
 
+const resets: (() => void)[] = [];
+
+/** A store for the user's input or the cluster's data, which is emptied when the user signs out or changes. */
+export function userStore<T>(empty: T): Store<T> {
+  const store = new Store(empty);
+  resets.push(() => store.set(empty));
+  return store;
+}
+
+export function resetUserStores(): void {
+  for (const reset of resets) reset();
+}
+
 export function useStore<T>(store: Store<T>): T {
   const [, setValue] = useState(() => store.get());
   useLayoutEffect(() => {

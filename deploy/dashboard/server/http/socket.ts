@@ -105,7 +105,7 @@ export class PageSocket {
     session.pages.add(this.#signOut);
     this.#timers.get("hello")?.();
     onSignIn();
-    this.#send({ type: "welcome", session: token, script });
+    this.#send({ type: "welcome", session: token, user: session.user, script });
     this.#after("heartbeat", HEARTBEAT_MS, () => this.#heartbeat(session));
   }
 

@@ -8,7 +8,7 @@ import {
   SOCKET_PATH,
   type ServerMessage,
 } from "../../api/protocol.ts";
-import { Store } from "../store.ts";
+import { Store, resetUserStores } from "../store.ts";
 import { Credentials, createChallenge } from "./credentials.ts";
 
 export type ConnectionState =
@@ -35,12 +35,17 @@ const TOO_LARGE: Failure = {
   code: "ResourceExhausted",
   message: `the input is larger than ${MAX_MESSAGE_BYTES / 2 ** 20} MiB: use the CLI`,
 };
+const SIGNED_OUT = "you signed out";
 const ENDED = "the session has ended, or the dashboard was restarted";
 
 class Connection {
   readonly state: Store<ConnectionState> = new Store<ConnectionState>({ kind: "connecting" });
   readonly #credentials = new Credentials();
   readonly #calls = new Map<number, Listener>();
+  /** Tells the other tabs of a sign-out, also those that are disconnected or whose session has expired. */
+  readonly #signOuts = new BroadcastChannel("tsswarm.sign-out");
+  /** Whose input and data the page has. Null after they signed out. */
+  #user: string | null | undefined;
   #socket: WebSocket | undefined;
   #retry: ReturnType<typeof setTimeout> | undefined;
   #failures = 0;
@@ -49,6 +54,7 @@ class Connection {
 
   start(): void {
     this.#credentials.load((session) => this.#followTab(session));
+    this.#signOuts.onmessage = () => this.#endUser();
     const hurry = (): void => {
       if (this.#socket === undefined && this.state.get().kind === "disconnected") this.reconnect();
     };
@@ -65,8 +71,7 @@ class Connection {
       this.#forget("");
       return;
     }
-    const { kind } = this.state.get();
-    this.#drop({ kind: kind === "open" || kind === "disconnected" ? "disconnected" : "connecting" });
+    this.#drop(this.#waiting(this.state.get().kind === "connecting" ? "connecting" : "disconnected"));
     const socket = (this.#socket = new WebSocket(location.origin.replace(/^http/, "ws") + SOCKET_PATH));
     this.#silentTicks = 0;
     socket.onclose = () => this.#lose();
@@ -89,7 +94,8 @@ class Connection {
   /** While disconnected, this only removes the token from the browser. */
   signOut(): void {
     if (this.state.get().kind === "open") this.#send({ type: "sign-out" });
-    this.#forget("you signed out");
+    this.#signOuts.postMessage(undefined);
+    this.#endUser();
   }
 
   /** A call ends with an error if the connection is lost, and is never repeated. */
@@ -124,8 +130,18 @@ class Connection {
       this.#failures = 0;
       this.#credentials.store(message.session);
       const scripts = Array.from(document.scripts, (script) => script.getAttribute("src"));
-      if (scripts.includes(message.script)) this.state.set({ kind: "open" });
-      else location.reload();
+      const isSameUser = this.#user === undefined || this.#user === message.user;
+      if (isSameUser && scripts.includes(message.script)) {
+        this.#user = message.user;
+        this.state.set({ kind: "open" });
+        return;
+      }
+      // Only a reload leaves nothing of the previous user. Without their drafts, the browser does not ask first.
+      if (!isSameUser) {
+        resetUserStores();
+        this.#drop({ kind: "signed-out", reason: "" });
+      }
+      location.reload();
     }
   }
 
@@ -146,9 +162,22 @@ class Connection {
   }
 
   #lose(): void {
-    this.#drop({ kind: "disconnected" });
+    this.#drop(this.#waiting("disconnected"));
     const ceilingMs = Math.min(RETRY.maxMs, RETRY.firstMs * 2 ** this.#failures++);
     this.#retry = setTimeout(() => this.reconnect(), (ceilingMs * (1 + Math.random())) / 2);
+  }
+
+  /** A page that was signed out shows nothing of its user until the server has confirmed who signs in. */
+  #waiting(kind: "connecting" | "disconnected"): ConnectionState {
+    const state = this.state.get();
+    if (state.kind !== "signed-out") return { kind };
+    return this.#user === undefined ? { kind: "connecting" } : state;
+  }
+
+  #endUser(): void {
+    this.#user = null;
+    this.#forget(SIGNED_OUT);
+    resetUserStores();
   }
 
   #forget(reason: string): void {

@@ -1,15 +1,15 @@
 // Edits that are not deployed yet. They outlast navigation and lost connections, but only in memory, because a file may
-// hold secrets. The browser asks before it unloads them.
+// hold secrets, and only until their user signs out. The browser asks before it unloads them.
 
 import type { DeployAction } from "../../../api/stack-files.ts";
-import { Store, useStore } from "../../store.ts";
+import { useStore, userStore } from "../../store.ts";
 
 export interface Draft extends Omit<DeployAction, "kind" | "variables"> {
   /** The cluster has accepted it. It stays until it is deployed, so that a failed deploy can be corrected. */
   readonly isSent?: boolean;
 }
 
-const drafts = new Store<ReadonlyMap<string, Draft>>(new Map());
+const drafts = userStore<ReadonlyMap<string, Draft>>(new Map());
 
 addEventListener("beforeunload", (event) => {
   if ([...drafts.get().values()].some(({ isSent }) => isSent !== true)) event.preventDefault();

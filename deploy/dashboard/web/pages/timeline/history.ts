@@ -5,7 +5,7 @@ import type { Failure } from "../../../api/protocol.ts";
 import type { Reach } from "../../../api/timeline.ts";
 import { openStream } from "../../connection/calls.ts";
 import { usePastTime, useQuery } from "../../router.tsx";
-import { Store, useStore } from "../../store.ts";
+import { Store, useStore, userStore } from "../../store.ts";
 import { useNow } from "../../ui/time.tsx";
 import { useAttempts } from "./attempts.ts";
 
@@ -14,7 +14,7 @@ const SETTLE_MS = 350;
 const STEPS_MS = [1, 5, 15, 60, 300, 900, 3_600].map((seconds) => seconds * 1_000);
 const STEPS_MAX = 200;
 
-const latest = new Store<{
+const latest = userStore<{
   readonly reach?: Reach;
   readonly receivedMs?: number;
   readonly error?: Failure | undefined;

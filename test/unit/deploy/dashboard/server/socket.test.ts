@@ -51,7 +51,12 @@ test("signing out closes every page of the session", async (t) => {
   const { connect, signIn } = await openTestServer(t);
   const [first, second, later] = [await signIn(), await connect(), await connect()];
   second.send({ type: "hello", session: first.session });
-  assert.deepEqual(await second.next(), { type: "welcome", session: first.session, script: "/assets/main-A.js" });
+  assert.deepEqual(await second.next(), {
+    type: "welcome",
+    session: first.session,
+    user: "test",
+    script: "/assets/main-A.js",
+  });
   first.send({ type: "sign-out" });
   assert.deepEqual(
     [await second.next(), await second.next()],
