@@ -84,15 +84,22 @@ function redirected(
   const { isFree, paths } = context;
   const found = dockerPathOf(mount);
   if (found === undefined) return [mount];
-  // A slave sees volumes that are mounted later, and the mounts below it cannot hide anything on the host.
-  const bindPropagation = mount.bindPropagation.endsWith("private") ? mount.bindPropagation : "rslave";
+  // A slave sees volumes that are mounted later, and the mounts below it cannot hide anything on the host. It can also
+  // write to them, so a read-only bind is a slave only if it names the volumes, which a backup would else find empty.
+  const propagation = mount.bindPropagation || (mount.readOnly && found.dir !== "volumes" ? "rprivate" : "rslave");
+  const bindPropagation = propagation.endsWith("private") ? propagation : "rslave";
   // The daemon writes to the logs' directories as root, and would follow a symlink that a container put there.
   const readOnly = mount.readOnly || found.dir !== "volumes";
   const bind = { ...mount, bindPropagation, bindCreateSrc: false, readOnly };
   const below = (name: string): string => posix.join(mount.target, name);
   if (found.dir === "root") {
     const parts = ["volumes", "containers"].filter((name) => isFree(below(name)));
-    const binds = parts.map((name) => ({ ...mount, source: posix.join(mount.source, name), target: below(name) }));
+    const binds = parts.map((name) => ({
+      ...mount,
+      bindPropagation,
+      source: posix.join(mount.source, name),
+      target: below(name),
+    }));
     return [{ ...bind, source: paths.root }, ...binds.flatMap((each) => redirected(each, context))];
   }
   const source = paths[found.dir];

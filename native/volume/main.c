@@ -11,7 +11,7 @@
  *     Does nothing if TARGET is already a mount point. File system options are passed in $MOUNT_DATA, because they can
  *     contain passwords and other users can see arguments.
  *   unmount TARGET
- *     Removes all mounts from TARGET.
+ *     Removes all mounts from TARGET, also in other mount namespaces.
  *   subvolume ..., copy ..., remove ...
  *     See tree.h.
  *   project-check ..., project-limit ..., qgroup-enable ..., qgroup-limit ..., qgroup-sweep ...
@@ -27,6 +27,7 @@
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -120,11 +121,27 @@ static int mount_on(char **args, struct error *err) {
     return 0;
 }
 
+/*
+ * A private bind of a parent directory keeps its own copy of a mount, and so the device in use. The kernel removes such
+ * copies when their mount point is replaced. That fails if it has files, which then stay.
+ */
+static void release_copies(const char *target) {
+    char fresh[PATH_MAX];
+    struct stat st;
+    if ((size_t)snprintf(fresh, sizeof fresh, "%s.new", target) >= sizeof fresh || lstat(target, &st) < 0 ||
+        (mkdir(fresh, st.st_mode & 07777) < 0 && errno != EEXIST))
+        return;
+    if (chown(fresh, st.st_uid, st.st_gid) < 0 || rename(fresh, target) < 0)
+        rmdir(fresh);
+}
+
 static int unmount(char **args, struct error *err) {
-    int mounted;
-    while ((mounted = is_mounted(args[0], err)) > 0)
+    int mounted, count = 0;
+    for (; (mounted = is_mounted(args[0], err)) > 0; count++)
         if (umount2(args[0], MNT_DETACH | UMOUNT_NOFOLLOW) < 0)
             return error_make(err, errno, "unmounting %s", args[0]);
+    if (mounted == 0 && count > 0)
+        release_copies(args[0]);
     return mounted;
 }
 

@@ -59,6 +59,17 @@ test("/var/lib/docker has the node's volumes, including later ones, its logs and
   assert.match(await sh("touch /d/volumes/data/_data/x"), /Read-only/);
 });
 
+test("a read-only bind gets later mounts only if it names the volumes or is a slave", async () => {
+  const propagations = async (below: string, bindPropagation = ""): Promise<string> => {
+    const mounts = await withDockerPaths([{ ...bind(below), bindMapped: true, readOnly: true, bindPropagation }], deps);
+    return mounts.flatMap((mount) => (mount.type === Mount_Type.BIND ? mount.bindPropagation : [])).join();
+  };
+  assert.equal(await propagations(""), "rprivate,rprivate,rprivate");
+  assert.equal(await propagations("", "rslave"), "rslave,rslave,rslave");
+  assert.equal(await propagations("/containers"), "rprivate");
+  assert.equal(await propagations("/volumes"), "rslave");
+});
+
 test("its subdirectories and paths in them are mapped, also for copying from a stopped container", async () => {
   const mounts = [
     bind(""),

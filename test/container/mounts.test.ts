@@ -47,9 +47,10 @@ test("nothing is mounted below a bind on /dev, so the container sees the host's 
   assert.match((await logOf(terminal)).join(), /^terminal/);
 });
 
-test("a bind that contains the daemon's state follows the host's mounts, unless it is private", async () => {
+test("a bind that contains the daemon's state follows the host's mounts, unless it is private or read-only", async () => {
   const mounts = [
-    Mount.create({ source: bed.base, target: "/host", readOnly: true }),
+    Mount.create({ source: bed.base, target: "/host" }),
+    Mount.create({ source: bed.base, target: "/readonly", readOnly: true }),
     Mount.create({ source: bed.base, target: "/private", bindPropagation: "rprivate" }),
     Mount.create({ source: media, target: "/media" }),
   ];
@@ -62,8 +63,32 @@ test("a bind that contains the daemon's state follows the host's mounts, unless 
   );
   assert.deepEqual(
     container.view().mounts.map(({ mount }) => mount.bindPropagation),
-    ["rslave", "rprivate", ""],
+    ["rslave", "", "rprivate", ""],
   );
+});
+
+test("a read-only bind cannot write to nested or later mounts, unless it is a slave", async () => {
+  mountTmpfs(join(media, "nested"));
+  const mounts = [
+    Mount.create({ source: bed.base, target: "/host", readOnly: true }),
+    Mount.create({ source: bed.base, target: "/monitor", readOnly: true, bindPropagation: "rslave" }),
+  ];
+  const container = await run("exec sleep 600", { container: { mounts } });
+  mountTmpfs(join(media, "later"));
+  await exec(container, "sh", "-c", "for d in host monitor; do touch /$d/media/nested/$d /$d/media/later/$d; done");
+  assert.deepEqual([readdirSync(join(media, "nested")), readdirSync(join(media, "later"))], [[], ["monitor"]]);
+});
+
+test("a read-only bind does not keep a volume mounted that the node has unmounted", async () => {
+  const target = join(media, "_data");
+  mountTmpfs(target);
+  const mounts = [Mount.create({ source: bed.base, target: "/host", readOnly: true })];
+  const container = await run("exec sleep 600", { container: { mounts } });
+  const count = (): Promise<string> => exec(container, "grep", "-c", "/media/_data", "/proc/mounts");
+  assert.equal(await count(), "0 1");
+  execFileSync(`${import.meta.dirname}/../../native/build/tsswarm-volume`, ["unmount", target]);
+  assert.equal(await count(), "1 0");
+  assert.deepEqual(globSync(`${target}*`), [target]);
 });
 
 test("a shared bind is rejected unless the container's mounts can reach the host", async () => {

@@ -95,10 +95,11 @@ function withoutHostPropagation(mount: SpecMount, provided: readonly SpecMount[]
 
 /**
  * As in Docker, a bind that contains the daemon's state is a slave by default. A private one would keep volumes mounted
- * after the host has unmounted them. `dir` is the container's directory.
+ * after the host has unmounted them. A read-only bind stays private, because the mounts that reach a slave are writable.
+ * `dir` is the container's directory.
  */
 export function withDefaultPropagation(mount: Mount, dir: string): Mount {
-  if (mount.type !== Mount_Type.BIND || mount.bindPropagation !== "") return mount;
+  if (mount.type !== Mount_Type.BIND || mount.bindPropagation !== "" || mount.readOnly) return mount;
   return dir.startsWith(posix.join(mount.source, "/")) ? { ...mount, bindPropagation: "rslave" } : mount;
 }
 

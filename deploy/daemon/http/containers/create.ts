@@ -14,7 +14,6 @@ import {
 } from "../../../../proto/model/volume/docker-paths.ts";
 import { portKey } from "../../../docker/json/container/port-bindings.ts";
 import { type CreateRequest, readCreateRequest } from "../../../docker/json/container/read-create.ts";
-import { mountsForVersion } from "../../../docker/json/container/read-mounts.ts";
 import { HOST_GATEWAY, exposedPorts, linkOf, publishedAt } from "../../../docker/json/container/read-network.ts";
 import { readArguments } from "../../../docker/json/container/read-process.ts";
 import type { Fields } from "../../../docker/json/fields.ts";
@@ -53,13 +52,12 @@ async function createContainer(
   const hosts = await withGateway(container.hosts, components);
   warnings.push(...mountWarnings(container));
   const ipc = options.ipc || (request.version < 40 ? "shareable" : "");
-  const mounts = mountsForVersion(container.mounts, request.version);
-  await checkNotElsewhere(components, mounts, signal);
+  await checkNotElsewhere(components, container.mounts, signal);
   const args = await argumentsOf(body, container, components);
   const config = {
     ...creation.config,
     ...network,
-    container: { ...container, args, hosts, mounts },
+    container: { ...container, args, hosts },
     options: { ...options, ipc },
   };
   const { volumesFrom } = creation.requested;

@@ -41,12 +41,6 @@ export function readMounts(body: Fields): { readonly mounts: Mount[]; readonly t
   return { mounts: [...mounts.values()], tmpfsOptions };
 }
 
-/** Before API 1.44, the mounts below a read-only bind stay writable. `version` is the client's minor version. */
-export function mountsForVersion(mounts: readonly Mount[], version: number): readonly Mount[] {
-  if (version >= 44) return mounts;
-  return mounts.map((mount) => (mount.type === BIND ? { ...mount, bindReadOnlyNonRecursive: mount.readOnly } : mount));
-}
-
 /** Parses [SOURCE:]TARGET[:MODE]. */
 function parseBind(text: string): Mount {
   if (!text.includes(":")) return Mount.create({ type: VOLUME, target: text });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseMount } from "../../../../../deploy/cli/service/flags/parse-mount.ts";
-import { mountsForVersion, readMounts } from "../../../../../deploy/docker/json/container/read-mounts.ts";
+import { readMounts } from "../../../../../deploy/docker/json/container/read-mounts.ts";
 import { Fields } from "../../../../../deploy/docker/json/fields.ts";
 import { mountJson, readMount, requestedMountJson } from "../../../../../deploy/docker/json/mount.ts";
 import { apiSpecJson } from "../../../../../deploy/docker/json/swarm/api-spec.ts";
@@ -69,12 +69,4 @@ test("a container's image mount needs a source, and a subpath within the image",
     readMounts(Fields.of({ HostConfig: { Mounts: [{ Type: "image", Target: "/a", ...mount }] } }));
   assert.throws(read({}), /field Source must not be empty/);
   assert.throws(read({ Source: "web", ImageOptions: { Subpath: "../x" } }), /subpath must be a relative path/);
-});
-
-test("before API 1.44, :ro does not apply to the mounts below a bind", () => {
-  const { mounts } = readMounts(Fields.of({ HostConfig: { Binds: ["/a:/a:ro", "/b:/b", "data:/c:ro"] } }));
-  const writable = (version: number): boolean[] =>
-    mountsForVersion(mounts, version).map((mount) => mount.bindReadOnlyNonRecursive);
-  assert.deepEqual(writable(43), [true, false, false]);
-  assert.deepEqual(writable(44), [false, false, false]);
 });
