@@ -127,14 +127,14 @@ const LAYERS: readonly Layer[] = [
   ...["orchestrator", "allocator", "autoscale", "scheduler"].map((name) => ({
     name: `manager/${name}`,
     files: new RegExp(`^manager/${name}/`),
-    may: /^(manager\/(store|placement|rebalance|addresses|volumes)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
+    may: /^(manager\/(store|placement|rebalance|addresses|volumes|routing\/protection)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   })),
   {
     name: "manager/stacks",
     files: /^manager\/stacks\//,
-    may: /^(manager\/(store|placement|volumes|orchestrator|control)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
+    may: /^(manager\/(store|placement|volumes|orchestrator|control|routing\/protection)\/|manager\/(pass|wake-times)\.ts$|proto\/(model|parse|base|gen)\/)/,
     packages: NONE,
     forbidden: PURE,
   },

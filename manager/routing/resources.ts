@@ -58,7 +58,7 @@ export function readOptionFile(view: ReadTx, route: RouteConfig, noun: FileKindN
     : { problem: `secret ${name} is not a valid htpasswd file: ${users.problem}` };
 }
 
-function findAuthRoute(view: ReadTx, { port, service: name }: RouteOptions_ForwardAuth): Found<string> {
+export function findAuthRoute(view: ReadTx, { port, service: name }: RouteOptions_ForwardAuth): Found<string> {
   const service = liveServiceNamed(view, name);
   if (service === undefined) return { problem: `forward-auth admits nobody, because there is no service ${name}` };
   const route = liveRoutes(service).find((each) => each.port === port);

@@ -15,6 +15,7 @@ import { stopTask } from "../orchestrator/new-task.ts";
 import { liveService } from "../store/lookups.ts";
 import { discardFirstData } from "../volumes/first-data.ts";
 import { awaitedTakers, unreleasedText } from "./data-handover.ts";
+import { keepProtection, keepsForRoute, keepsForService, withCurrentDeployment } from "./kept-protection.ts";
 import { finish, hasStopped, release, removeService } from "./remove.ts";
 import { countText, serviceProgressOf } from "./service-progress.ts";
 import {
@@ -31,13 +32,14 @@ import {
 import { mayBegin } from "./start-order.ts";
 
 export function advanceRollback(turn: Turn): void {
+  keepProtection(turn);
   for (const step of turn.steps()) undoAtOnce(turn, step);
   const services = turn.steps().filter(({ kind }) => kind === StepKind.SERVICE);
   const created = services.filter(({ action }) => action === Action.CREATE);
   const haveStopped = (steps: readonly NormalizedStep[]): boolean =>
     turn.isOverdue || steps.every((step) => hasStopped(turn.tx, currentStep(turn, step)));
   const removeCreated = (): void => {
-    for (const step of created) if (!isSettled(turn, step)) undoCreation(turn, step);
+    for (const step of created) if (!isSettled(turn, step) && !keepsForRoute(turn, step)) undoCreation(turn, step);
   };
   if (services.some((step) => step.action === Action.REMOVE_FIRST && step.specBefore !== undefined)) {
     removeCreated();
@@ -46,12 +48,13 @@ export function advanceRollback(turn: Turn): void {
   if (!restoreInOrder(turn, services)) return;
   removeCreated();
   if (!haveStopped(services.filter(({ state }) => state !== StepState.SKIPPED))) return;
-  for (const step of turn.steps()) if (!isSettled(turn, step)) release(turn, step);
+  for (const step of turn.steps())
+    if (!isSettled(turn, step) && !keepsForRoute(turn, step) && !keepsForService(turn, step)) release(turn, step);
   // An interrupted update may yet fail, so it comes last, when it has the working version to fall back on as before.
   for (const step of turn.steps())
     if (step.specBefore !== undefined && step.state === StepState.UNDONE)
       orFail(turn, step, () => restoreHistory(turn, step));
-  finish(turn, DeploymentState.ROLLED_BACK);
+  finish(withCurrentDeployment(turn), DeploymentState.ROLLED_BACK);
 }
 
 function isSettled(turn: Turn, step: NormalizedStep): boolean {
@@ -68,7 +71,7 @@ function undoAtOnce(turn: Turn, step: NormalizedStep): void {
     updateStep(turn, step, { state: StepState.SKIPPED });
   else if (kind === StepKind.SERVICE) {
     if (state === StepState.STARTED) undoCreation(turn, step);
-  } else if (action === Action.UPDATE)
+  } else if (action === Action.UPDATE && !keepsForRoute(turn, step))
     orFail(turn, step, () => {
       undoFile(turn.tx, step);
       updateStep(turn, step, { state: StepState.UNDONE });

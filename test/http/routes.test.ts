@@ -154,7 +154,10 @@ test("a stack's password, error page and maintenance change at once, and replace
       .stdout;
   };
   const deploy = async (password: string, more: object = {}): Promise<Ran> => {
-    const routes = ["wiki.test:80,basic-auth=users,error-page=page", "www.wiki.test,redirect=http://wiki.test"];
+    const routes = [
+      "wiki.test:80,tls=none,basic-auth=users,error-page=page",
+      "www.wiki.test,redirect=http://wiki.test",
+    ];
     const web = { image: DEMO, deploy: { update_config: { monitor: "100ms" } }, "x-tsswarm": { routes } };
     const files = { secrets: { users: { file: "./users" } }, configs: { page: { content: `page ${password}` } } };
     await writeFile(`${lab.scratch}/users`, passwordFile(password));
@@ -176,13 +179,15 @@ test("a stack's password, error page and maintenance change at once, and replace
   };
   assertFails(await deploy("three", { job }), /rolled back/);
   await untilServed(lab);
-  assert.equal(await get("two"), "page two 503");
+  assert.equal(await get("three"), "page two 503");
   await run("route maintenance off wiki.test");
-  assert.match(await get("two"), / 200$/);
-
-  await run(`secret set wiki_users ${lab.scratch}/users`);
   assert.match(await get("two"), / 401$/);
   assert.match(await get("three"), / 200$/);
+
+  await writeFile(`${lab.scratch}/users`, passwordFile("four"));
+  await run(`secret set wiki_users ${lab.scratch}/users`);
+  assert.match(await get("three"), / 401$/);
+  assert.match(await get("four"), / 200$/);
   assert.equal(await run("service ps -q wiki_web"), tasks);
   assert.match(await run("events --since 1h --until 0s --filter type=service"), /maintenance\.new=wiki\.test/);
   await run("service rm wiki_web");

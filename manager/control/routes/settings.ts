@@ -28,6 +28,11 @@ export function checkRouterSettings(view: ReadTx, before: ClusterSpec): void {
     if (name !== undefined)
       throw fieldError("router.dashboard", `host ${host} is already in use by service ${name}: choose another`);
   }
+  if (router?.dashboard?.allow.length === 0 && (before.router?.dashboard?.allow.length ?? 0) > 0)
+    throw fieldError(
+      "router.dashboard",
+      "the dashboard's route would lose its allow-list: repeat the option allow, or admit everyone with allow=0.0.0.0/0,allow=::/0",
+    );
   checkSites(view, { owner: "the cluster's redirects", routes: redirectsOf(router) });
   checkSources(view, own, had);
   checkOptions(view, own, had);

@@ -143,7 +143,7 @@ function mountsOf(specs: readonly Spec[], volume: string): readonly Mount[] {
 }
 
 /** A new service with the same image is taken for the old one, renamed. */
-function successorOf(
+export function successorOf(
   old: Spec,
   { after, before }: Readonly<Record<"after" | "before", readonly Spec[]>>,
 ): Spec | undefined {

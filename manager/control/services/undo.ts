@@ -3,6 +3,7 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { preconditionError } from "../../../proto/base/errors.ts";
+import { asWarning } from "../../../proto/base/warning.ts";
 import type { UpdateServiceRequest, UpdateServiceResponse } from "../../../proto/gen/control.ts";
 import { UpdateStatus } from "../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
@@ -18,6 +19,7 @@ import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
+import { keptText } from "../../routing/protection/kept.ts";
 import { activeDeploymentSteps } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { WriteTx } from "../../store/tx.ts";
@@ -78,7 +80,9 @@ export function undoChange(
       : changed.updateStatus;
     if (isPausedAgain) withdrawSuccessors(tx, service);
     tx.services.update(addRevision(tx, { ...changed, previousSpec, updateStatus }, revision));
-    return { service: findService(tx, service.id), warnings: [] };
+    const kept = keptText({ earlier: [working ?? earlier.spec], kept: [spec] });
+    const warnings = kept === undefined ? [] : [asWarning("route-protection-kept", kept)];
+    return { service: findService(tx, service.id), warnings };
   });
 }
 

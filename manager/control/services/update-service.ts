@@ -33,6 +33,7 @@ import { authorOf } from "../author.ts";
 import { backupWarnings, rollbackWarnings } from "../backups/schedule.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { withKeptVariables } from "../secrets/variables.ts";
+import { checkKeptProtection, routeLossesOfUpdate } from "../routes/protection.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
 import { checkNoTaskHeld } from "./held-tasks.ts";
 import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
@@ -105,6 +106,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     checkServiceOwnership(tx, spec);
     if (!change.isRollback) checkServiceData(tx, { id: before.id, spec }, before);
     if (!change.isRollback) checkNotSwitched(tx, { before: before.spec, spec });
+    const kept = change.isRollback ? checkKeptProtection({ before: before.spec, earlier: change.spec, spec }) : [];
     const splitsTraffic = request.trafficCanary !== undefined;
     const after = changedService(tx, before, { ...change, spec, canary, splitsTraffic });
     const changed = withRequestedCanary(tx, { before, after }, request);
@@ -114,7 +116,11 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     const hidden = changedMounts(specs);
     // The user never named these volumes, and so may not know that a new mount hides their data.
     const asks = !change.isRollback && spec.anonymousVolumes !== "discard";
-    const losses = [...(asks ? hidden : []), ...endedByUpdate(tx, specs)];
+    const losses = [
+      ...(asks ? hidden : []),
+      ...endedByUpdate(tx, specs),
+      ...(change.isRollback ? [] : routeLossesOfUpdate(tx, specs)),
+    ];
     const command = change.isRollback ? "service rollback" : "service update";
     if (request.isPlan !== true) checkLossesConfirmed(losses, { command, confirmed: request.confirmedLosses });
     renewForService(tx, spec);
@@ -126,6 +132,7 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
     const service = findService(tx, before.id);
     const warnings = [
       ...ignored,
+      ...kept,
       ...(asks ? [] : hidden),
       ...endedCanaryWarnings({ before, after: service }),
       ...renameWarnings(tx, { before: before.spec, spec: service.spec }),

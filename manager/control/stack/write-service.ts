@@ -27,6 +27,7 @@ import { isPaused } from "../../../proto/model/service/update-plan.ts";
 import { liveService, liveServiceNamed } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import { withLateProtection } from "../routes/protection.ts";
 import { serviceWithCounts } from "../services/counts.ts";
 import { checkClaims } from "../services/networks.ts";
 import { resolveReferences } from "../services/references.ts";
@@ -68,7 +69,8 @@ export function withRollbackSpec(tx: WriteTx, step: NormalizedStep): NormalizedS
 /** Returns the step with the fields needed to track and undo it. */
 export function writeService(writer: Writer, step: NormalizedStep): NormalizedStep {
   const { tx } = writer;
-  const spec = resolveReferences(tx, normalizeServiceSpec(step.service));
+  const planned = resolveReferences(tx, normalizeServiceSpec(step.service));
+  const spec = withLateProtection(tx, writer.deployment, { id: step.objectId, spec: planned });
   const before = step.action === Action.CREATE ? undefined : existing(tx, step);
   const remembered = withRollbackSpec(tx, step);
   const service = before === undefined ? created(writer, spec) : unpaused(tx, withSpec(tx, before, spec));

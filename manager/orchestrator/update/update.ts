@@ -11,6 +11,7 @@ import { UPDATE_CAUSE, isCompleted, isPaused, isUpdateInProgress } from "../../.
 import { type NewId, type Pass, type Run, type StepResult, visit } from "../../pass.ts";
 import { isAvailable } from "../../placement/filters.ts";
 import { isPausedByMove } from "../../placement/move-pause.ts";
+import { withKeptProtection } from "./kept-protection.ts";
 import { addRevision } from "../../store/revisions.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
@@ -221,7 +222,8 @@ export class UpdatePass implements Pass {
     return true;
   }
 
-  #rollBack(tx: WriteTx, service: NormalizedService, run: Run): boolean {
+  #rollBack(tx: WriteTx, earlier: NormalizedService, run: Run): boolean {
+    const service = withKeptProtection(tx, earlier);
     const info = { id: this.#newId(), author: "tsswarm", action: "automatic rollback" };
     // The new revision, and the oldest one, which is removed.
     const revisions = [

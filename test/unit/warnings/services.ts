@@ -9,6 +9,7 @@ export const SERVICES: WarningTable = {
       "The network carries the same traffic without it, and options that would block traffic are rejected.",
     "log-option-ignored": "The option tunes or labels the log, whose lines are still stored.",
     "logs-without-redis": "The lines stay on the nodes, where `service logs` reads them.",
+    "route-protection-kept": "Keeping a password or an allow-list through a rollback is the safe outcome.",
     "sidecar-follows": "A sidecar lives with the task whose network it shares, as its file says.",
     "rebalance-skips": "Leaving tasks with their data is the safe outcome.",
     "unchanged-but-failing": "The job is running or was rolled back, and one that has failed also fails the deploy.",

@@ -78,13 +78,14 @@ async function undo(client: OperationClient, change: StoredChange): Promise<stri
   const control = await client.control();
   const workingSpec = before && isUpdateHeld(before.updateStatus) ? workingSpecOf(before) : undefined;
   const wasPaused = isPaused(before?.updateStatus) && before.updateStatus.canary === 0;
+  let notes: readonly string[] = [];
   try {
     const isUndone = await unlessChanged(client, service, async (current) => {
       if (before === undefined)
         await confirmingLosses(UNDOING, (confirmedLosses) =>
           control.removeService({ ref: service.id, confirmedLosses, undoesCreate: true }, { signal: client.signal }),
         );
-      else await send(client, current, { previousSpec: before.previousSpec, workingSpec, wasPaused });
+      else notes = (await send(client, current, { previousSpec: before.previousSpec, workingSpec, wasPaused })).notes;
       return true;
     });
     if (isUndone === undefined) return CHANGED_AGAIN;
@@ -93,12 +94,16 @@ async function undo(client: OperationClient, change: StoredChange): Promise<stri
     return stop(client, change, error.message);
   }
   const outcome = before === undefined ? `Service ${service.spec.name} was removed` : "The change was undone";
-  return `${outcome}. To keep it while you look for the cause, repeat the command with --detach.`;
+  return `${[outcome, ...notes].join(", but ")}. To keep it while you look for the cause, repeat the command with --detach.`;
 }
 
 /** Lets a change that must stay go no further, and returns what is in effect. */
 async function stop(client: OperationClient, { service }: StoredChange, why: string): Promise<string> {
-  const stopped = await unlessChanged(client, service, (current) => send(client, current, { onlyStops: true }));
+  const stopped = await unlessChanged(
+    client,
+    service,
+    async (current) => (await send(client, current, { onlyStops: true })).service,
+  );
   if (stopped === undefined) return CHANGED_AGAIN;
   const { name } = service.spec;
   const lines = [`The change stays in effect, because ${why}`];
@@ -120,11 +125,11 @@ async function send(
   client: OperationClient,
   { id, meta }: NormalizedService,
   undo: UndoRequest,
-): Promise<NormalizedService> {
+): Promise<{ readonly service: NormalizedService; readonly notes: readonly string[] }> {
   const control = await client.control();
   const request = { id, version: meta.version, spec: undefined, undo };
-  const { service = Service.create() } = await control.updateService(request, { signal: client.signal });
-  return normalizeService(service);
+  const { service = Service.create(), warnings } = await control.updateService(request, { signal: client.signal });
+  return { service: normalizeService(service), notes: warnings };
 }
 
 /** Returns undefined if somebody else has changed the service since. */

@@ -134,7 +134,7 @@ test("a deploy does not prune the service that a route's forward-auth needs", as
   const services = { web: web("good:1", "shop.test:80,forward-auth=shop_login:80/check") };
   await shop.succeeds({ ...services, login: web("good:1", "login.test:80") });
   await shop.fails(services, /nothing was changed.*once service shop_login is pruned/, "--prune");
-  await shop.succeeds({ web: web("good:1", "shop.test:80") }, "--prune");
+  await shop.succeeds({ web: web("good:1", "shop.test:80") }, "--prune --yes");
 });
 
 test("a deploy can change a service beside its broken route, and can fix or remove that route", async () => {
@@ -149,7 +149,7 @@ test("a deploy can change a service beside its broken route, and can fix or remo
   await shop.fails({ web: web("good:3", "www.test:80", broken, another) }, /no service shop_other$/m, IGNORE);
   await shop.succeeds({ web: web("good:3", "www.test:80", broken), login: web("good:1", "login.test:80") });
   await shop.run({ web: web("good:3", another) }, "--no-rollback");
-  await shop.succeeds({ web: web("good:4", "www.test:80") });
+  await shop.succeeds({ web: web("good:4", "www.test:80") }, "--yes");
 });
 
 test("trouble that begins after the leader's check fails no deploy, unless the leader made none", async () => {

@@ -91,23 +91,26 @@ test("the default host takes a certificate for any name", async () => {
   assert.match(cluster.fake.view.certificates.byHost("*")[0]?.chainPem ?? "", /BEGIN CERTIFICATE/);
 });
 
-test("passwords and pages follow deploys and their rollbacks, replace no task, and are validated", async () => {
+test("passwords and pages follow deploys, pages also their rollbacks, and both replace no task, and are validated", async () => {
   const cluster = new RouteCluster();
   await assert.rejects(cluster.deploy(site({ users: "ann:plain" })), /shop_users is not a valid htpasswd file: line 1/);
   await cluster.deploy(site());
   const tasks = cluster.running();
   await cluster.deploy(site({ users: passwordFile("two"), page: "later" }), { prune: true });
   assert.deepEqual(cluster.running(), tasks);
-  assert.equal((await cluster.deploy(site({ image: "sick:1" }))).state, State.ROLLED_BACK);
+  assert.equal(
+    (await cluster.deploy(site({ image: "sick:1", users: passwordFile("three") }))).state,
+    State.ROLLED_BACK,
+  );
   await assert.rejects(cluster.deploy(site({ page: "x".repeat(40_000) })), /at most 32 KiB/);
   await assert.rejects(
     cluster.control.setFile({ kind: FileKind.SECRET, ref: "shop_users", data: Buffer.from("# none") }, LOCAL),
     /cannot serve route a\.test: .* no users/,
   );
-  assert.deepEqual(served(cluster), [passwordFile("two"), "later"]);
+  assert.deepEqual(served(cluster), [passwordFile("three"), "later"]);
   for (const line of ["secret rm shop_users", "config rm shop_page"]) await cluster.rejects(line, /in use .*shop_web/);
   await cluster.rejects("service create --route b.test:80,basic-auth=typo web", /secret not found: typo/);
-  await cluster.deploy(site({ routes: "a.test:80" }));
+  await cluster.accepts("service update --yes --route-add a.test:80 shop_web");
   await cluster.accepts("secret rm shop_users");
   await cluster.rejects("service rollback -d --to 1 shop_web", /secret not found: shop_users/);
 });
@@ -116,7 +119,7 @@ test("maintenance is no revision, and outlasts deploys and rollbacks", async () 
   const cluster = new RouteCluster();
   const set = (ref: string, enabled: boolean): Promise<unknown> =>
     cluster.control.setRouteMaintenance({ ref, enabled }, LOCAL);
-  await cluster.deploy(site());
+  await cluster.deploy(site({ routes: "a.test:80" }));
   await set("A.test", true);
   assert.equal(cluster.service("shop_web").revision, 1);
   await cluster.deploy(site({ image: "web:2", routes: "b.test:80,host=a.test" }));

@@ -56,7 +56,7 @@ test("services that share a host change its certificate source together", async 
     a: routed(`x.test:80,tls=${tls}`),
     b: routed(`x.test/b:80,host=y.test,tls=${tls}`),
   });
-  await assertMoves(both("none"), both("internal"));
+  await assertMoves(both("internal"), both("none"));
 });
 
 test("one deploy replaces a proxy that publishes the routers' ports, or brings it back", async () => {

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { confirmingLosses } from "../../../../../deploy/client/operations/confirm-losses.ts";
 import { routeConfig } from "../../../../../manager/users/view/routes.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";
 import { FileSpec } from "../../../../../proto/gen/specs.ts";
@@ -18,6 +19,12 @@ function routed(text: string, more: object = {}): NormalizedServiceSpec {
   return service({}, {}, { routes: { routes: [parseRoute(text)] }, ...more });
 }
 
+/** Confirms that the earlier route's protection ends. */
+function replace(bench: Bench, spec: NormalizedServiceSpec, as = bench.ci): Promise<unknown> {
+  const confirm = (): Promise<void> => Promise.resolve();
+  return confirmingLosses({ confirm }, (confirmedLosses) => bench.update(spec, { confirmedLosses }, as));
+}
+
 test("host grants are normalized like routes", () => {
   assert.equal(normalizeGrant("host=*.Bücher.example./api/"), "host=*.xn--bcher-kva.example/api");
   for (const value of ["shop*", "*.com", "a.test:80", "10.0.0.1", "a.test/*", "", "a.test,b.test"])
@@ -30,7 +37,7 @@ test("a grant covers its host, one label of its wildcard, and the paths below it
   await assertDenied(bench.update(routed("a.test:80")), /the route a\.test requires the grant host=a\.test/);
   bench.allow("host=a.test", "host=*.b.test", "host=c.test/shop");
   for (const text of ["a.test:80", "a.test/x:80,tls=internal", "x.b.test:80", "*.b.test:80", "c.test/shop/cart:80"])
-    await bench.update(routed(text));
+    await replace(bench, routed(text));
   for (const [text, needed] of [
     ["a.test:80,host=d.test", "d.test"],
     ["*.a.test:80", "*.a.test"],
@@ -117,9 +124,9 @@ test("options need grants for another stack's secret, config and service, and fo
     ["a.test:80,forward-auth=bank_later:80", "service=bank_later"],
     ["*/x:80,compress", "host=*"],
   ] as const) {
-    await assertDenied(bench.update(routed(text)), new RegExp(`the grant ${grant.replace("*", "\\*")}\n`));
+    await assertDenied(replace(bench, routed(text)), new RegExp(`the grant ${grant.replace("*", "\\*")}\n`));
     bench.allow("host=a.test", grant);
-    await bench.update(routed(text));
+    await replace(bench, routed(text));
   }
 });
 
@@ -143,7 +150,7 @@ test("a host's grant suffices below an allow-list, and to move an existing route
   await bench.createAsAdmin(routed("a.test:80,allow=10.0.0.0/8", bank));
   bench.allow("host=a.test");
   await bench.create(routed("a.test/shop:80"));
-  await bench.update(routed("a.test:80,forward-auth=sso:80", bank), {}, bench.control);
+  await replace(bench, routed("a.test:80,forward-auth=sso:80", bank), bench.control);
   const renamed = web("x-tsswarm: {routes: 'a.test/shop:80'}").replace("web:", "front:");
   const { steps } = await bench.submit(shop(renamed).spec, { prune: true, dryRun: true });
   assert.ok(steps.some(({ name }) => name === "shop_front"));

@@ -1,0 +1,183 @@
+// A route's protection ends only when a user confirms it.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { resourceProblem, resourcesOf } from "../../../../../manager/routing/resources.ts";
+import { defined } from "../../../../../proto/base/assert.ts";
+import { UpdateClusterRequest } from "../../../../../proto/gen/control.ts";
+import { RouterConfig } from "../../../../../proto/gen/route-specs.ts";
+import { parseDashboardRoute } from "../../../../../proto/model/routes/text.ts";
+import { LOCAL } from "../../../../support/clusters/network-control.ts";
+import { Deployment_State as State, type StackSpec } from "../../../../../proto/gen/stacks.ts";
+import { routesOf } from "../../../../../proto/model/routes/routes.ts";
+import { isCompleted } from "../../../../../proto/model/service/update-plan.ts";
+import { RouteCluster } from "../../../../support/clusters/route-cluster.ts";
+import { passwordFile } from "../../../../support/fixtures/password-file.ts";
+import { shop } from "../../../deploy/docker/compose/support/project.ts";
+
+const OPEN = "a.test:80,tls=none";
+const LOCKED = `${OPEN},basic-auth=shop_users`;
+const SICK = { image: "sick:1", depends_on: ["web"] };
+
+const web = (...routes: string[]): object => ({ image: "web:1", "x-tsswarm": { routes } });
+
+function stack(services: object, password = "one"): StackSpec {
+  const secrets = { users: { file: "./users" }, others: { file: "./users" } };
+  return shop({ "compose.yml": JSON.stringify({ services, secrets }), users: passwordFile(password) }).spec;
+}
+
+/** It has the secrets shop_users and shop_others, and the service shop_sso. */
+async function withSecrets(): Promise<RouteCluster> {
+  const cluster = new RouteCluster();
+  await cluster.deploy(stack({ sso: { ...web("sso.test:80,tls=none"), secrets: ["users", "others"] } }));
+  return cluster;
+}
+
+test("a rollback restores the image, and keeps the password that came with the next one", async () => {
+  const cluster = await withSecrets();
+  await cluster.accepts(`service create --name admin --route ${OPEN} web:1`);
+  await cluster.accepts(`service update --image web:2 --route-add ${LOCKED},compress admin`);
+  assert.match(await cluster.accepts("service rollback -d admin"), /stay in effect for a\.test/);
+  assert.match(cluster.service("admin").spec.task.container.image, /web:1/);
+  assert.deepEqual(cluster.routes("admin"), [LOCKED]);
+  await cluster.rejects("service rollback -d --to 1 admin", /nothing to roll back.*--route-add/);
+});
+
+test("a rollback brings back no old password, wider list, plain HTTP or open path", async () => {
+  const cases: readonly (readonly [before: string, update: string, after: readonly string[]])[] = [
+    [LOCKED, `-add ${OPEN},basic-auth=shop_others`, [`${OPEN},basic-auth=shop_others`]],
+    [`${OPEN},allow=10.0.0.0/8`, `-add ${OPEN},allow=10.1.0.0/16`, [`${OPEN},allow=10.1.0.0/16`]],
+    [`${OPEN},allow=10.1.0.0/16`, `-add ${OPEN},allow=10.0.0.0/8`, [`${OPEN},allow=10.1.0.0/16`]],
+    [OPEN, "-add a.test:81,tls=internal", ["a.test:80,tls=internal"]],
+    ["a.test:80", `-add ${LOCKED}`, [LOCKED]],
+    [OPEN, `-add ${OPEN},forward-auth=shop_sso:80/`, [`${OPEN},forward-auth=shop_sso:80/`]],
+    [`${OPEN},forward-auth=shop_sso:80/`, `-add ${OPEN},forward-auth=typo:80/`, [`${OPEN},forward-auth=shop_sso:80/`]],
+    ["a.test:80", "-add a.test/admin:81,allow=10.0.0.0/8", ["a.test:80", "a.test/admin:80,allow=10.0.0.0/8"]],
+    ["a.test:80", "-rm a.test --route-add b.test:80,allow=10.0.0.0/8", ["a.test:80,allow=10.0.0.0/8"]],
+    ["a.test:80", "-add b.test:80,allow=10.0.0.0/8", ["a.test:80"]],
+    [
+      "a.test:80,host=b.test",
+      "-add a.test:80,allow=10.0.0.0/8 --route-add b.test:80",
+      ["a.test:80,allow=10.0.0.0/8", "b.test:80"],
+    ],
+  ];
+  for (const [before, update, after] of cases) {
+    const cluster = await withSecrets();
+    await cluster.accepts(`service create --name admin --route ${before} web:1`);
+    await cluster.accepts(`service update --image web:2 --route${update} admin`);
+    await cluster.accepts("service rollback -d admin");
+    assert.deepEqual(cluster.routes("admin"), after, update);
+  }
+});
+
+test("an automatic rollback keeps the password, and says so", async () => {
+  const cluster = await withSecrets();
+  await cluster.accepts(`service create --name admin --update-failure-action rollback --route ${OPEN} web:1`);
+  cluster.until(() => cluster.running()["admin"]?.length === 1);
+  cluster.fake.nowMs += 60_000;
+  await cluster.accepts(`service update --image sick:1 --route-add ${LOCKED} admin`);
+  cluster.until(() => cluster.service("admin").spec.task.container.image.includes("web"));
+  assert.match(cluster.service("admin").updateStatus?.message ?? "", /stay in effect for a\.test/);
+  cluster.until(() => isCompleted(cluster.service("admin").updateStatus));
+  assert.deepEqual(cluster.routes("admin"), [LOCKED]);
+});
+
+test("an update that omits protection needs --yes, unlike another value or a removal", async () => {
+  const cluster = await withSecrets();
+  const all = "a.test:80,tls=internal,allow=10.0.0.0/8,basic-auth=shop_users,forward-auth=shop_sso:80/";
+  await cluster.accepts(`service create --name admin --route ${all} web:1`);
+  for (const flags of [
+    "--route-add a.test:80,compress",
+    "--route-rm a.test --route-add a.test:81",
+    "--route-rm a.test --route-add b.test:80",
+  ])
+    await cluster.rejects(`service update ${flags} admin`, /password.*forward auth.*allow-list.*HTTPS.*add --yes/s);
+  await cluster.rejects("service update --route-add a.test/api:80 admin", /a\.test\/api takes over from a\.test/);
+  assert.deepEqual(cluster.routes("admin"), [all]);
+  await cluster.accepts(`service update --route-add ${all.replace("users", "others").replace("/8", "/7")} admin`);
+  await cluster.accepts(`service update --yes --route-add ${OPEN} admin`);
+  await cluster.accepts("service update --route-add a.test/admin:80,allow=10.0.0.0/8 admin");
+  await cluster.accepts("service update --route-rm a.test/admin admin");
+  assert.deepEqual(cluster.routes("admin"), [OPEN]);
+});
+
+test("the dashboard's route keeps its allow-list", async () => {
+  const cluster = new RouteCluster();
+  const update = async (allow: readonly string[]): Promise<unknown> => {
+    const { meta, spec } = defined(cluster.fake.view.clusters.all()[0], "the cluster");
+    const router = { ...RouterConfig.create(), dashboard: { ...parseDashboardRoute("d.test,tls=internal"), allow } };
+    const request = UpdateClusterRequest.create({ version: meta.version });
+    return cluster.control.updateCluster({ ...request, spec: { ...spec, router } }, LOCAL);
+  };
+  await update(["10.0.0.0/8"]);
+  await assert.rejects(update([]), /would lose its allow-list/);
+  await update(["0.0.0.0/0", "::/0"]);
+});
+
+test("a deploy that omits protection must be confirmed, wherever the route goes", async () => {
+  const admin = "a.test/admin:80,allow=10.0.0.0/8";
+  for (const [services, loss] of [
+    [{ web: web("a.test:80", "a.test/admin:81") }, /a\.test\/admin loses its allow-list/],
+    [{ web: web("a.test:80"), other: web("a.test/admin:80") }, /a\.test\/admin loses its allow-list/],
+    [{ web: web("a.test:80") }, /a\.test\/admin is removed, so a\.test serves/],
+    [{ renamed: web("b.test/admin:80") }, /b\.test\/admin takes over from a\.test\/admin/],
+    [{ web: web("a.test:80", admin), other: web("a.test/admin/x:80") }, /admin\/x takes over/],
+  ] as const) {
+    const cluster = new RouteCluster();
+    await cluster.deploy(stack({ web: web("a.test:80", admin) }));
+    await assert.rejects(cluster.send(stack(services), { prune: true }), loss);
+    const { dataChanges, warnings } = await cluster.send(stack(services), { prune: true, dryRun: true });
+    assert.match(warnings.join(), loss);
+    assert.equal((await cluster.deploy(stack(services), { prune: true, dataChanges })).state, State.COMPLETE);
+    assert.equal((await cluster.deploy(stack(services), { prune: true })).state, State.COMPLETE);
+  }
+});
+
+test("a deploy does not undo protection that was added after its plan", async () => {
+  const cluster = new RouteCluster();
+  await cluster.deploy(stack({ web: web("a.test:80") }));
+  await cluster.send(stack({ web: { ...web("a.test:80"), image: "web:2" } }));
+  cluster.fake.nowMs += 1;
+  await cluster.accepts("service update --route-add a.test:80,allow=10.0.0.0/8 shop_web");
+  cluster.finish();
+  assert.deepEqual(cluster.routes("shop_web"), ["a.test:80,allow=10.0.0.0/8"]);
+});
+
+test("a failed deploy keeps new protection, with its secret and its service", async () => {
+  const cluster = new RouteCluster();
+  await cluster.deploy(shop(JSON.stringify({ services: { web: web(OPEN) } })).spec);
+  const locked = { ...web(`${OPEN},basic-auth=users,forward-auth=sso:80/`), depends_on: ["sso"] };
+  const sso = { ...web("sso.test:80,tls=none"), secrets: ["others"] };
+  for (const password of ["one", "two"]) {
+    const next = stack({ web: locked, sso, sick: SICK }, password);
+    const { reason, state } = await cluster.deploy(next);
+    assert.equal(state, State.ROLLED_BACK, reason);
+    assert.match(reason, /secret shop_users was not rolled back/);
+    assert.deepEqual(cluster.routes("shop_web"), [`${LOCKED},forward-auth=shop_sso:80/`]);
+    const route = defined(routesOf(cluster.service("shop_web").spec)[0], "the route");
+    assert.equal(resourceProblem(cluster.fake.view, route), undefined);
+    assert.equal(resourcesOf(cluster.fake.view, route)?.htpasswd, Buffer.from(next.secrets[0]?.data ?? []).toString());
+    assert.equal(cluster.running()["shop_sso"]?.length, 1);
+  }
+});
+
+test("a failed deploy returns to the earlier authentication service", async () => {
+  const cluster = new RouteCluster();
+  const using = (name: string): object => ({
+    web: web(`${OPEN},forward-auth=${name}:80/`),
+    [name]: web(`${name}.test:80,tls=none`),
+  });
+  await cluster.deploy(stack(using("old")));
+  const { state } = await cluster.deploy(stack({ ...using("new"), sick: SICK }), { prune: true });
+  assert.deepEqual([state, ...cluster.routes("shop_web")], [State.ROLLED_BACK, `${OPEN},forward-auth=shop_old:80/`]);
+  assert.equal(cluster.running()["shop_new"], undefined);
+});
+
+test("a route returns from a failed service with the protection that it got there", async () => {
+  const cluster = new RouteCluster();
+  await cluster.deploy(stack({ web: web("a.test:80") }));
+  const next = { ...web("a.test:80,allow=10.0.0.0/8"), image: "sick:1" };
+  const { reason, state } = await cluster.deploy(stack({ next }), { prune: true });
+  assert.deepEqual([state, ...cluster.routes("shop_web")], [State.ROLLED_BACK, "a.test:80,allow=10.0.0.0/8"]);
+  assert.match(reason, /stay in effect for a\.test/);
+});
