@@ -15,7 +15,7 @@ export function addDetachFlag(command: Command): Command {
 }
 
 export function addYesFlag(command: Command): Command {
-  return command.option("-y, --yes", "Do not ask before hiding data or ending backups or replicas");
+  return command.option("-y, --yes", "Do not ask before hiding data or ending a protection");
 }
 
 export function addQuietFlag(command: Command): Command {

@@ -44,7 +44,7 @@ export function addDeployOptions(command: Command): Command {
       timeoutOf,
     )
     .option("--with-registry-auth", "Send registry authentication details to Swarm agents")
-    .option("-y, --yes", "Do not ask before data is replaced or left behind, or loses backups or replicas");
+    .option("-y, --yes", "Do not ask before data is replaced or left behind, or data or a route loses its protection");
 }
 
 export function addConsentAndImageOptions(command: Command): Command {

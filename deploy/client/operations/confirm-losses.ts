@@ -20,7 +20,7 @@ export async function confirmingLosses<T>(
   } catch (error) {
     const losses = isSwarmError(error) ? reasonFields(error.reason, "protection-ends")?.losses : undefined;
     if (losses === undefined || confirm === undefined) throw error;
-    await confirm(`This changes where data is stored or how it is protected:\n${losses}`);
+    await confirm(`This changes where data is stored, or how data or a route is protected:\n${losses}`);
     return send(losses);
   }
 }

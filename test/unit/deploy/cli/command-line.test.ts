@@ -145,7 +145,7 @@ Options:
                   converge
   -q, --quiet     Suppress progress output
       --to uint   Revision to roll back to (default: the previous one)
-  -y, --yes       Do not ask before hiding data or ending backups or replicas
+  -y, --yes       Do not ask before hiding data or ending a protection
 
 Examples:
   # Undo the last update
