@@ -313,7 +313,7 @@ const LAYERS: readonly Layer[] = [
   {
     name: "deploy/dashboard/web",
     files: /^deploy\/dashboard\/web\//,
-    may: /^(deploy\/dashboard\/api\/|proto\/(base\/(errors|text|units)|model\/(routes\/latency|users\/stacks))\.ts$)/,
+    may: /^(deploy\/dashboard\/api\/|proto\/(base\/(errors|text|units)|model\/(routes\/latency|users\/(hidden|stacks)))\.ts$)/,
     packages: /^(preact|uplot|@xterm\/|@codemirror\/|@lezer\/)/,
     forbidden: [MARKUP],
   },

@@ -13,6 +13,9 @@ import { findUser } from "./directory.ts";
 import { admitImages } from "./images/control.ts";
 import type { AdmissionDeps } from "./images/admit.ts";
 import { CONTROL_PERMISSIONS } from "../../proto/model/users/control-permissions.ts";
+import { withHiddenNames } from "./scope/answers.ts";
+import { scopedReads } from "./scope/reads.ts";
+import { scopeOf } from "./scope/scope.ts";
 import { restrictReads } from "./view/control.ts";
 
 /** Other callers pass unchanged: the access table and `checkOperator` have admitted them. */
@@ -31,7 +34,9 @@ export function authorizeControl(control: ClusterControl, deps: ControlDeps & Ad
     if (limitedUser(context) === undefined) return invoke(control, { ...call, context });
     // Admitting an image can take minutes, in which the user may lose their rights.
     const own = intercept(ControlService, (admitted) => invoke(deployerControl(deps, authorized()), admitted));
-    const handlers = permissionOf(rule) === "deploy" ? admitImages(own, deps, user) : control;
-    return invoke(restrictReads(handlers, deps, user), { ...call, context });
+    const scope = scopeOf(deps.store.view(), user);
+    if (scope === undefined) return invoke(restrictReads(control, deps, user), { ...call, context });
+    const handlers = permissionOf(rule) === "deploy" ? admitImages(own, deps, user) : scopedReads(control, deps, scope);
+    return withHiddenNames(scope, { ...call, context }, (noted) => invoke(restrictReads(handlers, deps, user), noted));
   });
 }

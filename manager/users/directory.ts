@@ -13,6 +13,7 @@ import { UserAuthority } from "../ca/user-authority.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { signedInUser } from "../control/users/identities.ts";
+import { type Scope, scopeOf } from "./scope/scope.ts";
 
 /** Some browsers reject certificates that are valid for years, whatever their CA. */
 const BROWSER_CERTIFICATE_MS = 90 * 86_400_000;
@@ -67,6 +68,11 @@ export class UserDirectory {
   /** Includes the client secret. Undefined while single sign-on is off. */
   ssoProvider(): NormalizedSsoProvider | undefined {
     return this.#options.store.view().ssoProviders.all()[0];
+  }
+
+  /** Undefined for a caller who may know of every object. */
+  scopeOf(user: NormalizedUser): Scope | undefined {
+    return scopeOf(this.#options.store.view(), user);
   }
 
   has(name: string): boolean {

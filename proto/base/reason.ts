@@ -31,6 +31,8 @@ interface ErrorReasons {
   "no-such-network": never;
   /** An unfinished update may need the object again. */
   "needed-by-update": never;
+  /** A service or a standalone container uses the network, so waiting does not free it. */
+  "network-attached": never;
   /** A container's program cannot be executed. `errno` is a name such as ENOENT. */
   "exec-failed": "errno";
   /** A warning: the requested period starts before the stored events. */

@@ -32,12 +32,13 @@ test("a preview's volumes count against the quota until down -v removes every co
   for (const plan of ["", " --plan"]) assert.match(await ci(`up -f ${FILE} -p pr-2${plan}`, 1), /would total 512MiB/);
   assert.equal(await ci("volume ls -q"), "pr-1_data\npr-1_kept\n");
   assert.equal(await ci("volume inspect -f {{.Options.size}} pr-1_data"), "128M\n");
-  assert.match(await ci("volume rm pr-1_data pr-1_audit", 1), /in use by service pr-1_db.*requires the admin role/s);
+  assert.match(await ci("volume rm pr-1_data pr-1_audit", 1), /in use by service pr-1_db.*pr-1_audit: no such volume/s);
   assert.match(await ci("volume ls --cluster"), /pr-1_data .* replica/);
   await ci(`down -v -f ${FILE} -p pr-1`);
-  assert.equal(await ci("volume ls --cluster -q"), "pr-1_audit\npr-1_kept\n");
+  assert.equal(await ci("volume ls --cluster -q"), "pr-1_kept\n");
   await ci(`up -f ${FILE} -p pr-2 --plan`);
   await ci("volume rm pr-1_kept");
-  assert.equal(await ci("volume ls --cluster -q"), "pr-1_audit\n");
+  assert.equal(await ci("volume ls --cluster -q"), "");
+  assert.equal((await lab.run("volume", "ls", "--cluster", "-q")).trim(), "pr-1_audit");
   assert.match(await lab.run("audit"), /ci .*volume-rm +pr-1_data/);
 });

@@ -166,7 +166,11 @@ test("a deployer cannot pause or cancel another owner's work in progress", async
   assert.equal(await admin.complete("deployStack", deploy), "ok");
   assert.equal(await admin.complete("startRestoreTest", check), "ok");
   const stop = async (call: string, request: object): Promise<void> => {
-    assert.match(await deployer.complete(call, request), /^PermissionDenied/, call);
+    assert.match(
+      await deployer.complete(call, request),
+      call === "steerUpdate" ? /^NotFound/ : /^PermissionDenied/,
+      call,
+    );
     // The admin's success shows that the work was still in progress.
     assert.equal(await admin.complete(call, request), "ok", call);
   };

@@ -78,7 +78,7 @@ test("a deployer searches only its own stacks, and other users see the reason", 
   await deployer.goto("/stacks/shop/logs?range=all&q=needle");
   await deployer.getByText("2 lines found").waitFor();
   await deployer.goto("/services/blog_web/logs?range=all");
-  await deployer.getByText("You cannot read these logs").waitFor();
+  await deployer.getByText("There is no service blog_web").waitFor();
   await checkPage(deployer);
   const viewer = await openViewer(browser, lab);
   await viewer.goto("/stacks/shop/logs");

@@ -286,7 +286,8 @@ test("a shell runs in a new task, which is removed when its page closes", async 
   await admin.getByText(/--with-volumes/).waitFor();
 });
 
-test("viewers, and deployers outside their stacks, get the reason instead of an action", async () => {
+test("viewers, and deployers with only a grant, get the reason instead of an action", async () => {
+  await lab.run("user", "update", "--allow-add", "service=blog_db", "--allow-add", "config=mixed", "dana");
   const viewer = await openViewer(browser, lab);
   for (const [page, reason] of [
     [viewer, /you are a viewer/],

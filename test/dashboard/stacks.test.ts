@@ -218,20 +218,17 @@ test("a stack shows its URL and expiry, and its removal names what is lost and w
 test("a deployer manages only their own stacks, and a viewer none", async () => {
   const deployer = await openUser(browser, lab, ["dora", "--role", "deployer", "--stack", "blog"]);
   await deploy("busy", STUCK, "--detach");
-  for (const user of [deployer, await openViewer(browser, lab)]) {
-    await user.goto("/stacks/busy/file");
-    await shown("Only admins and the stack's deployers can read its file", user);
-    for (const name of ["Cancel deploy", "Remove", "Edit and deploy"]) assert.ok(await button(name, user).isDisabled());
-    await checkPage(user);
-  }
+  const viewer = await openViewer(browser, lab);
+  await viewer.goto("/stacks/busy/file");
+  await shown("Only admins and the stack's deployers can read its file", viewer);
+  for (const name of ["Cancel deploy", "Remove", "Edit and deploy"]) assert.ok(await button(name, viewer).isDisabled());
+  await checkPage(viewer);
   for (const [list, name] of [
     ["stacks", "blog"],
     ["services", "blog_web"],
   ]) {
     await deployer.goto(`/${list}`);
-    await shown(/^busy_web$/, deployer);
-    await deployer.getByLabel("Owner").selectOption("My stacks");
-    await deployer.waitForURL(/mine=1/);
+    await shown(/^blog_web$/, deployer);
     assert.deepEqual(await deployer.locator("tbody tr > :first-child a").allInnerTexts(), [name]);
   }
   await deployer.goto("/deploy?stack=blog");

@@ -175,7 +175,7 @@ test("a deployer deploys and opens a terminal as themselves, until they lose the
   const audit = await lab.run("audit", "--filter", "user=dora", "--format", "{{.Action}} {{.Target}} {{.Address}}");
   assert.match(audit, /^exec .*shop_api.* dashboard$/m);
 
-  await lab.run("user", "update", "--role", "viewer", "--stack-rm", "shop", "dora");
+  await lab.run("user", "update", "--role", "viewer", "dora");
   await page.getByText("viewer", { exact: true }).waitFor();
   // The page discards what it showed with the old role, including the terminal.
   await page.getByText("This requires the deployer or admin role, and you are a viewer.").waitFor();

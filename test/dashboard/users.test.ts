@@ -71,12 +71,11 @@ test("the overview leads to the alerts, whose reasons depend on the role", async
     [deployer, 1],
     [viewer, 0],
   ] as const) {
-    await page.getByRole("link", { name: /\d+ alerts/ }).click();
+    await page.getByRole("link", { name: /\d+ alerts?/ }).click();
     await rows(page).filter({ hasText: "shop_web" }).waitFor();
     assert.equal(await rows(page).filter({ hasText: HOSTILE }).count(), reasons, await page.innerText("main"));
   }
   await checkPage(deployer);
-  await deployer.getByLabel("Owner").selectOption({ index: 1 });
   assert.deepEqual(await rows(deployer).getByRole("link").allTextContents(), ["shop_web"]);
   await viewer.getByRole("link", { name: "bank_web" }).click();
   await viewer.getByRole("heading", { name: "bank_web" }).waitFor();
@@ -121,6 +120,36 @@ test("an admin adds, edits, suspends, resumes and removes a user", async (t) => 
   await fill("Type team to confirm", "team");
   await confirm("Remove");
   await assert.rejects(stored(), { code: "NotFound" });
+});
+
+test("a viewer is limited to stacks, and sees all again only by an explicit choice", async () => {
+  await admin.goto("/users/vera");
+  await button(admin, "Edit").click();
+  await dialog.getByRole("combobox", { name: "Sees" }).selectOption("some");
+  await fill("Stacks", "shop");
+  await checkPage(admin);
+  await button(dialog, "Review").click();
+  await confirm("Save");
+  await viewer.getByText("There is no service bank_web").waitFor();
+  await viewer.goto("/services");
+  await rows(viewer).filter({ hasText: "shop_web" }).waitFor();
+  assert.doesNotMatch(await viewer.innerText("body"), /bank/);
+  await button(admin, "Edit").click();
+  await fill("Stacks", "");
+  assert.ok(await button(dialog, "Review").isDisabled());
+  await dialog.getByRole("combobox", { name: "Sees" }).selectOption("all");
+  await button(dialog, "Review").click();
+  await dialog.getByText("vera will see every stack").waitFor();
+  await confirm("Save");
+  await rows(viewer).filter({ hasText: "bank_web" }).waitFor();
+});
+
+test("only those who get the values of variables can reveal them", async () => {
+  await lab.run("service", "update", "-d", "--env-add", "KEY=hunter2", "shop_web");
+  for (const page of [deployer, viewer]) await page.goto("/services/shop_web/settings");
+  await button(deployer, "Reveal values").waitFor();
+  await viewer.getByText("KEY=<hidden>").waitFor();
+  assert.equal(await button(viewer, "Reveal values").count(), 0);
 });
 
 test("other roles see only their own user, and cause no denials", async () => {

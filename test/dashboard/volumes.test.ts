@@ -83,13 +83,12 @@ test("a backup becomes a new volume, never an existing one, and hostile text sta
   await checkPage(page);
 });
 
-test("a deployer brings back their removed volume, and cannot act on others, like a viewer", async () => {
+test("a deployer brings back their removed volume, and sees no others, on which a viewer cannot act", async () => {
   await run("volume rm --local shop_files");
   const deployer = await openUser(browser, lab, ["dana", "--role", "deployer", "--stack", "shop"]);
   await deployer.goto("/volumes");
   await row(deployer, "Volumes", "shop_files").getByText("Backup only").waitFor();
   await checkPage(deployer);
-  await deployer.getByRole("combobox").filter({ hasText: "My stacks" }).selectOption("My stacks");
   const links = deployer.getByRole("table").getByRole("link");
   await untilTexts(links, ["shop_files"]);
   await links.click();
@@ -100,13 +99,15 @@ test("a deployer brings back their removed volume, and cannot act on others, lik
     await inVolume("shop_files", "ls /d", await run("volume ls --cluster -f name=shop --format {{.Node}}")),
     "file",
   );
-  for (const user of [deployer, await openViewer(browser, lab)]) {
-    await user.goto("/volumes/rows");
-    await user.getByText("You cannot list or restore these backups").waitFor();
-    for (const name of ["Back up", "Move", "Fail over"]) assert.ok(await button(user, name).isDisabled(), name);
-    await checkPage(user);
-    await user.close();
-  }
+  await deployer.goto("/volumes/rows");
+  await deployer.getByText("Not found").waitFor();
+  await deployer.close();
+  const viewer = await openViewer(browser, lab);
+  await viewer.goto("/volumes/rows");
+  await viewer.getByText("You cannot list or restore these backups").waitFor();
+  for (const name of ["Back up", "Move", "Fail over"]) assert.ok(await button(viewer, name).isDisabled(), name);
+  await checkPage(viewer);
+  await viewer.close();
 });
 
 test("a restore completes, and its service returns, after the page is closed", async () => {

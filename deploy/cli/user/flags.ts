@@ -9,7 +9,7 @@ import { type Limit, type List, UNLIMITED, limitParser, parseRole } from "../../
 import { addSwitch, collect, parseIntegerFlag } from "../options.ts";
 
 const LISTS: Readonly<Record<List, string>> = {
-  stack: "stack that the deployer may change, or a pattern such as 'pr-*'",
+  stack: "stack that the deployer may change or the viewer may see, or a pattern such as 'pr-*'",
   allow: `grant for the deployer, as KIND=VALUE (${GRANT_KINDS.join(", ")})`,
   endpoint: "public address of the managers for the context, as HOST[:PORT]",
   sso: "single sign-on matcher, as email=ADDRESS or group=NAME",
@@ -22,6 +22,7 @@ export function addSpecFlags(command: Command, mode: "create" | "update"): Comma
     command.option(`--${name}${mode === "create" ? "" : "-add"} <list>`, `Add a ${help}`, collect);
     if (mode === "update") command.option(`--${name}-rm <list>`, `Remove a ${help.split(",")[0] ?? ""}`, collect);
   }
+  if (mode === "update") command.option("--all-stacks", "Let a viewer see every stack");
   const count = (flag: string): ((text: string) => Limit) =>
     limitParser((text) => parseIntegerFlag(text, { flag, min: 0, max: UINT32_MAX }));
   const total = (what: string): string => `Limit the total ${what} of the deployer's stacks, or "${UNLIMITED}"`;

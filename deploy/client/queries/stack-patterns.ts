@@ -3,6 +3,7 @@
 import { shortList } from "../../../proto/base/text.ts";
 import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { ListRequest } from "../../../proto/gen/control.ts";
+import { UserRole } from "../../../proto/gen/users.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { matchesStack, patternPrefix } from "../../../proto/model/users/stacks.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
@@ -25,8 +26,9 @@ export async function patternWarnings(
   const titles = new Map(
     services.flatMap(({ service }) => service?.spec?.labels[STACK_LABEL] ?? []).map((name) => [name, name]),
   );
-  for (const { name, stacks: granted } of users.flatMap(({ spec }) => spec ?? []))
-    if (name !== user) for (const stack of granted) titles.set(stack, `${stack} (user ${name})`);
+  for (const { name, role, stacks: granted } of users.flatMap(({ spec }) => spec ?? []))
+    if (name !== user && role === UserRole.DEPLOYER)
+      for (const stack of granted) titles.set(stack, `${stack} (user ${name})`);
   const warning = (text: string, selects: (stack: string) => boolean): readonly WarningText[] => {
     const found = [...titles].flatMap(([stack, title]) => (selects(stack) ? title : []));
     return found.length === 0 ? [] : [asWarning("access-granted", `${text}: ${shortList(found, NAMES_SHOWN_MAX)}`)];

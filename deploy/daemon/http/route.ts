@@ -13,6 +13,7 @@ import type { Handlers } from "../../../proto/rpc/methods.ts";
 import type { CheckedResponses } from "../../docker/json/responses.ts";
 import type { Gate } from "../access/gate.ts";
 import type { RouteKey } from "../access/route-permissions.ts";
+import type { Scopes } from "../access/view/scope.ts";
 import type { DaemonOptions } from "../settings/options.ts";
 import type { ApiResponse, JsonResponse } from "./server/response.ts";
 import type { Peer } from "./server/peer.ts";
@@ -20,6 +21,7 @@ import type { ApiRequest } from "./server/request.ts";
 
 interface LocalManager extends EventSource {
   readonly nodeId: string;
+  readonly users: Scopes;
   serviceSpec(id: string): NormalizedServiceSpec | undefined;
 }
 

@@ -92,7 +92,7 @@ export async function removeClusterNetwork(
       return await control.removeNetwork(request, context);
     } catch (error) {
       if (!isSwarmError(error, "FailedPrecondition") || tries === STOPPING.tries) throw error;
-      if (hasReason(error, "needed-by-update")) throw error;
+      if (hasReason(error, "needed-by-update", "network-attached")) throw error;
       const { services, tasks } = await control.getNetwork(request, context);
       if (services.length > 0 || tasks.some(({ serviceId }) => serviceId === "")) throw error;
     }

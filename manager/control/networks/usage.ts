@@ -43,7 +43,7 @@ export function userOf(
   const service = view.services
     .all()
     .find(({ pendingDelete, spec }) => !pendingDelete && isOnNetwork(spec.task, networkId));
-  if (service !== undefined) return { text: `service ${service.spec.name}` };
+  if (service !== undefined) return { text: `service ${service.spec.name}`, reason: because("network-attached") };
   const updating = view.services.all().find((each) => !each.pendingDelete && mayNeedAgain(view, each, networkId));
   if (updating !== undefined)
     return { text: `service ${updating.spec.name} ${UNTIL_UPDATED}`, reason: because("needed-by-update") };
@@ -51,6 +51,7 @@ export function userOf(
   if (task?.serviceId === "")
     return {
       text: `container ${task.name} on node ${view.nodes.get(task.nodeId)?.description.hostname ?? task.nodeId}`,
+      reason: because("network-attached"),
     };
   if (task !== undefined) return { text: `task ${task.name} (${task.id}), which has not stopped yet` };
   // A service holds its virtual IP until the allocator releases it.

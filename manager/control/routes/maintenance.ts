@@ -5,7 +5,15 @@ import type { SetRouteMaintenanceRequest, SetRouteMaintenanceResponse } from "..
 import { isInMaintenance, routesOf, siteNames } from "../../../proto/model/routes/routes.ts";
 import { findSite, parseRouteName } from "../../../proto/model/routes/text.ts";
 import type { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
 import { claimsOn, ownerOf } from "./claims.ts";
+
+/** Throws NotFound. */
+export function findRoute(view: ReadTx, ref: string): ReturnType<typeof claimsOn>[number] {
+  const claim = findSite(ref, claimsOn(view, parseRouteName(ref).host), ({ route }) => siteNames(route));
+  if (claim === undefined) throw notFound(`no such route: ${ref}`);
+  return claim;
+}
 
 /** Applies to all hosts of the route. It also forgets the sites of routes that the service no longer has. */
 export function setRouteMaintenance(
@@ -13,8 +21,7 @@ export function setRouteMaintenance(
   { enabled, ref }: SetRouteMaintenanceRequest,
 ): Promise<SetRouteMaintenanceResponse> {
   return store.update((tx) => {
-    const claim = findSite(ref, claimsOn(tx, parseRouteName(ref).host), ({ route }) => siteNames(route));
-    if (claim === undefined) throw notFound(`no such route: ${ref}`);
+    const claim = findRoute(tx, ref);
     const { route, service } = claim;
     if (service === undefined) throw invalid(`${ownerOf(claim)} has no service, so it has no maintenance mode`);
     const sites = routesOf(service.spec)

@@ -13,6 +13,13 @@ import { coalescedChanges } from "./coalesced-changes.ts";
 import { isHidden, redactFor } from "../redact.ts";
 import { invalidField, fieldError } from "../validate/fields.ts";
 
+interface WatchDeps {
+  readonly clock: Clock;
+  readonly store: Store;
+  /** Replaces the changes by those that the caller may know of. */
+  readonly select?: (events: readonly StoreEvent[]) => readonly StoreEvent[];
+}
+
 const COALESCE_MS_MAX = 60_000;
 
 /**
@@ -20,14 +27,14 @@ const COALESCE_MS_MAX = 60_000;
  * ResourceExhausted if the reader falls too far behind, and it must then list and watch again.
  */
 export async function* watch(
-  { clock, store }: { readonly clock: Clock; readonly store: Store },
+  { clock, store, select = (events) => events }: WatchDeps,
   request: WatchRequest,
   context: CallContext,
 ): AsyncGenerator<WatchMessage, void, undefined> {
   const wants = selection(request);
   const pages = (events: readonly StoreEvent[]): Iterable<readonly StoreChange[]> =>
     batchesOf(
-      events
+      select(events)
         .values()
         .filter(wants)
         .map((event) => changeFor(context, event)),

@@ -3,6 +3,7 @@
 import { invalid, notFound } from "../../../proto/base/errors.ts";
 import type { RemoveResponse } from "../../../proto/gen/control.ts";
 import type { ListUsersResponse, UpdateUserRequest } from "../../../proto/gen/users.ts";
+import { checkStillLimited } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
@@ -12,7 +13,7 @@ import { compareText } from "../text.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";
 import { updateAfterPruning } from "./identities.ts";
-import { checkEndpointTotal, checkMatchersUnique, validUserSpec } from "./validate.ts";
+import { checkEndpointTotal, checkMatchersUnique, requireViewerLimit, validUserSpec } from "./validate.ts";
 
 /** A user with the most grants, stacks and matchers takes about 300 kB. */
 const PAGE_USERS = 10;
@@ -46,6 +47,8 @@ export async function updateUser(store: Store, request: UpdateUserRequest): Prom
     const user = resolveUser(tx, request.ref);
     checkVersion({ found: user.meta.version, requested: request.version });
     if (spec.name !== user.spec.name) throw fieldError("name", `user ${user.spec.name} cannot be renamed`);
+    if (request.allStacks !== true) checkStillLimited(user.spec, spec);
+    requireViewerLimit(tx, spec);
     const { suspended } = request;
     tx.users.update({ ...user, spec, ...(suspended !== undefined && { suspended, unconfirmed: false }) });
     checkEndpointTotal(tx);

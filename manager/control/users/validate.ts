@@ -7,8 +7,9 @@ import { endpointHosts, normalizeEndpoint } from "../../../proto/model/users/end
 import { userNameProblem } from "../../../proto/model/users/name.ts";
 import { normalizeGrant } from "../../../proto/model/users/normalize-grant.ts";
 import { normalizeMatcher } from "../../../proto/model/users/sso.ts";
+import { LIMITED_VIEWERS } from "../../../proto/model/users/stacks.ts";
 import { type NormalizedUser, ROLE_NAMES } from "../../../proto/model/users/user.ts";
-import type { ReadTx } from "../../store/tx.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { type Field, checkEnum, checkList, checkNumber, fieldError, invalidField } from "../validate/fields.ts";
 import { NAME_MAX, checkName } from "../validate/names.ts";
 
@@ -40,11 +41,10 @@ export function validUserSpec(given: UserSpec | undefined): NormalizedUser["spec
   });
   if (role === UserRole.DEPLOYER && stacks.length === 0)
     throw fieldError("stacks", `deployer ${name} needs at least one stack: specify one, or choose another role`);
-  if (
-    role !== UserRole.DEPLOYER &&
-    (stacks.length + allow.length + caps.length > 0 || limits.excludeManagers || limits.requireUserns)
-  )
-    throw fieldError("role", `stacks, grants and limits apply only to deployers, but the role is ${ROLE_NAMES[role]}`);
+  if (role === UserRole.ADMIN && stacks.length > 0)
+    throw fieldError("role", "stacks apply only to deployers and viewers, but the role is admin");
+  if (role !== UserRole.DEPLOYER && (allow.length + caps.length > 0 || limits.excludeManagers || limits.requireUserns))
+    throw fieldError("role", `grants and limits apply only to deployers, but the role is ${ROLE_NAMES[role]}`);
   return {
     name,
     role,
@@ -54,6 +54,11 @@ export function validUserSpec(given: UserSpec | undefined): NormalizedUser["spec
     endpoints: [...new Set(endpoints.map(normalizeEndpoint))],
     sso: [...new Set(sso.map(normalizeMatcher))],
   };
+}
+
+/** Throws FailedPrecondition while a manager would ignore a viewer's stacks. */
+export function requireViewerLimit(tx: WriteTx, { role, stacks }: UserSpec): void {
+  if (role === UserRole.VIEWER && stacks.length > 0) tx.require(LIMITED_VIEWERS);
 }
 
 /** Call after writing a user. Throws ResourceExhausted, which undoes the write. */

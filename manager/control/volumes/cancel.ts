@@ -97,7 +97,7 @@ function cancelJob(tx: WriteTx, job: NormalizedVolumeJob): void {
   tx.volumeJobs.update({ ...job, status: { ...job.status, ...failed } });
 }
 
-function noSuchOperation(volume: string): SwarmError {
+export function noSuchOperation(volume: string): SwarmError {
   return notFound(`volume ${volume} has no such operation: "tsswarm volume operations" lists them`);
 }
 

@@ -48,7 +48,7 @@ const VERDICTS_MAX = 1_000;
 /** Throws NotFound if the reference matches neither a service nor a task. */
 export async function why(deps: ReadDeps, { ref }: RefRequest, { signal }: CallContext): Promise<WhyResponse> {
   const { store, clock } = deps;
-  const found = find(store.view(), ref);
+  const found = findSubject(store.view(), ref);
   const book = LoadBook.unread(store.view());
   while (!book.sync(store.view())) await clock.sleep(0, signal);
   const view = store.view();
@@ -95,7 +95,8 @@ interface Found {
   readonly tasks: readonly NormalizedTask[];
 }
 
-function find(view: ReadTx, ref: string): Found {
+/** Throws NotFound. */
+export function findSubject(view: ReadTx, ref: string): Found {
   try {
     const service = findService(view, ref);
     return { service, tasks: currentTasks(view, service) };

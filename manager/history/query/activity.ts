@@ -28,8 +28,8 @@ export class Activity {
   readonly #edited = new Map<Kind, Map<string, Edited>>();
   readonly #tasks = new Map<string, TaskCounts>();
 
-  add(commit: HistoricalCommit): void {
-    for (const event of commit.events) {
+  add(commit: HistoricalCommit, isSeen: (event: StoreEvent) => boolean): void {
+    for (const event of commit.events.filter(isSeen)) {
       if (event.kind === "task") this.#count(event);
       else this.#note(event, commit);
     }

@@ -10,6 +10,8 @@ import { compareText } from "../../control/text.ts";
 import type { History } from "../types.ts";
 import type { Kind } from "../../store/kinds.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { scopeOf } from "../../users/scope/scope.ts";
+import { scopedView } from "../../users/scope/scoped-view.ts";
 import { isVisibleKind, visibleObject } from "../../users/view/visible.ts";
 import { Activity } from "./activity.ts";
 import { COMPARED_KINDS, changedLines, diffSubject, pathOf } from "./diff-fields.ts";
@@ -34,13 +36,18 @@ export async function differences(
   { sinceMs, untilMs, user }: DiffRequest,
   signal: AbortSignal,
 ): Promise<readonly ObjectDiff[]> {
-  const first = await history.stateAt(sinceMs, signal, "brief");
-  const last = await history.stateAt(untilMs, signal, "brief");
+  const seen = (view: ReadTx): ReadTx => {
+    const scope = scopeOf(view, user);
+    return scope === undefined ? view : scopedView(scope);
+  };
+  const first = seen(await history.stateAt(sinceMs, signal, "brief"));
+  const last = seen(await history.stateAt(untilMs, signal, "brief"));
   const activity = new Activity();
   const from = { afterIndex: first.version };
   for await (const commit of history.commits({ from, until: "now", detail: "brief" }, signal)) {
     if (commit.version > last.version) break;
-    activity.add(commit);
+    const scope = scopeOf(commit.view, user);
+    activity.add(commit, ({ kind, object }) => scope?.sees(kind, object) ?? true);
   }
   return COMPARED_KINDS.filter((kind) => user === undefined || isVisibleKind(kind)).flatMap((kind) => {
     const present = [first, last].flatMap((view) => view[`${kind}s`].all().map(({ id }) => id));

@@ -16,6 +16,9 @@ import { getNode, listNodes } from "../../control/nodes/nodes.ts";
 import { findService, listServices } from "../../control/services/services.ts";
 import { listTasks } from "../../control/tasks.ts";
 import { why } from "../../control/why/why.ts";
+import { NameHider } from "../../users/scope/hide-names.ts";
+import { scopeOf } from "../../users/scope/scope.ts";
+import { scopedView } from "../../users/scope/scoped-view.ts";
 import { allowedRequest, responseMask } from "../../users/view/control.ts";
 import type { HistoricalView } from "../types.ts";
 
@@ -24,13 +27,16 @@ type Reads = { readonly [K in keyof ClusterControl]?: (request: Parameters<Clust
 
 /** Throws InvalidArgument if history does not support the method. */
 export async function* readAt(
-  { clock, view }: { readonly clock: Clock; readonly view: HistoricalView },
+  { clock, view: whole }: { readonly clock: Clock; readonly view: HistoricalView },
   { atMs, method, request }: ReadPastRequest,
   context: CallContext,
 ): AsyncGenerator<ReadPastResponse> {
+  const user = limitedUser(context);
+  const scope = scopeOf(whole, user);
+  const view = scope === undefined ? whole : scopedView(scope);
   const then = {
-    store: { view: () => view, needsLevel: view.clusters.all()[0]?.needsLevel ?? 0 },
-    members: () => membersOf(view),
+    store: { view: () => whole, needsLevel: view.clusters.all()[0]?.needsLevel ?? 0 },
+    members: () => membersOf(whole),
     clock: { now: () => atMs, sleep: clock.sleep.bind(clock) },
   };
   const reads = {
@@ -47,12 +53,15 @@ export async function* readAt(
   if (!Object.hasOwn(reads, method)) throw invalid(`history queries do not support "${method}"`);
   const name = method as keyof typeof reads;
   const { responseSerialize } = ControlService[name];
-  const user = limitedUser(context);
-  const input = decodeRequest(name, request);
-  const mask = user && responseMask(name, { user, view, nowMs: atMs, request: input });
-  const messages = await reads[name]((user === undefined ? input : allowedRequest(name, input, user)) as never);
-  for await (const message of yieldBetweenPages<unknown>(messages, { clock, signal: context.signal }))
-    yield { response: responseSerialize((mask === undefined ? message : mask(message)) as never) };
+  const sent = decodeRequest(name, request);
+  const input = user === undefined ? sent : allowedRequest(name, sent, { user, view: whole });
+  const mask = user && responseMask(name, { user, view: whole, nowMs: atMs, request: input });
+  const hider = scope && new NameHider(scope);
+  const messages = await reads[name](input as never);
+  for await (const message of yieldBetweenPages<unknown>(messages, { clock, signal: context.signal })) {
+    const masked = mask === undefined ? message : mask(message);
+    yield { response: responseSerialize((hider?.message(masked) ?? masked) as never) };
+  }
 }
 
 function decodeRequest(name: keyof ControlService, bytes: Uint8Array): unknown {

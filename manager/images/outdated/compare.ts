@@ -20,6 +20,8 @@ import { paginate } from "../../../proto/rpc/pages.ts";
 import { matchingServices } from "../../control/services/services.ts";
 import type { AdmissionDeps } from "../../users/images/admit.ts";
 import { imageRightsOf, trustsRegistry } from "../../users/images/rights.ts";
+import { scopeOf } from "../../users/scope/scope.ts";
+import { scopedView } from "../../users/scope/scoped-view.ts";
 
 export interface CompareDeps extends Pick<AdmissionDeps, "store" | "clock" | "managerTags"> {
   readonly queryTag?: QueryTag | undefined;
@@ -44,8 +46,10 @@ export async function* checkImages(
   { filters }: ListRequest,
   context: CallContext,
 ): AsyncGenerator<CheckImagesResponse> {
-  const services = matchingServices(deps.store.view(), filters);
-  const statuses = await compareImages(deps, { services, user: limitedUser(context) }, context.signal);
+  const [view, user] = [deps.store.view(), limitedUser(context)];
+  const scope = scopeOf(view, user);
+  const services = matchingServices(scope === undefined ? view : scopedView(scope), filters);
+  const statuses = await compareImages(deps, { services, user }, context.signal);
   for (const images of paginate(statuses, ImageStatus)) yield { images };
 }
 

@@ -15,17 +15,20 @@ import type { ClusterControl } from "../../control/cluster-control.ts";
 import { type ControlDeps, createControl } from "../../control/create-control.ts";
 import { findNetwork } from "../../control/networks/networks.ts";
 import { type PlanDeps, planService } from "../../control/plan/plan.ts";
+import { findRoute } from "../../control/routes/maintenance.ts";
 import { findFile } from "../../control/secrets/stored.ts";
 import { fileKindName } from "../../control/secrets/validate.ts";
 import { findService } from "../../control/services/services.ts";
 import { copyFiles, portForward } from "../../control/streams/copy-forward.ts";
 import { type ExecDeps, exec } from "../../control/streams/exec.ts";
 import { logs } from "../../control/streams/logs.ts";
-import { cancelOperation } from "../../control/volumes/cancel.ts";
+import { cancelOperation, noSuchOperation } from "../../control/volumes/cancel.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { servicesOn } from "../../volumes/replicas/desired.ts";
 import { conversionsOf } from "../../volumes/conversion/requests.ts";
 import { growthsOf } from "../../volumes/replicas/growth.ts";
+import { Scope } from "../scope/scope.ts";
+import { scopedStore } from "../scope/scoped-view.ts";
 import { ownBackups } from "./backups.ts";
 import { confine } from "./confine.ts";
 import { checkWrites, guardedStore } from "./guard.ts";
@@ -40,14 +43,17 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
   const deps = { ...unguarded, store: guardedStore(unguarded.store, user) };
   const control = createControl(deps);
   const view = deps.store.view();
+  // Requests are resolved here, so that a hidden object answers as a missing one.
+  const lookups = { ...deps, store: scopedStore(deps.store, new Scope(view, user)) };
+  const seen = lookups.store.view();
   const own = <T extends { readonly spec: Labelled }>(object: T): T => {
     requireStack(user, stackOf(object.spec));
     return object;
   };
-  const service = (ref: string): NormalizedService => own(findService(view, ref));
+  const service = (ref: string): NormalizedService => own(findService(seen, ref));
   const file = <R extends FileRequest>(request: R): R => ({
     ...request,
-    ref: own(findFile(view, fileKindName(request.kind), request.ref)).id,
+    ref: own(findFile(seen, fileKindName(request.kind), request.ref)).id,
   });
   const stack = <R extends { readonly stack: string }>(request: R): R => {
     requireStack(user, request.stack);
@@ -65,7 +71,8 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     return { ...response, warnings: [...result.warnings, ...response.warnings] };
   };
   const admitPlan: PlanDeps["admitPlan"] = (tx) => checkWrites(tx, user, tx.eventsSince(0));
-  const entering: ExecDeps = { ...deps, admitExec: (task, open) => checkExec(new Review(view, user), task, open) };
+  const backups = ownBackups(unguarded, user);
+  const entering: ExecDeps = { ...lookups, admitExec: (task, open) => checkExec(new Review(view, user), task, open) };
   return {
     ...intercept(ControlService, () => {
       throw unrestrictedCall(user);
@@ -94,19 +101,27 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
       return runService({ ...deps, confineRun }, { ...request, ref: id }, context);
     },
     async *watchRun(request, context) {
-      const job = view.services.get(request.ref);
+      const job = seen.services.get(request.ref);
       if (job !== undefined) own(job);
-      yield* control.watchRun(request, context);
+      yield* control.watchRun(job === undefined ? { ...request, ref: "" } : request, context);
     },
     steerUpdate: async (request, context) => control.steerUpdate({ ...request, ref: service(request.ref).id }, context),
-    setRouteMaintenance: control.setRouteMaintenance,
+    setRouteMaintenance: async (request, context) => {
+      findRoute(seen, request.ref);
+      return control.setRouteMaintenance(request, context);
+    },
 
     ...ownVolumes(unguarded, user),
-    ...ownBackups(unguarded, user),
+    ...backups,
+    watchBackup: ({ ref }, context) => {
+      const isIn = (state: ReadTx): boolean =>
+        (state.backupStates.get(ref) ?? state.volumeRestores.get(ref)) !== undefined;
+      return backups.watchBackup({ ref: isIn(view) && !isIn(seen) ? "" : ref }, context);
+    },
     cancelVolumeOperation: cancelOwnGrowth(unguarded, user),
 
     createNetwork: control.createNetwork,
-    removeNetwork: async ({ ref }, context) => control.removeNetwork({ ref: own(findNetwork(view, ref)).id }, context),
+    removeNetwork: async ({ ref }, context) => control.removeNetwork({ ref: own(findNetwork(seen, ref)).id }, context),
 
     createFile: control.createFile,
     updateFile: async (request, context) => control.updateFile(file(request), context),
@@ -122,8 +137,8 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     getStackVersions: async (request, context) => control.getStackVersions(stack(request), context),
     postponeExpiry: async (request, context) => control.postponeExpiry(stack(request), context),
 
-    logs: (request, context) => logs({ ...deps, logAccess: logAccess(view, user) }, request, context),
-    capsules: (request, context) => ownCapsules({ deps, user }, request, context),
+    logs: (request, context) => logs({ ...lookups, logAccess: logAccess(view, user) }, request, context),
+    capsules: (request, context) => ownCapsules({ deps: lookups, view, user }, request, context),
     exec: (frames, context) => exec(entering, frames, context),
     portForward: (frames, context) => portForward(entering, frames, context),
     copyFiles: (frames, context) => copyFiles(entering, frames, context),
@@ -152,6 +167,7 @@ function cancelOwnGrowth(deps: ControlDeps, user: NormalizedUser): ClusterContro
   return async (request, { signal }) => {
     if (request.kind !== "growth" && request.kind !== "conversion")
       throw denied(user, "may not cancel a move or a failover: that requires the admin role");
+    if (!new Scope(deps.store.view(), user).seesVolume(request.volume)) throw noSuchOperation(request.volume);
     return cancelOperation({ ...deps, admitGrowth }, request, signal);
   };
 }

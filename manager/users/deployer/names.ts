@@ -2,9 +2,9 @@
 // This rule only keeps a stack from taking a name that another stack needs: the longest prefix wins. A stack that only a
 // pattern grants counts as that pattern, so a deployer gains nothing by inventing a longer name.
 
+import { UserRole } from "../../../proto/gen/users.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { isWithin, templateFieldsOf } from "../../../proto/model/task/template.ts";
-import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import { matchesStack, patternPrefix } from "../../../proto/model/users/stacks.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { NAME_MAX } from "../../control/validate/names.ts";
@@ -84,9 +84,11 @@ export class StackNames {
     const { configs, networks, secrets, services, users } = this.#view;
     const objects = [...services.all(), ...networks.all(), ...secrets.all(), ...configs.all()];
     const existing = [...new Set(objects.flatMap(({ spec }) => spec.labels[STACK_LABEL] ?? []))];
-    const granted = [...new Set([this.#user, ...users.all()].flatMap(({ spec }) => spec.stacks))];
+    // A viewer's stacks reserve nothing.
+    const deployers = users.all().filter(({ spec }) => spec.role === UserRole.DEPLOYER);
+    const granted = [...new Set([this.#user, ...deployers].flatMap(({ spec }) => spec.stacks))];
     const reserving = [...existing.filter((stack) => !matchesStack(granted, stack)), ...granted];
-    const others = reserving.filter((stack) => !ownsStack(this.#user, stack));
+    const others = reserving.filter((stack) => !matchesStack(this.#user.spec.stacks, stack));
     this.#cached = { known: new Set([...existing, ...granted]), others };
     return this.#cached;
   }

@@ -57,13 +57,14 @@ export function logAccess(view: ReadTx, user: NormalizedUser): LogAccess {
   };
 }
 
+/** `deps.store` has only what the user sees, and `view` the whole state. */
 export async function* ownCapsules(
-  { deps, user }: { readonly deps: CapsulesDeps; readonly user: NormalizedUser },
+  { deps, user, view }: { readonly deps: CapsulesDeps; readonly view: ReadTx; readonly user: NormalizedUser },
   request: CapsulesRequest,
   context: CallContext,
 ): AsyncGenerator<CapsulesMessage> {
-  const view = deps.store.view();
-  const named = view.services.get(request.service) ?? liveServiceNamed(view, request.service);
+  const seen = deps.store.view();
+  const named = seen.services.get(request.service) ?? liveServiceNamed(seen, request.service);
   if (named !== undefined) requireStack(user, stackOf(named.spec));
   for await (const message of capsules(deps, request, context)) {
     const own = message.capsules.filter(({ capsule }) => {

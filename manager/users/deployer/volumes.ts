@@ -8,6 +8,8 @@ import type { ClusterControl } from "../../control/cluster-control.ts";
 import type { ControlDeps } from "../../control/create-control.ts";
 import { removeStackVolume } from "../../control/volumes/remove.ts";
 import { type VolumeSelection, listStackVolumes } from "../../control/volumes/stack-volumes.ts";
+import { Scope } from "../scope/scope.ts";
+import { scopedView } from "../scope/scoped-view.ts";
 import { Review } from "./review.ts";
 
 /** `deps.store` is unguarded, because the user is checked in each transaction. */
@@ -27,7 +29,7 @@ export function ownVolumes(
     listStackVolumes: (request, { signal }) =>
       yieldBetweenPages(listStackVolumes(store.view(), { ...request, ownedIn }), { clock, signal }),
     removeStackVolume: async (request, { signal }) => {
-      const copies = store.view().volumes.byName(request.name);
+      const copies = scopedView(new Scope(store.view(), caller)).volumes.byName(request.name);
       if (copies.length > 0 && !copies.some(ownedIn(store.view())))
         throw denied(
           caller,

@@ -19,6 +19,8 @@ import { findService } from "../../control/services/services.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { stackLabelHint } from "../deployer/review.ts";
+import { Scope } from "../scope/scope.ts";
+import { scopedView } from "../scope/scoped-view.ts";
 import { Admission, type AdmissionDeps } from "./admit.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { StackObstacle } from "../../../proto/gen/stacks.ts";
@@ -38,7 +40,7 @@ export function admitImages(
     if (request.spec === undefined) return request;
     const { id = "", logins } = request;
     const spec = normalizeServiceSpec(request.spec);
-    const before = id === "" ? undefined : findService(deps.store.view(), id).spec;
+    const before = id === "" ? undefined : findService(scopedView(new Scope(deps.store.view(), user)), id).spec;
     if (before !== undefined) requireStack(user, before.labels[STACK_LABEL]);
     else if (!ownsStack(user, spec.labels[STACK_LABEL]))
       throw denied(user, `may not create service ${spec.name} without ${stackLabelHint(user)}`);

@@ -1,6 +1,6 @@
-// Hides what a viewer, or a deployer outside their stacks, may not see in the cluster API.
+// Masks the values that a viewer, or a deployer outside their stacks, may not see in the cluster API.
 
-import { ControlService, type ListRequest, type WatchRequest } from "../../../proto/gen/control.ts";
+import { ControlService, type ListRequest, type RefRequest, type WatchRequest } from "../../../proto/gen/control.ts";
 import { requireSimplePatterns } from "../../../proto/model/users/patterns.ts";
 import { permissionOf, unrestrictedCall } from "../../../proto/model/users/calls.ts";
 import { denied } from "../../../proto/model/users/permissions.ts";
@@ -10,6 +10,8 @@ import type { ClusterControl } from "../../control/cluster-control.ts";
 import type { ControlDeps } from "../../control/create-control.ts";
 import { KIND_NAMES } from "../../store/kinds.ts";
 import { CONTROL_PERMISSIONS } from "../../../proto/model/users/control-permissions.ts";
+import { scopedSubject } from "../scope/reads.ts";
+import { scopeOf } from "../scope/scope.ts";
 import type { Mask } from "./mask.ts";
 import { RESPONSES } from "./responses.ts";
 import { type Reader, isVisibleKind } from "./visible.ts";
@@ -24,17 +26,24 @@ export function restrictReads(
     const { name } = call;
     if (permissionOf(CONTROL_PERMISSIONS[name]) === "deploy" && RESPONSES[name] === undefined)
       return invoke(handlers, call);
+    const input = allowedRequest(name, call.input, { user, view: store.view() });
     const mask = (response: unknown): unknown =>
-      responseMask(name, { user, view: store.view(), nowMs: clock.now(), request: call.input })(response);
-    const answer = invoke(handlers, { ...call, input: allowedRequest(name, call.input, user) });
+      responseMask(name, { user, view: store.view(), nowMs: clock.now(), request: input })(response);
+    const answer = invoke(handlers, { ...call, input });
     return ControlService[name].responseStream
       ? masked(answer as AsyncIterable<unknown>, mask)
       : (answer as Promise<unknown>).then(mask);
   });
 }
 
-/** Returns the request to serve. Throws PermissionDenied. */
-export function allowedRequest(name: keyof ControlService, request: unknown, user: NormalizedUser): unknown {
+/** Returns the request to serve. Throws PermissionDenied, or NotFound for a hidden subject. */
+export function allowedRequest(
+  name: keyof ControlService,
+  request: unknown,
+  { user, view }: Pick<Reader, "user" | "view">,
+): unknown {
+  const scope = scopeOf(view, user);
+  if (name === "why" && scope !== undefined) return scopedSubject(scope, request as RefRequest);
   if (name === "listNetworks" || name === "listClusterVolumes")
     requireSimplePatterns(user, (request as ListRequest).filters);
   return name === "watch" ? visibleWatch(user, request as WatchRequest) : request;

@@ -8,6 +8,8 @@ import { TaskState, taskStateName } from "../../../proto/model/task/state.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
+import { scopedEvent } from "../scope/events.ts";
+import type { Scope } from "../scope/scope.ts";
 import { taskError } from "./text.ts";
 
 type Event = Pick<ClusterEvent, "type" | "action" | "attributes" | "shownReason"> & {
@@ -30,7 +32,12 @@ const CONTAINER_ATTRIBUTES = words(`name by node image exitCode signal execID ex
   com.docker.swarm.task.name`);
 
 /** Returns undefined if the event is for admins. Apply filters to the result, or they would reveal hidden values. */
-export function visibleEvent<E extends Event>(user: NormalizedUser, event: E): E | undefined {
+export function visibleEvent<E extends Event>(user: NormalizedUser, event: E, scope?: Scope): E | undefined {
+  const masked = maskedEvent(user, event);
+  return masked === undefined || scope === undefined ? masked : scopedEvent(scope, masked);
+}
+
+function maskedEvent<E extends Event>(user: NormalizedUser, event: E): E | undefined {
   const { action, attributes, scope, type } = event;
   if (type === "container") {
     if (attributes["com.docker.swarm.task.id"] === undefined) return undefined;

@@ -2,11 +2,23 @@
 
 import type { InfoResponse, ManagerInfo, StorageInfo } from "../../../proto/gen/local.ts";
 import type { HistoryGap, HistoryReach } from "../../../proto/gen/past.ts";
+import { TaskState } from "../../../proto/model/task/state.ts";
+import type { Scope } from "../scope/scope.ts";
 import { type Mask, each, maskOf, omitted } from "./mask.ts";
 import { nodeDescription } from "./objects.ts";
 import { addressPools } from "./specs.ts";
 
-export const visibleInfo: Mask<InfoResponse> = maskOf<InfoResponse>()(
+/** A user with stacks gets the counts of the tasks that they see on the node, and of those tasks' images. */
+export function visibleInfo(info: InfoResponse, scope: Scope | undefined): InfoResponse {
+  if (scope === undefined) return masked(info);
+  const tasks = scope.view.tasks
+    .byNode(info.nodeId)
+    .filter((task) => task.status.state === TaskState.RUNNING && scope.sees("task", task));
+  const images = new Set(tasks.map(({ spec }) => spec.container.image)).size;
+  return { ...masked(info), containersRunning: tasks.length, images };
+}
+
+const masked: Mask<InfoResponse> = maskOf<InfoResponse>()(
   [
     ...([
       "state",

@@ -2,10 +2,11 @@
 // their stacks, its mask, or nothing. A kind that is missing here does not compile.
 
 import type { StoreChange } from "../../../proto/gen/control.ts";
-import type { Service, Task } from "../../../proto/gen/objects.ts";
+import type { Cluster, Service, Task } from "../../../proto/gen/objects.ts";
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
-import { ownsStack } from "../../../proto/model/users/permissions.ts";
+import { HIDDEN } from "../../../proto/model/users/hidden.ts";
+import { isLimitedToStacks, ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { owningStack } from "../../events/owning-stack.ts";
 import type { Kind } from "../../store/kinds.ts";
@@ -31,7 +32,7 @@ type Visible<K extends Kind> = (object: Message<K>, reader: Pick<Reader, "user" 
 const ADMINS_ONLY = undefined;
 
 const VISIBLE: { readonly [K in Kind]: Visible<K> | typeof ADMINS_ONLY } = {
-  cluster: objects.cluster,
+  cluster: visibleCluster,
   node: objects.node,
   network: objects.network,
   secret: objects.file,
@@ -85,6 +86,19 @@ export function owns(user: NormalizedUser, labels: Readonly<Record<string, strin
 
 function isOwn(object: NonNullable<StoreChange["object"]>, { user, view }: Pick<Reader, "user" | "view">): boolean {
   return ownsStack(user, owningStack(view, object));
+}
+
+/** The redirects and the DNS job are in none of the user's stacks. */
+function visibleCluster(object: Cluster, { user }: Pick<Reader, "user">): Cluster {
+  const masked = objects.cluster(object);
+  if (masked.spec === undefined || !isLimitedToStacks(user)) return masked;
+  const { acme, router } = masked.spec;
+  const spec = {
+    ...masked.spec,
+    ...(router && { router: { ...router, redirects: undefined } }),
+    ...(acme?.dns && { acme: { ...acme, dns: { ...acme.dns, job: HIDDEN } } }),
+  };
+  return { ...masked, spec };
 }
 
 /** An admin can move a service between stacks, so its earlier specs may belong to another. */

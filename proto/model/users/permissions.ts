@@ -1,8 +1,8 @@
 // How handlers restrict viewers and deployers, once their role permits the call (calls.ts).
 
 import { assert } from "../../base/assert.ts";
-import { SwarmError } from "../../base/errors.ts";
-import { UserRole } from "../../gen/users.ts";
+import { SwarmError, preconditionError } from "../../base/errors.ts";
+import { UserRole, type UserSpec } from "../../gen/users.ts";
 import { matchesStack } from "./stacks.ts";
 import { type NormalizedUser, ROLE_NAMES } from "./user.ts";
 
@@ -21,6 +21,19 @@ export function limitedUser(context: {
   if (context.caller.kind !== "user") return undefined;
   assert(context.user !== undefined, "a user's call is authorized before it is handled");
   return context.user.spec.role === UserRole.ADMIN ? undefined : context.user;
+}
+
+/** Whether the user sees only their stacks and what those may use. A viewer without stacks sees every object. */
+export function isLimitedToStacks({ spec }: NormalizedUser): boolean {
+  return spec.role === UserRole.DEPLOYER || (spec.role === UserRole.VIEWER && spec.stacks.length > 0);
+}
+
+/** Throws FailedPrecondition if the change lets a user with stacks see all of them, as a viewer without any does. */
+export function checkStillLimited(before: UserSpec, { name, role, stacks }: UserSpec): void {
+  if (role === UserRole.VIEWER && stacks.length === 0 && before.stacks.length > 0)
+    throw preconditionError(
+      `without stacks, viewer ${name} would see every stack: keep one, remove the user, or confirm with \`tsswarm user update --role viewer --all-stacks ${name}\``,
+    );
 }
 
 /** `stack` is undefined for an object outside any stack. */

@@ -24,6 +24,8 @@ const NORMALIZE: Readonly<Record<List, (text: string) => string>> = {
 /** Absent fields are unchanged. */
 export type UserChange = { readonly [Name in `${List}${"" | "Add" | "Rm"}`]?: readonly string[] } & {
   readonly role?: UserRole;
+  /** Ends a viewer's limit to stacks. */
+  readonly allStacks?: boolean;
   readonly limitReplicas?: Limit;
   readonly limitCpu?: Limit;
   readonly limitMemory?: Limit;
@@ -41,6 +43,8 @@ export function newSpec(name: string, change: UserChange): Spec {
 /** Throws InvalidArgument if an entry to remove is missing, so that a typing error never leaves access in place. */
 export function changedSpec(before: Spec, change: UserChange): Spec {
   const role = change.role ?? before.role;
+  if (change.allStacks === true && (role !== UserRole.VIEWER || change.stackAdd !== undefined))
+    throw invalid("--all-stacks applies only to viewers, and conflicts with --stack-add");
   const edited = (list: List, entries: readonly string[]): readonly string[] => {
     const removed = (change[`${list}Rm`] ?? []).map(NORMALIZE[list]);
     const missing = removed.find((entry) => !entries.includes(entry));
@@ -48,7 +52,11 @@ export function changedSpec(before: Spec, change: UserChange): Spec {
       throw invalid(
         `--${list}-rm ${missing}: user ${before.name} has ${entries.length === 0 ? "none" : `only ${entries.join(", ")}`}`,
       );
-    const kept = role === UserRole.DEPLOYER || list === "endpoint" || list === "sso" ? entries : [];
+    const isDropped =
+      list === "stack"
+        ? role === UserRole.ADMIN || change.allStacks === true
+        : list === "allow" && role !== UserRole.DEPLOYER;
+    const kept = isDropped ? [] : entries;
     return [...kept.filter((entry) => !removed.includes(entry)), ...(change[list] ?? change[`${list}Add`] ?? [])];
   };
   const limits = role === UserRole.DEPLOYER ? before.limits : UserLimits.create();

@@ -29,6 +29,7 @@ export async function updateUser(
       suspended,
       replacesQuotas: true,
       replacesSso: true,
+      ...(change.allStacks === true && { allStacks: true }),
     };
     const warnings = await patternWarnings(client, spec.name, change.stackAdd);
     await control.updateUser(request, { signal });

@@ -7,6 +7,7 @@ import { reworded } from "../../../../proto/base/warning.ts";
 import type { EventWarning } from "../../../../proto/model/monitoring/events.ts";
 import { type NormalizedUser, callerName } from "../../../../proto/model/users/user.ts";
 import { withoutCause } from "../../../../proto/model/users/hidden.ts";
+import type { Scope } from "./scope.ts";
 
 const STREAMS_PER_USER_MAX = 8;
 
@@ -15,7 +16,7 @@ export class LimitedEvents {
 
   /** Throws ResourceExhausted. */
   async *visible(
-    user: NormalizedUser,
+    { user, scope }: { readonly user: NormalizedUser; readonly scope: Scope | undefined },
     items: AsyncIterable<EngineEvent | EventWarning>,
   ): AsyncGenerator<EngineEvent | EventWarning> {
     const stream = { name: callerName(user) };
@@ -29,7 +30,9 @@ export class LimitedEvents {
       const { visibleEvent } = await import("../../../../manager/index.ts");
       for await (const item of items) {
         const shown =
-          "warning" in item ? { ...item, warning: reworded(item.warning, withoutCause) } : visibleEvent(user, item);
+          "warning" in item
+            ? { ...item, warning: reworded(item.warning, withoutCause) }
+            : visibleEvent(user, item, scope);
         if (shown !== undefined) yield shown;
       }
     } finally {

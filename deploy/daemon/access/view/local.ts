@@ -8,7 +8,7 @@ import type { Handlers } from "../../../../proto/rpc/methods.ts";
 import type { GateDeps } from "../deps.ts";
 
 /** Methods that are not listed here are denied, whatever their permission. */
-export function restrictLocalReads({ local }: GateDeps, user: NormalizedUser): Handlers<LocalService> {
+export function restrictLocalReads({ local, manager }: GateDeps, user: NormalizedUser): Handlers<LocalService> {
   return {
     ...intercept(LocalService, () => {
       throw unrestrictedCall(user);
@@ -17,7 +17,7 @@ export function restrictLocalReads({ local }: GateDeps, user: NormalizedUser): H
     async info(request, context) {
       // Workers have no users, and never load the manager.
       const { visibleInfo } = await import("../../../../manager/index.ts");
-      return visibleInfo(await local.info(request, context));
+      return visibleInfo(await local.info(request, context), manager().users.scopeOf(user));
     },
     createDashboardLink: local.createDashboardLink,
     // History queries mask their results themselves, because only they have the objects.

@@ -7,6 +7,7 @@ import type { Filter } from "../../../../proto/gen/control.ts";
 import { compileFilters } from "../../../../proto/model/filters.ts";
 import { limitedUser } from "../../../../proto/model/users/permissions.ts";
 import type { EventMessage, Responses } from "../../../docker/json/responses.ts";
+import { callerScope } from "../../access/view/scope.ts";
 import { stream } from "../server/response.ts";
 import type { Route } from "../route.ts";
 import { knowsApi52 } from "../server/versions.ts";
@@ -18,6 +19,7 @@ const STREAM_TYPES = /(application\/(?:x-ndjson|json-seq))(?: ?; ?q=([\d.]+))?/g
 export const events: Route = (request, { clock, components, gate, manager }) => {
   const { query, signal } = request;
   const user = limitedUser(request);
+  const scope = callerScope(request, { manager });
   const sinceMs = query.timeMs("since");
   const untilMs = query.string("until") === "" ? Infinity : query.timeMs("until");
   if (sinceMs > untilMs)
@@ -43,7 +45,7 @@ export const events: Route = (request, { clock, components, gate, manager }) => 
       manager: isExtended || !query.filters().some(isLocal) ? manager : () => undefined,
     };
     const all = streamEvents(sources, { sinceMs, untilMs, withHistory }, signal);
-    for await (const item of user === undefined ? all : gate.events.visible(user, all)) {
+    for await (const item of user === undefined ? all : gate.events.visible({ user, scope }, all)) {
       if ("warning" in item) {
         if (isExtended) yield noticeLine({ Warning: item.warning, Reason: item.reason?.code ?? "" });
       } else if (isInPeriod(item) && holds(item) && (isExtended || !misleadsTools(item)))

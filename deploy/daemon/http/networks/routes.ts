@@ -14,6 +14,7 @@ import { isEmpty } from "../../../docker/json/container/verbatim.ts";
 import { type ListedNetwork, networkMetadataJson, networkServicesJson } from "../../../docker/json/network.ts";
 import { readNetwork } from "../../../docker/json/read-network.ts";
 import { type Json, type JsonObject, compact } from "../../../docker/json/value.ts";
+import { callerScope } from "../../access/view/scope.ts";
 import { type KnownNetwork, attachedContainers, findNetwork, listNetworks } from "../../services/network-lookup.ts";
 import { createClusterNetwork, createLocalNetwork, pruneNetworks, removeNetwork } from "../../services/networks.ts";
 import type { Backend, CheckedRoute, Routes } from "../route.ts";
@@ -116,7 +117,10 @@ function isLimited(request: ApiRequest): boolean {
 
 /** Standalone containers are for admins. */
 function containersJson(network: KnownNetwork, request: ApiRequest, backend: Backend): JsonObject {
-  const attached = attachedContainers(backend, network.id).filter(({ isTask }) => isTask || !isLimited(request));
+  const scope = callerScope(request, backend);
+  const attached = attachedContainers(backend, network.id).filter(({ isTask, name }) =>
+    isTask ? (scope?.seesTask(name) ?? true) : !isLimited(request),
+  );
   return Object.fromEntries(
     attached.map(({ endpoint, id, name }) => [
       id,

@@ -13,6 +13,7 @@ import { RUNTIME } from "../../../docker/json/container/unsupported.ts";
 import { driverStatus, hostInfoJson } from "../../../docker/json/info.ts";
 import { type JsonObject, isoTime } from "../../../docker/json/value.ts";
 import { genericJson } from "../../../docker/json/spec.ts";
+import { callerScope } from "../../access/view/scope.ts";
 import { json } from "../server/response.ts";
 import type { CheckedRoute } from "../route.ts";
 import { knowsApi52 } from "../server/versions.ts";
@@ -48,7 +49,12 @@ const BUILT_IN = {
 export const info: CheckedRoute<"GET /info"> = async (request, backend) => {
   const { clock, local, components, options } = backend;
   const node = await local.info({}, request);
-  const states = components.engine.list().map((container) => container.view().state.status);
+  const scope = callerScope(request, backend);
+  const states = components.engine
+    .list()
+    .map((container) => container.view())
+    .filter(({ name, owner }) => scope === undefined || (owner === "task" && scope.seesTask(name)))
+    .map(({ state }) => state.status);
   const { running = [], paused = [] } = Object.groupBy(states, (status) => status);
   const devices = await components.cdiDevices();
   const warnings = [

@@ -245,8 +245,11 @@ test("after down, up does not take a new service for a renamed job", async () =>
 
 test("a deployer's job needs the stack and the grants, and obeys the limits", async () => {
   const bench = await benchWith(HOST_BIND, {}, replicas(2));
-  await assertDenied(run(bench, { ref: "bank_db" }, bench.ci), /bank/);
   const foreign = await run(bench, { ref: "bank_db" });
+  await assert.rejects(run(bench, { ref: "bank_db" }, bench.ci), { code: "NotFound" });
+  await assert.rejects(Array.fromAsync(bench.ci.watchRun({ ref: foreign.id }, LOCAL)), { code: "NotFound" });
+  bench.allow("service=bank_*");
+  await assertDenied(run(bench, { ref: "bank_db" }, bench.ci), /bank/);
   await assertDenied(Array.fromAsync(bench.ci.watchRun({ ref: foreign.id }, LOCAL)), /bank/);
   await assertDenied(run(bench, {}, bench.ci), /bind=\/srv/);
   bench.allow("bind=/srv");

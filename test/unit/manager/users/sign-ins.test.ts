@@ -205,7 +205,7 @@ test("the members of a group do not share the limit on event streams", async (t)
   const events = new LimitedEvents();
   const follow = async (subject: string) => {
     const user = await use((await signIn({ subject, email: "" })).id);
-    return events.visible(user, Readable.from([{ warning: "first" }])).next();
+    return events.visible({ user, scope: undefined }, Readable.from([{ warning: "first" }])).next();
   };
   for (let n = 0; n < 8; n += 1) await follow("busy");
   await assert.rejects(follow("busy"), { code: "ResourceExhausted" });

@@ -53,9 +53,16 @@ export function requestOf(edit: UserEdit): { readonly change: UserChange; readon
   };
   const { role = "" } = after;
   if (isChanged("role")) add("role", [role], { role: parseRole(role) });
-  // Any other role drops a deployer's settings.
+  // Any other role drops a deployer's settings, but a viewer keeps the stacks.
   const isDeployer = role === "deployer";
-  for (const name of isDeployer ? keysOf(USER_LISTS) : (["sso"] as const)) {
+  const hasStacks = role === "viewer" && entriesIn(after.stack).length > 0;
+  // The form submits a viewer without stacks only after the choice "All stacks".
+  if (role === "viewer" && !hasStacks && entriesIn(before.stack).length > 0) {
+    flags.push("--all-stacks");
+    Object.assign(change, { allStacks: true });
+  }
+  const lists = keysOf(USER_LISTS).filter((name) => isDeployer || name === "sso" || (name === "stack" && hasStacks));
+  for (const name of lists) {
     const { added, removed } = difference(edit, name);
     if (kind === "user-create") add(name, added, { [name]: added });
     else add(`${name}-add`, added, { [`${name}Add`]: added });

@@ -3,6 +3,7 @@
 import { invalid } from "../../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../../proto/base/warning.ts";
 import { UserRole } from "../../../../../proto/gen/users.ts";
+import { checkStillLimited } from "../../../../../proto/model/users/permissions.ts";
 import { normalizeGrant } from "../../../../../proto/model/users/normalize-grant.ts";
 import type { OnProgress } from "../../../../client/operation.ts";
 import { createUser } from "../../../../client/operations/user/credential.ts";
@@ -35,7 +36,9 @@ export const USER_EDIT: ActionHandler<UserEdit> = {
     if (kind === "user-create") await checkNewName(client, name);
     const before = kind === "user-create" ? undefined : await getUser(client, name);
     const spec = before === undefined ? newSpec(name, change) : changedSpec(before.spec, change);
+    if (before !== undefined && change.allStacks !== true) checkStillLimited(before.spec, spec);
     const warnings = [
+      ...(change.allStacks === true ? [asWarning("access-granted", `${name} will see every stack.`)] : []),
       ...(change.role === UserRole.ADMIN
         ? [asWarning("access-granted", "An admin can do everything that root can, on every node.")]
         : []),

@@ -6,7 +6,6 @@ import { useView } from "../../connection/calls.ts";
 import { Link, useQuery } from "../../router.tsx";
 import { Search, matches } from "../../ui/filters.tsx";
 import { Card, Page } from "../../ui/layout.tsx";
-import { useMine } from "../stacks/mine.tsx";
 import { PresentOnly } from "../../ui/present-only.tsx";
 import { Empty, Loaded, NoMatch } from "../../ui/states.tsx";
 import { Badge, Notice } from "../../ui/status.tsx";
@@ -29,15 +28,13 @@ const COLUMNS: readonly Column<AlertRow>[] = [
 export function AlertsPage(): VNode {
   const view = useView("alerts", {}, { isLive: true });
   const [query] = useQuery("q");
-  const mine = useMine();
   const isShown = ({ event, name, reason, stacks }: AlertRow): boolean =>
-    ["", ...stacks].some(mine.includes) && matches(query, [event, name, reason, ...stacks]);
+    matches(query, [event, name, reason, ...stacks]);
   return (
     <Page title="Alerts">
       <PresentOnly />
       <div class="toolbar">
         <Search label="Search object, alert or reason" />
-        {mine.filter}
       </div>
       <Loaded view={view}>
         {({ rows, total }) => (

@@ -18,7 +18,6 @@ import { Badge } from "../../ui/status.tsx";
 import { ServiceRoutes } from "../routes/page.tsx";
 import { ShellTab } from "../task/terminal/tab.tsx";
 import { Revisions } from "./revisions.tsx";
-import { useMine } from "../stacks/mine.tsx";
 import { Scaling } from "./scaling.tsx";
 import { ServiceTable } from "./service-table.tsx";
 import { Settings } from "./settings.tsx";
@@ -60,10 +59,8 @@ const STATE_OF: Readonly<Record<Tone, string>> = {
 export function ServicesPage(): VNode {
   const view = useView("services", {});
   const [[search], [stack], [mode], [state]] = [useQuery("q"), useQuery("stack"), useQuery("mode"), useQuery("state")];
-  const mine = useMine();
   const isListed = (row: ServiceRow): boolean =>
     matches(search, [row.name, row.image, ...row.sites, ...row.labels]) &&
-    mine.includes(row.stack) &&
     ["", row.stack].includes(stack) &&
     ["", row.job === undefined ? row.mode : "job"].includes(mode) &&
     ["", STATE_OF[row.status.tone]].includes(state);
@@ -77,7 +74,6 @@ export function ServicesPage(): VNode {
           label="Stack"
           options={[["", "All stacks"], ...stacks.map((name) => [name, name] as const)]}
         />
-        {mine.filter}
         <Filter name="mode" label="Mode" options={MODES} />
         <Filter name="state" label="State" options={STATES} />
       </div>

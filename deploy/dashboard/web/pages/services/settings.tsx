@@ -2,6 +2,7 @@
 
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
+import { HIDDEN } from "../../../../../proto/model/users/hidden.ts";
 import type { Setting } from "../../../api/services.ts";
 import { useView } from "../../connection/calls.ts";
 import { Link, pathOf } from "../../router.tsx";
@@ -44,14 +45,17 @@ function Values({ name, values }: Setting): VNode {
 /** Revealing is not part of the URL, so that a link never opens with the values on the screen. */
 function Environment({ env }: { readonly env: readonly string[] }): VNode {
   const [isRevealed, setRevealed] = useState(false);
-  const toggle = (
+  const isHidden = env.every((variable) => !variable.includes("=") || variable.endsWith(`=${HIDDEN}`));
+  const toggle = !isHidden && (
     <button type="button" class="small" onClick={() => setRevealed(!isRevealed)}>
       {isRevealed ? "Conceal values" : "Reveal values"}
     </button>
   );
   return (
     <Card title="Environment" actions={toggle}>
-      <pre>{env.map((variable) => (isRevealed ? variable : variable.replace(/=.*/s, "=••••••"))).join("\n")}</pre>
+      <pre>
+        {env.map((variable) => (isRevealed || isHidden ? variable : variable.replace(/=.*/s, "=••••••"))).join("\n")}
+      </pre>
     </Card>
   );
 }

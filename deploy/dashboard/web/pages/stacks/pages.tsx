@@ -19,7 +19,6 @@ import { DeployLink, StackButtons } from "./buttons.tsx";
 import { Deployment, DeploymentLine } from "./deployment.tsx";
 import { useDrafts } from "./drafts.ts";
 import { FileTab } from "./file-tab.tsx";
-import { useMine } from "./mine.tsx";
 
 const SERVICES_MAX = 20;
 const COLUMNS: readonly Column<StackRow>[] = [
@@ -45,12 +44,12 @@ export function StacksPage(): VNode {
   const view = useView("stacks", {});
   const [search] = useQuery("q");
   const isPast = usePastTime() !== undefined;
-  const [mine, urls] = [useMine(), useUrls()];
+  const urls = useUrls();
   const columns = COLUMNS.slice(0, isPast ? -1 : undefined);
   if (view.value?.some(({ services }) => sitesOf(services).length > 0) === true)
     columns.splice(2, 0, { title: "URL", cell: ({ services }) => urls(sitesOf(services)) });
   const isListed = ({ name, services }: StackRow): boolean =>
-    mine.includes(name) && matches(search, [name, ...services.map((each) => each.name), ...sitesOf(services)]);
+    matches(search, [name, ...services.map((each) => each.name), ...sitesOf(services)]);
   const deploy = (
     <DeployLink>
       <Icon name="plus" />
@@ -62,7 +61,6 @@ export function StacksPage(): VNode {
       <Drafts />
       <div class="toolbar">
         <Search label="Search stack, service or host" />
-        {mine.filter}
       </div>
       <Loaded view={view}>
         {(rows) => (

@@ -9,6 +9,7 @@ import {
   type UserDetails,
   type UserSetting,
   type UserSettings,
+  entriesIn,
   keysOf,
 } from "../../../api/users.ts";
 import { Field, type FieldProps } from "../../actions/field.tsx";
@@ -16,7 +17,7 @@ import type { Frame } from "../../actions/form.tsx";
 import { Select } from "../../actions/select.tsx";
 
 export const ROLES: Readonly<Record<string, string>> = {
-  viewer: "Viewer: sees the cluster, without logs or secret values",
+  viewer: "Viewer: sees the cluster or some stacks, without logs or secret values",
   deployer: "Deployer: manages their own stacks",
   admin: "Admin: has full access",
 };
@@ -31,6 +32,11 @@ export function UserForm({ frame, user }: { readonly frame: Frame; readonly user
     value: after[key] ?? "",
     onInput: (value) => setAfter((last) => ({ ...last, [key]: value })),
   });
+  const hasStacks = entriesIn(after.stack).length > 0;
+  // Emptying the list must not widen a viewer's access, so that takes a choice of its own.
+  const [choseLimit, setLimited] = useState(entriesIn(before.stack).length > 0);
+  const isLimited = choseLimit || hasStacks;
+  const needsStacks = after.role === "deployer" || (after.role === "viewer" && isLimited);
   const kind = user === undefined ? "user-create" : "user-update";
   return frame(
     <>
@@ -50,22 +56,37 @@ export function UserForm({ frame, user }: { readonly frame: Frame; readonly user
         hint="Who may sign in as this user, one per line: email=alice@example.com or group=developers. Leave it empty to use only a context file."
         {...bind("sso")}
       />
+      {after.role === "viewer" && (
+        <Select
+          label="Sees"
+          options={Object.entries({ all: "All stacks", some: "Only some stacks" })}
+          value={isLimited ? "some" : "all"}
+          onInput={(value) => {
+            setLimited(value === "some");
+            bind("stack").onInput(value === "some" ? (before.stack ?? "") : "");
+          }}
+        />
+      )}
+      {needsStacks && (
+        <Field
+          label={USER_LISTS.stack}
+          rows={2}
+          hint="One per line: a name, or a pattern such as pr-*."
+          isRequired
+          {...bind("stack")}
+        />
+      )}
       {after.role === "deployer" && <DeployerFields bind={bind} />}
     </>,
-    JSON.stringify(after) === JSON.stringify(before) ? undefined : { kind, user: name.trim(), before, after },
+    JSON.stringify(after) === JSON.stringify(before) || (after.role === "viewer" && isLimited && !hasStacks)
+      ? undefined
+      : { kind, user: name.trim(), before, after },
   );
 }
 
 function DeployerFields({ bind }: { readonly bind: Bind }): VNode {
   return (
     <>
-      <Field
-        label={USER_LISTS.stack}
-        rows={2}
-        hint="One per line: a name, or a pattern such as pr-*."
-        isRequired
-        {...bind("stack")}
-      />
       <Field
         label={USER_LISTS.allow}
         rows={3}

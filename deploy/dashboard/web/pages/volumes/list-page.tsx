@@ -12,7 +12,6 @@ import { Badge } from "../../ui/status.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { ServiceLinks, Warnings } from "../resources/lists.tsx";
 import { useRequest } from "../resources/request.ts";
-import { useMine } from "../stacks/mine.tsx";
 import { Activity, DESTINATIONS, Last } from "./activity.tsx";
 import { LastBackup, MeasureButton, PastVolumes, Size, type Sizes, currentOf } from "./common.tsx";
 import { NodeLink } from "./copies.tsx";
@@ -37,7 +36,6 @@ function Volumes(): VNode {
   const backedUp = useView("backedUpVolumes", {}).value;
   const clusterState = useView("volumeActivity", { name: "" }).value;
   const sizes = useRequest("volumeSizes");
-  const mine = useMine();
   const [[query], [status], [node], [use]] = [useQuery("q"), useQuery("status"), useQuery("node"), useQuery("use")];
   const byName = new Map(view.value?.volumes.map((row) => [row.name, row]));
   for (const row of backedUp?.volumes ?? []) {
@@ -49,7 +47,6 @@ function Volumes(): VNode {
   const nodesOf = ({ copies }: VolumeRow): string[] => copies.map((copy) => copy.node);
   const rows = all.filter(
     (row) =>
-      mine.includes(row.stack) &&
       ["", row.status.label].includes(status) &&
       ["", ...nodesOf(row)].includes(node) &&
       ["", row.services.length > 0 ? "used" : "unused"].includes(use) &&
@@ -61,7 +58,6 @@ function Volumes(): VNode {
     <Page title="Volumes" actions={all.length > 0 && <MeasureButton {...sizes} />}>
       <div class="toolbar">
         <Search label="Search volumes" />
-        {mine.filter}
         <Filter
           name="status"
           label="Status"

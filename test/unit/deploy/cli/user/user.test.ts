@@ -113,6 +113,9 @@ test("update edits lists and limits in their stored form, and a new role drops a
   assert.match(typo.err, /--allow-rm port=81: user ci has only port=80, /);
   assert.deepEqual(await specOf(user, "ci"), edited);
   await user("update ci --role viewer");
+  assert.match((await user("update ci --stack-rm b")).err, /viewer ci would see every stack/);
+  assert.match((await user("ls")).out, /ci +viewer +b /);
+  await user("update ci --all-stacks");
   const Limits = {
     Replicas: null,
     NanoCPUs: null,

@@ -50,7 +50,7 @@ test("one viewer's streams of events leave readers for others", async () => {
   const nowS = Math.floor(cluster.clock.now() / 1_000);
   const following = Array.from({ length: 30 }, () => call("viewer", `GET /events?extended=1&until=${nowS + 5}`));
   await cluster.live(1_000);
-  for (const role of ["admin", "other"] as const) assert.match(await call(role, `GET /events?until=${nowS}`), /shop/);
+  for (const role of ["admin", "owner"] as const) assert.match(await call(role, `GET /events?until=${nowS}`), /shop/);
   await cluster.live(10_000);
   const rejected = (await Promise.all(following)).filter((text) => text.includes('{"Error":"user viewer has 8'));
   assert.equal(rejected.length, 22);

@@ -1,6 +1,8 @@
 // A manager whose state, history and events hold a marker (LEAK_...) in every place that viewers may not see. The stack
 // "shop" has all of them, and belongs to the deployer "owner".
 
+import { Readable } from "node:stream";
+import { StreamFrame, type StreamOpen } from "../../../../../proto/gen/streams.ts";
 import { StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { SwarmError } from "../../../../../proto/base/errors.ts";
 import { Alert, Webhook } from "../../../../../proto/gen/alerts.ts";
@@ -35,7 +37,7 @@ import { MemorySink } from "../../../../support/agent/memory-sink.ts";
 import { createTestUser } from "../../../../support/manager/users.ts";
 import { because } from "../../../../../proto/base/reason.ts";
 
-export type Role = "viewer" | "other" | "owner" | "admin";
+export type Role = "viewer" | "limited" | "other" | "owner" | "admin";
 
 export interface MarkedCluster {
   readonly cluster: FastCluster;
@@ -77,6 +79,16 @@ function markedSpec(name: string, release: number): ServiceSpec {
   });
 }
 
+/** A node also reports a removed service, and a volume that has no record yet. */
+function nodeAnswer({ kind }: StreamOpen): StreamFrame {
+  const named = (...names: readonly string[]) => list(...names.map((name) => ({ name })));
+  if (kind?.$case === "volumes")
+    return StreamFrame.create({ frame: { $case: "volumes", value: { volumes: named("shop_new", "blog_new") } } });
+  if (kind?.$case !== "figures") throw new SwarmError("Unavailable", "the node is not connected");
+  const value = { services: named("shop_web", "shop_old", "blog_web", "blog_old"), tasks: named("shop_web.1") };
+  return StreamFrame.create({ frame: { $case: "figures", value } });
+}
+
 function nfs(password: string): Record<string, string> {
   return { type: "nfs", device: ":/data", o: `addr=192.0.2.9,password=${password}` };
 }
@@ -96,21 +108,24 @@ export async function markedCluster(): Promise<MarkedCluster> {
     members: () => [],
     playOut: () => Promise.resolve([]),
     rotateTokens: (rootCa) => rootCa,
-    streams: {
-      connect: () => {
-        throw new SwarmError("Unavailable", "the node is not connected");
-      },
-    },
+    streams: { connect: (_node, { open }) => Readable.from([nodeAnswer(open)]) },
   };
   const control = withAuthors(authorizeControl(createControl(deps), deps));
   await addNode(store, "n1", { description: NodeDescription.create({ hostname: "m1", engineVersion: VERSION }) });
   const as = {
     viewer: (await createTestUser(control, { name: "viewer", role: "viewer" })).context,
+    limited: (await createTestUser(control, { name: "limited", role: "viewer", stacks: ["blog"] })).context,
     other: (await createTestUser(control, { name: "other", role: "deployer", stacks: ["blog"] })).context,
     owner: (await createTestUser(control, { name: "owner", role: "deployer", stacks: ["shop"] })).context,
     admin: (await createTestUser(control, { name: "admin", role: "admin" })).context,
   };
   await markCluster(cluster);
+  const task = { container: { image: "blog:1" } };
+  for (const spec of [
+    { name: "blog_web", task, labels: { "com.docker.stack.namespace": "blog" } },
+    { name: "mailer", task, endpoint: { ports: list({ targetPort: 25, publishedPort: 2525 }) } },
+  ])
+    await control.createService({ spec: ServiceSpec.create(spec) }, as.admin);
   const deploy = async (release: number): Promise<void> => {
     const stack = StackSpec.create({
       name: "shop",

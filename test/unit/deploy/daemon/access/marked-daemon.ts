@@ -86,7 +86,7 @@ export function markedDaemon(marked: MarkedCluster): MarkedDaemon {
     ...shared,
     control,
     local,
-    audit: { denial: catchUp, alertListing: catchUp, listing: catchUp, signIn: catchUp },
+    audit: { access: catchUp, denial: catchUp, alertListing: catchUp, listing: catchUp, signIn: catchUp },
   } as unknown as GateDeps);
   const backend = {
     ...shared,

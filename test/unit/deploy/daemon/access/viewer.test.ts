@@ -11,105 +11,13 @@ import { FileKind } from "../../../../../proto/gen/files.ts";
 import { LocalService } from "../../../../../proto/gen/local.ts";
 import { StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
-import { TaskState } from "../../../../../proto/model/task/state.ts";
-import { invoke } from "../../../../../proto/rpc/intercept.ts";
-import type { Handlers, Service } from "../../../../../proto/rpc/methods.ts";
 import { stackMessages } from "../../../../../proto/rpc/stack-messages.ts";
 import { filtersQuery } from "../../../../support/servers/api-client.ts";
-import { type Role, markedCluster } from "./marked-cluster.ts";
-import { markedDaemon } from "./marked-daemon.ts";
+import type { Role } from "./marked-cluster.ts";
+import { CONTROL, EVENTS, LOCAL, ROUTE_CALLS, WEB, daemon, failed, marked, rpc, viewable } from "./read-calls.ts";
 
-const marked = await markedCluster();
-const { call, gate } = markedDaemon(marked);
-const { as, cluster, earlierMs } = marked;
-const nowMs = cluster.clock.now();
-const failed = defined(
-  cluster.store
-    .view()
-    .tasks.all()
-    .find(({ status }) => status.state === TaskState.FAILED),
-  "the failed task",
-);
-
-const ALL = { filters: [] };
-const WEB = { ref: "shop_web" };
-const CONTROL: Readonly<Record<string, readonly object[]>> = {
-  getCluster: [{}],
-  getCurrentUser: [{}],
-  getQuotaUse: [{ ref: "self" }],
-  getTunnel: [{}],
-  listNodes: [ALL],
-  getNode: [{ ref: "m1" }],
-  listVolumeOperations: [{}],
-  listClusterVolumes: [{ ...ALL, sizes: true }],
-  listBackupStates: [{ destination: "" }],
-  listBackupSummaries: [{ destination: "" }],
-  listNetworks: [ALL],
-  getNetwork: [{ ref: "shop_back" }],
-  listServices: [ALL],
-  getService: [WEB],
-  listRevisions: [WEB],
-  listRoutes: [{ serviceIds: [] }],
-  getRouteCa: [{}],
-  listAlerts: [{}],
-  checkImages: [ALL],
-  watchDeployment: [{ stack: "shop", requestId: "" }],
-  listTasks: [ALL],
-  getTask: [{ ref: failed.id }],
-  why: [WEB, { ref: failed.id }, { ref: "site" }],
-  stats: [{ range: { sinceMs: 0, untilMs: 60_000, stepMs: 60_000 }, serviceRefs: [], nodeRefs: [] }],
-  listFiles: [FileKind.SECRET, FileKind.CONFIG].map((kind) => ({ ...ALL, kind, withData: true })),
-  getFile: [{ kind: FileKind.CONFIG, ref: "shop_settings" }],
-  watch: [{ kinds: [], serviceId: "", includePresent: true }],
-};
-
-const PAST = ["getCluster", "listNodes", "getNode", "listNetworks", "listServices", "getService", "listTasks", "why"];
-const LOCAL: Readonly<Record<string, readonly object[]>> = {
-  version: [{}],
-  info: [{}],
-  createDashboardLink: [{}],
-  openPast: [{ atMs: earlierMs }],
-  readPast: [...PAST, "listFiles"].flatMap((method) => {
-    const request = ControlService[method as keyof ControlService].requestSerialize(CONTROL[method]?.[0] as never);
-    return [earlierMs, nowMs - 1].map((atMs) => ({ atMs, method, request }));
-  }),
-  diffPast: [{ sinceMs: 0 }, { sinceMs: earlierMs }],
-};
-
-const EVENTS = `/events?since=1&until=${nowMs / 1_000}`;
-const ROUTE_CALLS: Readonly<Record<string, readonly string[]>> = {
-  "GET /events": [EVENTS, `${EVENTS}&extended=1`],
-  "GET /networks": ["/networks", "/v1.24/networks", "/networks?cluster-view=1"],
-  "GET /networks/{ref}": ["/networks/bridge", "/networks/shop_back?verbose=1"],
-  "GET /secrets/{ref}": ["/secrets/shop_key"],
-  "GET /configs/{ref}": ["/configs/shop_settings"],
-  "GET /nodes/{ref}": ["/nodes/m1"],
-  "GET /services/{ref}": ["/services/shop_web?insertDefaults=1", "/services/shop_web?tsswarm-form=1"],
-  "GET /tasks/{ref}": [`/tasks/${failed.id}`, `/tasks/${failed.id}?tsswarm-form=1`],
-  // It only carries the RPCs.
-  "POST /tsswarm/rpc": [],
-};
-
-function viewable(permissions: Readonly<Record<string, unknown>>): readonly string[] {
-  return Object.keys(permissions).filter((name) => permissions[name] === "view");
-}
-
-/** Returns the responses as they are sent. A watch is read up to the end of the existing objects. */
-async function rpc<S extends Service>(
-  { service, handlers }: { readonly service: S; readonly handlers: Handlers<S> },
-  { name, input, role }: { readonly name: string; readonly input: object; readonly role: Role },
-): Promise<string> {
-  const { responseSerialize, responseStream } = defined(service[name], name);
-  const over = new AbortController();
-  const answer = invoke(handlers, { name, input, context: { ...as[role], signal: over.signal } });
-  let text = "";
-  for await (const message of (responseStream ? answer : [answer]) as AsyncIterable<{ changes?: readonly object[] }>) {
-    text += `${responseSerialize(message as never).toString("latin1")} `;
-    if (message.changes?.length === 0) break;
-  }
-  over.abort();
-  return text;
-}
+const { call, gate } = daemon;
+const { as, earlierMs } = marked;
 
 /** The markers in all responses, with the calls that returned them. */
 async function markersFor(role: Role): Promise<ReadonlyMap<string, readonly string[]>> {
@@ -140,10 +48,9 @@ const OF_CLUSTER = [
   ...["worker_token", "directory", ...ofVolume("other")],
 ];
 
-for (const role of ["viewer", "other"] as const)
-  test(`${role === "viewer" ? "a viewer" : "another stack's deployer"} gets no marker`, async () => {
-    assert.deepEqual(await markersFor(role), new Map());
-  });
+test("a viewer gets no marker", async () => {
+  assert.deepEqual(await markersFor("viewer"), new Map());
+});
 
 test("a deployer gets the markers of their own stack wherever an admin does, and no others", async () => {
   const [found, all] = [await markersFor("owner"), await markersFor("admin")];
@@ -212,13 +119,13 @@ test("a viewer may not watch the kinds that are for admins", async () => {
 });
 
 test("a deployer cannot compare guesses with another stack's values", async () => {
-  const { id, spec } = await gate.control.getService(WEB, as.other);
-  const file = await gate.control.getFile({ kind: FileKind.CONFIG, ref: "shop_settings" }, as.other);
+  const { id, spec } = await gate.control.getService(WEB, as.viewer);
+  const file = await gate.control.getFile({ kind: FileKind.CONFIG, ref: "shop_settings" }, as.viewer);
   const config = { kind: FileKind.CONFIG, ref: "shop_settings", spec: file.file?.spec };
   const version = file.file?.meta?.version ?? 0;
   const own = spec && { ...spec, labels: { [STACK_LABEL]: "blog" } };
   const stack = { ...StackSpec.create({ name: "blog" }), services: [{ spec: own, dependsOn: [], preDeploy: false }] };
-  const denial = { code: "PermissionDenied" };
+  const denial = { code: "NotFound" };
   for (const data of ["LEAK_config", "wrong"].map((guess) => Buffer.from(guess))) {
     await assert.rejects(gate.control.updateFile({ ...config, version, data }, as.other), denial);
     await assert.rejects(gate.control.setFile({ ...config, data }, as.other), denial);

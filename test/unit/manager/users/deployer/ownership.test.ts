@@ -14,9 +14,9 @@ const kind = FileKind.SECRET;
 const data = Buffer.from("1");
 const NEEDS_BIND = /requires the grant bind=\/srv/;
 
-test("every call on another stack's object is denied, even one that would change nothing", async () => {
+test("every call on another stack's object fails, even one that would change nothing", async () => {
   const bench = await Bench.open();
-  const { ci } = bench;
+  let { ci } = bench;
   const { spec } = bench.service("bank_db");
   const file = { kind, ref: "bank_key" };
   const stack = { stack: "bank", requestId: "" };
@@ -35,12 +35,19 @@ test("every call on another stack's object is denied, even one that would change
         LOCAL,
       ),
     () => ci.removeFile(file, LOCAL),
+  ];
+  const stackCalls = [
     () => ci.removeStack(stack, LOCAL),
     () => ci.cancelDeployment(stack, LOCAL),
     () => ci.postponeExpiry(stack, LOCAL),
     () => ci.getStackVersions({ ...stack, number: 0 }, LOCAL),
   ];
-  for (const call of calls) await assertDenied(call(), /^user ci \(deployer\) has no access to stack bank; [^\n]*$/);
+  for (const call of calls) await assert.rejects(call(), { code: "NotFound" });
+  // A grant shows an object, but does not allow changing it.
+  bench.allow("service=bank_db", "network=bank_net", "secret=*");
+  ({ ci } = bench);
+  for (const call of [...calls, ...stackCalls])
+    await assertDenied(call(), /^user ci \(deployer\) has no access to stack bank; [^\n]*$/);
   await assertDenied(ci.removeFile({ kind, ref: "shop_loose" }, LOCAL), /outside a stack/);
   await assertDenied(ci.pruneNetworks({ filters: [] }, LOCAL), /requires the admin role/);
 });

@@ -139,7 +139,7 @@ test("another stack's guarded route cannot be shadowed or put into maintenance, 
   for (const text of ["a.test/admin:80,exact", "a.test/admin/users,redirect=https://c.test", "x.b.test:80"])
     await assertDenied(bench.update(routed(text)), /taking requests from the restricted route/);
   await bench.ci.setRouteMaintenance({ ref: "a.test", enabled: true }, LOCAL);
-  await assertDenied(bench.ci.setRouteMaintenance({ ref: "a.test/admin", enabled: true }, LOCAL), /stack bank/);
+  await assert.rejects(bench.ci.setRouteMaintenance({ ref: "a.test/admin", enabled: true }, LOCAL), /no such route/);
   await bench.update(routed("a.test/admin/help:80"));
   assert.equal(printRoute(routeConfig(parseRoute(guarded))), guarded.replace(/(key=)?TOKEN/g, "<hidden>"));
 });

@@ -46,7 +46,7 @@ test("exec and attach need a task that the user could have started", async () =>
   const command = { ...ExecOpen.create(), args: ["sh"] };
   const exec = { $case: "exec", value: command } as const;
   for (const kind of [exec, { $case: "attach", value: { stdin: true } } as const]) {
-    await assertDenied(enter("bank_db", kind), /no access to stack bank/);
+    await assert.rejects(enter("bank_db", kind), { code: "NotFound" });
     await assertDenied(enter("shop_backup", kind), /may not enter task shop_backup.1:\n.*bind=\/srv/);
     await enter("shop_web", kind);
   }
@@ -92,7 +92,10 @@ for (const [call, kind] of [
     bench.fake.settle();
     setNodes("0.4.0");
     await assert.rejects(enter("shop_web", "exec"), { code: "InvalidArgument" });
+    await assert.rejects(enter("bank_db"), { code: "NotFound" });
+    bench.allow("service=bank_db");
     await assertDenied(enter("bank_db"), /no access to stack bank/);
+    bench.allow();
     await assertDenied(enter("shop_backup"), /bind=\/srv/);
     await assertDenied(enter("shop_host"), /network=host/);
     await enter("shop_tmp");
@@ -127,6 +130,8 @@ test("logs come only from the user's stacks, also from Redis under a name that w
     );
     return messages.flatMap(({ lines }) => lines.map(({ taskId }) => taskId));
   };
+  await assert.rejects(read({ serviceRef: "bank_db" }), { code: "NotFound" });
+  bench.allow("service=bank_db");
   await assertDenied(read({ serviceRef: "bank_db" }), /no access to stack bank/);
   await assertDenied(read({ serviceRef: "bank_db", search: { text: "x", untilMs: 0 } }), /no access to stack bank/);
   await assertDenied(
@@ -158,5 +163,6 @@ test("capsules come only from the user's stacks", async () => {
     bench.ci.capsules(CapsulesRequest.create({ service: name }), LOCAL);
   const found = (await Array.fromAsync(read(""))).flatMap((message) => message.capsules);
   assert.deepEqual(found.map(({ capsule }) => capsule?.taskId).sort(), ["own", "removed"]);
+  bench.allow("service=bank_db");
   await assertDenied(Array.fromAsync(read("bank_db")), /no access to stack bank/);
 });

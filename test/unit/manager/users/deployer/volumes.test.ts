@@ -104,7 +104,7 @@ test("a removal spares others' volumes, and one that fails has no later effect",
   for (const name of ["data", "audit", "old"]) cluster.setDisk(`a.shop_${name}`, {});
   cluster.stacks.set("shop_audit", "");
   await cluster.pass();
-  await assertDenied(remove("shop_audit"), /not a local volume of their stacks/);
+  await assert.rejects(remove("shop_audit"), /no such volume/);
   await assert.rejects(remove("shop_old"), /node host-a has not reported which stack/);
   cluster.broken.set("a", "it is busy");
   await assert.rejects(remove("shop_data"), /host-a: it is busy/);
