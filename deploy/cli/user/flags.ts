@@ -38,5 +38,8 @@ export function addSpecFlags(command: Command, mode: "create" | "update"): Comma
       count("--limit-builds"),
     );
   addSwitch(command, { flag: "--exclude-managers", help: "Keep the deployer's tasks off managers" });
-  return addSwitch(command, { flag: "--require-userns", help: "Run the deployer's tasks in user namespaces" });
+  return addSwitch(command, {
+    flag: "--require-userns",
+    help: "Run the deployer's tasks in user namespaces (the default if all nodes can)",
+  });
 }

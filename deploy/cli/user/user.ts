@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { invalid } from "../../../proto/base/errors.ts";
 import { DEFAULT_LIFETIME_DAYS, SELF, normalizeUser } from "../../../proto/model/users/user.ts";
 import { collectPages } from "../../../proto/rpc/pages.ts";
+import { confirmUnless } from "../confirm.ts";
 import { type Context, inform, print, warn, warnAll } from "../context.ts";
 import { type ListOptions, printList } from "../format/list.ts";
 import { inspectObjects } from "../inspect.ts";
@@ -21,7 +22,10 @@ import { COLUMNS, userJson, userRow } from "./format.ts";
 interface UpdateOptions extends UserChange {
   readonly suspend?: true;
   readonly resume?: true;
+  readonly yes?: true;
 }
+
+const YES_HELP = "Do not ask before adding grants that amount to root";
 
 export function addUser(command: Command, context: Context): void {
   addCredentialCommands(command, context);
@@ -39,10 +43,15 @@ function addCredentialCommands(command: Command, context: Context): void {
       `Lifetime of the credential (default ${DEFAULT_LIFETIME_DAYS}d; with --sso, no credential)`,
       parsePeriod,
     )
-    .action(async (name: string, options: UserChange & { readonly expires?: number }) => {
+    .option("-y, --yes", YES_HELP)
+    .action(async (name: string, options: UserChange & { readonly expires?: number; readonly yes?: true }) => {
       const warnings = await patternWarnings(context, name, options.stack);
       const lifetimeMs = options.expires ?? (options.sso === undefined ? 0 : undefined);
-      const credential = await createUser(context, { name, change: options, lifetimeMs }, onProgress);
+      const credential = await createUser(
+        context,
+        { name, change: options, lifetimeMs, confirm: confirmUnless(context, options.yes) },
+        onProgress,
+      );
       if (credential === undefined)
         inform(context, `Created user ${name}, who uses single sign-on and needs no context file.`);
       else await printCredential(context, name, credential);
@@ -98,6 +107,7 @@ function addChanges(command: Command, context: Context): void {
     .argument("<user...>")
     .option("--suspend", "Reject the user's credentials until --resume")
     .option("--resume", "Accept the user's credentials again, after --suspend or a recovery")
+    .option("-y, --yes", YES_HELP)
     .action((refs: readonly string[], options: UpdateOptions) => update(context, refs, options));
 
   command
@@ -113,12 +123,16 @@ function addChanges(command: Command, context: Context): void {
     });
 }
 
-async function update(context: Context, refs: readonly string[], options: UpdateOptions): Promise<void> {
+async function update(context: Context, refs: readonly string[], { yes, ...options }: UpdateOptions): Promise<void> {
   if (Object.keys(options).length === 0) throw invalid("nothing to update: see `tsswarm user update --help`");
   if (options.suspend && options.resume) throw invalid("conflicting options: specify either --suspend or --resume");
   const suspended = options.resume ? false : options.suspend;
   await forEachRef(context, refs, async (ref) => {
-    await updateUser(context, { ref, change: options, suspended }, ({ message }) => warn(context, message));
+    await updateUser(
+      context,
+      { ref, change: options, suspended, confirm: confirmUnless(context, yes) },
+      ({ message }) => warn(context, message),
+    );
     print(context, ref);
     if ((options.endpointAdd ?? options.endpointRm) !== undefined)
       inform(context, `Existing context files keep their endpoints. \`tsswarm user rotate ${ref}\` prints a new one.`);

@@ -102,7 +102,7 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
   });
 }
 
-/** The file may never have had the key, because a deployer's services get the mode from --require-userns. */
+/** The file may never have had the key, because a flag or a former deployer can also set the mode. */
 function usernsWarnings(
   before: NormalizedServiceSpec | undefined,
   after: NormalizedServiceSpec,

@@ -25,6 +25,7 @@ import type { Draft } from "./draft.ts";
 import { withPublishablePorts } from "./losses.ts";
 import { belongsTo, labelled, ownerText } from "./members.ts";
 import type { OrderedService } from "./order.ts";
+import { withRequiredUserns } from "./required-userns.ts";
 import type { StackObstacle } from "../../../proto/gen/stacks.ts";
 import { labeled } from "../../../proto/base/warning.ts";
 
@@ -38,7 +39,10 @@ export interface ServiceChange extends OrderedService {
 export function changeOf(draft: Draft, requested: OrderedService): ServiceChange {
   const { view, stack } = draft;
   const before = liveServiceNamed(view, requested.spec.name);
-  const written = { ...requested, spec: withExplicitSharing(labelled(requested.spec, stack)) };
+  const written = {
+    ...requested,
+    spec: withExplicitSharing(labelled(withRequiredUserns(draft, requested.spec, before?.spec), stack)),
+  };
   const prepared = checkedScaling(preparedSpec(view, written, { before: before?.spec }), before?.spec);
   const [missing] = missingExternals(view, prepared);
   if (missing !== undefined) throw notFound(missing.message);

@@ -8,9 +8,10 @@ import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto
 import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { isGranted } from "../../../proto/model/users/grants.ts";
 import { NOT_ON_MANAGERS } from "../../../proto/model/users/needs.ts";
-import { ownsStack } from "../../../proto/model/users/permissions.ts";
+import { denied, ownsStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
+import { HOST_DRIVER } from "../../../proto/model/network/driver.ts";
 import { serviceKeyOf } from "../../../proto/model/network/discovery.ts";
 import { earlierVolumeMounts } from "../../control/services/mounts.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -52,6 +53,12 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
     alias === serviceKeyOf(spec) || (spec.task.discovery !== undefined && !alias.startsWith(`${stackOf(spec) ?? ""}_`));
   const networks = spec.task.networks.map((attachment) => {
     const network = view.networks.get(attachment.target) ?? view.networks.byName(attachment.target)[0];
+    // Validation would advise --userns host, which only admins may set.
+    if (network?.spec.driver === HOST_DRIVER && user.spec.limits.requireUserns)
+      throw denied(
+        user,
+        `may not use the host's network, which does not work in a user namespace; an admin can allow this with \`tsswarm user update --require-userns=false --allow-add network=${network.spec.name} ${user.spec.name}\``,
+      );
     if (network === undefined || ownsStack(user, stackOf(network.spec))) return attachment;
     const dropped = attachment.aliases.filter(
       (alias) => isAutomatic(alias) && !dnsNamesOn(before, network.id).includes(alias),

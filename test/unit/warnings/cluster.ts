@@ -18,6 +18,7 @@ export const CLUSTER: WarningTable = {
     "records-missing": "Logs, events or stats that were never stored, or whose node is unreachable, cannot be shown.",
     "node-trouble": "It reports a host's condition, which the command did not cause and cannot repair.",
     "network-trouble": "It reports the network between the hosts, which the command cannot repair.",
+    "userns-unsupported": "A node's kernel or file system cannot provide user namespaces.",
     quorum: "A majority of the managers must be reachable.",
     "outcome-unknown": "A request whose response was lost may or may not have been applied, and the command fails.",
     "connection-failed": "The connection broke, which its user sees too.",

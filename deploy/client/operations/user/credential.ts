@@ -5,8 +5,9 @@ import { isSwarmError } from "../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import type { CredentialRequest, IssuedCredential, User } from "../../../../proto/gen/users.ts";
 import type { ContextFile } from "../../contexts/file.ts";
-import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
-import { type UserChange, newSpec } from "./spec.ts";
+import { type OnProgress, type OperationClient, reportLabeled, reportWarnings } from "../../operation.ts";
+import { type Consent, planUser } from "./safeguards.ts";
+import { type UserChange, emptySpec } from "./spec.ts";
 
 export interface Credential {
   /** Holds the only copy of the private key. */
@@ -14,7 +15,7 @@ export interface Credential {
   readonly user: User | undefined;
 }
 
-interface NewUser {
+interface NewUser extends Consent {
   readonly name: string;
   readonly change: UserChange;
   /** Of the credential, or 0 for the default. Without it, the user gets no credential. */
@@ -23,10 +24,12 @@ interface NewUser {
 
 export async function createUser(
   client: OperationClient,
-  { name, change, lifetimeMs }: NewUser,
+  { name, change, confirm, lifetimeMs }: NewUser,
   onProgress: OnProgress,
 ): Promise<Credential | undefined> {
-  const spec = newSpec(name, change);
+  const { question, spec, warnings } = await planUser(client, emptySpec(name), change);
+  if (question !== undefined) await confirm(question);
+  reportLabeled(onProgress, warnings);
   const control = await client.control();
   const create = (credential?: CredentialRequest): Promise<IssuedCredential> =>
     control.createUser({ spec, credential }, { signal: client.signal });

@@ -36,8 +36,8 @@ export type UserChange = { readonly [Name in `${List}${"" | "Add" | "Rm"}`]?: re
   readonly requireUserns?: boolean;
 };
 
-export function newSpec(name: string, change: UserChange): Spec {
-  return changedSpec(normalizeUser(User.create({ spec: { name } })).spec, change);
+export function emptySpec(name: string): Spec {
+  return normalizeUser(User.create({ spec: { name } })).spec;
 }
 
 /** Throws InvalidArgument if an entry to remove is missing, so that a typing error never leaves access in place. */

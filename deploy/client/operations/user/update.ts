@@ -4,9 +4,10 @@ import { normalizeUser } from "../../../../proto/model/users/user.ts";
 import { type OnProgress, type OperationClient, reportLabeled } from "../../operation.ts";
 import { patternWarnings } from "../../queries/stack-patterns.ts";
 import { retryOnConflict } from "../../retry-conflict.ts";
-import { type UserChange, changedSpec } from "./spec.ts";
+import { type Consent, planUser } from "./safeguards.ts";
+import type { UserChange } from "./spec.ts";
 
-interface UserUpdate {
+interface UserUpdate extends Consent {
   readonly ref: string;
   readonly change: UserChange;
   /** Absent means unchanged. */
@@ -15,17 +16,19 @@ interface UserUpdate {
 
 export async function updateUser(
   client: OperationClient,
-  { ref, change, suspended }: UserUpdate,
+  { ref, change, confirm, suspended }: UserUpdate,
   onProgress: OnProgress,
 ): Promise<void> {
   const { signal } = client;
   const control = await client.control();
   await retryOnConflict(async () => {
     const { id, meta, spec } = normalizeUser(await control.getUser({ ref }, { signal }));
+    const plan = await planUser(client, spec, change);
+    if (plan.question !== undefined) await confirm(plan.question);
     const request = {
       ref: id,
       version: meta.version,
-      spec: changedSpec(spec, change),
+      spec: plan.spec,
       suspended,
       replacesQuotas: true,
       replacesSso: true,
@@ -33,7 +36,7 @@ export async function updateUser(
     };
     const warnings = await patternWarnings(client, spec.name, change.stackAdd);
     await control.updateUser(request, { signal });
-    reportLabeled(onProgress, warnings);
+    reportLabeled(onProgress, [...plan.warnings, ...warnings]);
   });
 }
 

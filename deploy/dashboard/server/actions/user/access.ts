@@ -6,7 +6,7 @@ import { settingsOf } from "../../views/users/settings.ts";
 import { text } from "../fields.ts";
 import type { ActionHandler } from "../handler.ts";
 import { changeLines } from "./change.ts";
-import { getUser, lockoutWarnings, readUser } from "./target.ts";
+import { CONFIRMED, getUser, lockoutWarnings, readUser } from "./target.ts";
 
 const WORDS = { "user-suspend": ["update", "--suspend"], "user-resume": ["update", "--resume"], "user-remove": ["rm"] };
 
@@ -34,7 +34,7 @@ export const USER_ACCESS: ActionHandler<UserAccessAction> = {
   run: async ({ client, print }, { kind, user: ref }) => {
     const suspended = kind === "user-suspend";
     if (kind === "user-remove") await removeUser(client, { ref });
-    else await updateUser(client, { ref, change: {}, suspended }, ({ message }) => print(message));
+    else await updateUser(client, { ref, change: {}, suspended, ...CONFIRMED }, ({ message }) => print(message));
     return { kind: "done" };
   },
 };

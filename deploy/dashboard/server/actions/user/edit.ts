@@ -7,7 +7,8 @@ import { checkStillLimited } from "../../../../../proto/model/users/permissions.
 import { normalizeGrant } from "../../../../../proto/model/users/normalize-grant.ts";
 import type { OnProgress } from "../../../../client/operation.ts";
 import { createUser } from "../../../../client/operations/user/credential.ts";
-import { changedSpec, newSpec } from "../../../../client/operations/user/spec.ts";
+import { planUser } from "../../../../client/operations/user/safeguards.ts";
+import { emptySpec } from "../../../../client/operations/user/spec.ts";
 import { updateUser } from "../../../../client/operations/user/update.ts";
 import { patternWarnings } from "../../../../client/queries/stack-patterns.ts";
 import { type UserEdit, type UserSettings, keysOf } from "../../../api/users.ts";
@@ -15,7 +16,7 @@ import { settingsOf } from "../../views/users/settings.ts";
 import { VALUE_BYTES_MAX, fieldsOf, text } from "../fields.ts";
 import type { ActionHandler } from "../handler.ts";
 import { LABELS, changeLines, requestOf } from "./change.ts";
-import { checkNewName, getUser, lockoutWarnings, matcherWarnings, readUser } from "./target.ts";
+import { CONFIRMED, checkNewName, getUser, lockoutWarnings, matcherWarnings, readUser } from "./target.ts";
 
 export const USER_EDIT: ActionHandler<UserEdit> = {
   writes: ["createUser", "updateUser"],
@@ -35,9 +36,10 @@ export const USER_EDIT: ActionHandler<UserEdit> = {
     if (flags.length === 0) throw invalid("nothing to update: change a setting first");
     if (kind === "user-create") await checkNewName(client, name);
     const before = kind === "user-create" ? undefined : await getUser(client, name);
-    const spec = before === undefined ? newSpec(name, change) : changedSpec(before.spec, change);
+    const { question, spec, warnings: own } = await planUser(client, before?.spec ?? emptySpec(name), change);
     if (before !== undefined && change.allStacks !== true) checkStillLimited(before.spec, spec);
     const warnings = [
+      ...own,
       ...(change.allStacks === true ? [asWarning("access-granted", `${name} will see every stack.`)] : []),
       ...(change.role === UserRole.ADMIN
         ? [asWarning("access-granted", "An admin can do everything that root can, on every node.")]
@@ -53,16 +55,19 @@ export const USER_EDIT: ActionHandler<UserEdit> = {
         after: settingsOf({ ...spec, allow: spec.allow.map(normalizeGrant) }),
       }),
       warnings,
-      dependsOn: warnings,
+      ...(question !== undefined && {
+        loss: { name, text: `The limits of ${name} no longer protect the cluster. ${question}` },
+      }),
+      dependsOn: [...warnings, question ?? ""],
     };
   },
   run: async ({ client, print }, edit) => {
     const { change } = requestOf(edit);
     const show: OnProgress = ({ message }) => print(message);
-    if (edit.kind === "user-update") await updateUser(client, { ref: edit.user, change }, show);
+    if (edit.kind === "user-update") await updateUser(client, { ref: edit.user, change, ...CONFIRMED }, show);
     else {
       // The user gets no credential, so that no private key reaches a browser.
-      await createUser(client, { name: edit.user, change }, show);
+      await createUser(client, { name: edit.user, change, ...CONFIRMED }, show);
       print(nextStep(edit));
     }
     return { kind: "done" };

@@ -8,9 +8,13 @@ import { normalizeMatcher } from "../../../../../proto/model/users/sso.ts";
 import { type NormalizedUser, normalizeUser, userStatus } from "../../../../../proto/model/users/user.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import type { OperationClient } from "../../../../client/operation.ts";
+import type { Consent } from "../../../../client/operations/user/safeguards.ts";
 import { currentUser } from "../../cluster/identity.ts";
 import type { Target } from "../handler.ts";
 import { digestOf } from "../target.ts";
+
+/** An action runs only after its plan, with the same question, was confirmed. */
+export const CONFIRMED: Consent = { confirm: () => Promise.resolve() };
 
 export async function getUser(client: OperationClient, ref: string): Promise<NormalizedUser> {
   return normalizeUser(await (await client.control()).getUser({ ref }, { signal: client.signal }));

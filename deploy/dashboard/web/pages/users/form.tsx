@@ -76,7 +76,7 @@ export function UserForm({ frame, user }: { readonly frame: Frame; readonly user
           {...bind("stack")}
         />
       )}
-      {after.role === "deployer" && <DeployerFields bind={bind} />}
+      {after.role === "deployer" && <DeployerFields bind={bind} isNew={before.role !== "deployer"} />}
     </>,
     JSON.stringify(after) === JSON.stringify(before) || (after.role === "viewer" && isLimited && !hasStacks)
       ? undefined
@@ -84,7 +84,10 @@ export function UserForm({ frame, user }: { readonly frame: Frame; readonly user
   );
 }
 
-function DeployerFields({ bind }: { readonly bind: Bind }): VNode {
+function DeployerFields({ bind, isNew }: { readonly bind: Bind; readonly isNew: boolean }): VNode {
+  // An empty value leaves the choice to the default, which depends on the nodes.
+  const valuesOf = (name: UserSetting): Readonly<Record<"on" | "off", string>> =>
+    isNew && name === "require-userns" ? { on: "", off: "off" } : { on: "on", off: "" };
   return (
     <>
       <Field
@@ -111,8 +114,8 @@ function DeployerFields({ bind }: { readonly bind: Bind }): VNode {
         <label key={name} class="action-check">
           <input
             type="checkbox"
-            checked={bind(name).value === "on"}
-            onChange={(event) => bind(name).onInput(event.currentTarget.checked ? "on" : "")}
+            checked={bind(name).value === valuesOf(name).on}
+            onChange={(event) => bind(name).onInput(valuesOf(name)[event.currentTarget.checked ? "on" : "off"])}
           />
           {USER_SWITCHES[name]}
         </label>

@@ -95,7 +95,13 @@ test("each action has the effect of its command, and sends no key to the page", 
   await compare(create("team", { ...DEPLOYER, role: "viewer", sso: "group=Ann's $team, too\nemail=A@example.com" }));
   await compare(page.edit("team", { sso: "group=other", role: "deployer", stack: "blog" }));
   await compare(page.edit("ci", { stack: "shop\nblog", allow: "", "limit-cpu": "", "limit-backups": "9" }));
-  await compare(page.edit("ci", { "exclude-managers": "", "require-userns": "on" }));
+  await compare(page.edit("ci", { "exclude-managers": "", "require-userns": "" }));
+  await compare(page.edit("ci", { "require-userns": "on" }));
+  await compare(create("plain", { ...DEPLOYER, "require-userns": "off", sso: "group=plain" }));
+  assert.deepEqual(
+    [page.user("team").spec.limits.requireUserns, page.user("plain").spec.limits.requireUserns],
+    [true, false],
+  );
   await compare(page.edit("ci", { role: "admin" }));
   for (const kind of ["user-suspend", "user-resume", "user-remove"] as const) await compare({ kind, user: "ci" });
 });
@@ -161,4 +167,15 @@ test("a plan rejects a name that is invalid or taken", async () => {
   await run(create("ci", DEPLOYER));
   for (const [name, message] of Object.entries({ "Ann B": /lower-case/, self: /reserved/, ci: /already exists/ }))
     assert.match(JSON.stringify(await serve(create(name, DEPLOYER))), message);
+});
+
+test("a grant that amounts to root is saved only after the user's name is typed", async () => {
+  const { plan, serve, stored } = await open();
+  const action = create("ci", { ...DEPLOYER, allow: "bind=/\ncapability=SYS_ADMIN" });
+  const { loss, token } = await plan(action);
+  assert.match(loss?.text ?? "", /amount to root.*bind=\/: .*capability=SYS_ADMIN: /s);
+  await serve(action, token);
+  assert.deepEqual(stored(), []);
+  await serve(action, token, "ci");
+  assert.equal(stored().length, 1);
 });

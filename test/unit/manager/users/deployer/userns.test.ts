@@ -67,3 +67,27 @@ test("an update from a client that does not know the mode keeps it", async () =>
   await bench.update(service({ image: "web:2" }), { knowsUserns: true }, bench.control);
   assert.equal(modeIn(bench), "");
 });
+
+test("an admin's deploy of the same file keeps the user namespace only while a deployer requires it", async () => {
+  const bench = await open();
+  const { spec } = shop({ "compose.yml": STACK, password: "1" });
+  bench.limit({ requireUserns: true });
+  await bench.submit(spec);
+  bench.finish();
+  const { specVersion } = bench.service("shop_web");
+  await bench.deploy(spec);
+  assert.deepEqual([modeIn(bench), bench.service("shop_web").specVersion], ["private", specVersion]);
+  bench.limit({ requireUserns: false });
+  await bench.deploy(spec);
+  assert.equal(modeIn(bench), "");
+});
+
+test("the host's network is denied with the flag that ends the requirement", async () => {
+  const bench = await open();
+  const spec = service({}, { networks: [{ target: "host" }] });
+  bench.allow("network=host");
+  bench.limit({ requireUserns: true });
+  await assertDenied(bench.create(spec), /user update --require-userns=false --allow-add network=host ci/);
+  bench.limit({ requireUserns: false });
+  await bench.create(spec);
+});
