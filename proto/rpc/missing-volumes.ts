@@ -23,6 +23,6 @@ export async function missingVolumes<Volume extends { readonly name: string }>(
     .filter((each) => !volumes.some(({ name }) => name === each.name))
     .map((each) => ({
       ...each,
-      message: `volume "${each.name}" is declared as external, but no available node has it: create it with "tsswarm volume create ${each.name}"`,
+      message: `volume "${each.name}" is declared as external, but no available node has it: create it with "tsswarm volume create ${each.name}" (outside their stacks, a deployer needs the grant volume=${each.name})`,
     }));
 }

@@ -34,14 +34,26 @@ export function scopedReads(whole: ClusterControl, deps: ControlDeps, scope: Sco
       for await (const page of whole.listNodes(request, context))
         yield { ...page, programPorts: page.programPorts.filter(({ serviceId }) => view.services.get(serviceId)) };
     },
-    async *listRoutes(request, context) {
-      // The cluster's redirects are in no stack.
-      for await (const page of scoped.listRoutes(request, context))
+    async *listRoutes({ serviceIds: asked }, context) {
+      // A route's state depends on secrets and certificates that may be hidden. "" stands for the cluster's routes.
+      const all = asked.length > 0 ? asked : ["", ...view.services.all().map(({ id }) => id)];
+      const seen = new Set(all.filter((id) => id === "" || view.services.get(id) !== undefined));
+      // An empty list would select every route.
+      for await (const page of whole.listRoutes({ serviceIds: ["", ...seen] }, context))
         yield {
           ...page,
-          routes: page.routes.filter(({ config, serviceId }) => serviceId !== "" || !config?.options?.redirect),
+          routes: page.routes.filter(
+            ({ config, serviceId }) => seen.has(serviceId) && (serviceId !== "" || !config?.options?.redirect),
+          ),
           config: page.config && { ...page.config, redirects: undefined },
         };
+    },
+    async *listBackupSummaries(request, context) {
+      // The backups of a granted volume are hidden, so it would appear to have none.
+      const isKnown = (volume: string): boolean =>
+        scope.hasVolume(volume) || view.backupStates.byVolume(volume).length > 0;
+      for await (const { summaries } of scoped.listBackupSummaries(request, context))
+        yield { summaries: summaries.filter(({ volume }) => isKnown(volume)) };
     },
     async *listAlerts(request, context) {
       for await (const { alerts } of whole.listAlerts(request, context))

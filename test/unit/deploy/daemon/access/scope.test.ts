@@ -247,8 +247,11 @@ test("a grant shows its object, but not the other stacks that use it", async () 
     volumes.map(({ name }) => name),
     ["blog_new", "shop_data"],
   );
-  assert.doesNotMatch(await ask("other", "listBackupStates", {}), /shop/);
-  await changeUser("other", { allow: [...GRANTS, "service=mail*"] });
+  for (const name of ["listBackupStates", "listBackupSummaries"])
+    assert.doesNotMatch(await ask("other", name, {}), /shop/);
+  assert.doesNotMatch(await ask("other", "listRoutes", { serviceIds: ["site"] }), /site/);
+  await changeUser("other", { allow: [...GRANTS, "service=mail*", "service=site"] });
+  assert.match(await ask("other", "listRoutes", {}), /site\.test/);
   assert.match(await ask("other", "getService", { ref: "mailer" }), /blog:1/);
   assert.match(await ask("other", "removeService", { ref: "mailer" }), /^PermissionDenied/);
 });
