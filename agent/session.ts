@@ -29,7 +29,7 @@ import type { ClusterCredentials, CredentialChanges } from "./cluster-credential
 import { type NetworkLink, REPLY_TIMEOUT_MS, followNetworks } from "./session-networks.ts";
 import type { ShutdownNotice } from "./shutdown-notice.ts";
 import type { StatusReporter } from "./status-reporter.ts";
-import { taskReport } from "./task-report.ts";
+import { encryptionInUse, taskReport } from "./task-report.ts";
 import type { Assignment, ServeVolumes, TaskSupervisor } from "./task-supervisor.ts";
 
 const DESCRIBE_EVERY_MS = 20_000;
@@ -134,7 +134,8 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
   const group = new Group(signal);
   try {
     const description = await describe(options);
-    const request = { description, sessionId: options.sessionId, reportsTasks: true };
+    const encryption = encryptionInUse(options.networks?.follower.table);
+    const request = { description, sessionId: options.sessionId, reportsTasks: true, encryption };
     const messages = options.client.session(request, { signal: group.signal })[Symbol.asyncIterator]();
     const first = await untilRegistered(options, messages.next(), signal);
     if (first.done === true) throw streamEnded("session");

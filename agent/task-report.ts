@@ -1,9 +1,10 @@
 // The report that this node sends to a manager restored from a backup: its tasks, with the network table entries that
 // each depends on. Any of them may be missing from the backup.
 
-import type { TaskReport } from "../proto/gen/dispatcher.ts";
+import type { EncryptionInUse, TaskReport } from "../proto/gen/dispatcher.ts";
 import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../proto/gen/networks.ts";
 import { Task } from "../proto/gen/objects.ts";
+import { hasEncryptedOption } from "../proto/model/network/encryption.ts";
 import type { NormalizedTask } from "../proto/model/objects.ts";
 import { writesLocalVolume } from "../proto/model/restore.ts";
 import { isTerminal } from "../proto/model/task/state.ts";
@@ -33,8 +34,19 @@ export function* taskReport(
     yield { tasks: page, nodes: [], more: true };
     [page, bytes] = [[], 0];
   }
-  const ingressEncrypted = table?.networks.values().some(({ encrypted, ingress }) => ingress && encrypted);
+  const ingressEncrypted = encryptionInUse(table)?.dataPath;
   yield { tasks: page, nodes: [...(table?.nodes.values() ?? [])], more: false, ingressEncrypted };
+}
+
+export function encryptionInUse(table: KnownNetworks | undefined): EncryptionInUse | undefined {
+  const tunnel = table?.nodes.values().find((node) => node.tunnel !== undefined)?.tunnel;
+  const networks = [...(table?.networks.values() ?? [])].filter(({ encrypted }) => encrypted);
+  if (tunnel === undefined && networks.length === 0) return undefined;
+  return {
+    dataPath: networks.some(({ ingress }) => ingress),
+    networks: networks.filter(hasEncryptedOption).map(({ name }) => name),
+    tunnelPort: tunnel?.port ?? 0,
+  };
 }
 
 function described(task: NormalizedTask, table: KnownNetworks | undefined): Task {

@@ -11,6 +11,7 @@ export type {
 } from "./types.ts";
 export type { AcmeHttp } from "./certificates/acme.ts";
 export type { PostWebhook } from "./alerts/sender.ts";
+export type { ExchangeNonce } from "./ca/tunnel-probe.ts";
 export type { BootstrapRequest, BootstrapResult } from "./membership/bootstrap.ts";
 export type { ClusterControl } from "./control/cluster-control.ts";
 export { fetchClusterState, openBackupImages } from "./backup/from-repository.ts";

@@ -261,6 +261,7 @@ export class Manager implements GroupManager {
           ...deps,
           queryTag: this.#options.queryTag,
           verifyImage: this.#options.verifyImage,
+          exchangeNonce: this.#options.exchangeNonce,
           alerts: this.alerts,
           acme: outside(clock, this.#options.acmeHttp),
           repositories: this.#options.repositories,

@@ -16,6 +16,7 @@ import type { RpcChannel } from "../proto/rpc/channel.ts";
 import type { RpcServer } from "../proto/rpc/server.ts";
 import type { Alerts } from "./alerts/alerts.ts";
 import type { PostWebhook } from "./alerts/sender.ts";
+import type { ExchangeNonce } from "./ca/tunnel-probe.ts";
 import type { AcmeHttp } from "./certificates/acme.ts";
 import type { BootstrapRequest, BootstrapResult } from "./membership/bootstrap.ts";
 import type { History } from "./history/types.ts";
@@ -45,6 +46,8 @@ export interface GroupManagerOptions {
   readonly dial: (addr: string) => RpcChannel;
   /** Probes the hosts of nodes behind NAT. */
   readonly pingTunnel?: TunnelPing;
+  /** Tests the tunnel's port for hosts that join. */
+  readonly exchangeNonce?: ExchangeNonce;
   /** Replaces gRPC over `dial`, for tests and the simulator. */
   readonly network?: ManagerNetwork;
   /** This node's connection to the cluster's Redis. */

@@ -91,6 +91,7 @@ export { sdNotify } from "./notify.ts";
 export { type NetworkJob, NetworkWorker } from "./network/network.ts";
 export { PacketListener } from "./network/packet-listener.ts";
 export type { QueuedPacket } from "./network/packet-queue.ts";
+export { watchUdp } from "./network/udp-watch.ts";
 export * as ethtool from "./network/ethtool.ts";
 export {
   type Listener,

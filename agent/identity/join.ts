@@ -34,6 +34,13 @@ export interface JoinOptions extends IdentityOptions {
   readonly dial: Dial;
   /** From `JoinKey`. A new key by default. */
   readonly key?: KeyAndRequest;
+  /** Runs with the verified manager before the node is created, so that a failure leaves nothing in the cluster. */
+  readonly preflight?: (client: CaClient, request: TokenRequest) => Promise<void>;
+}
+
+interface TokenRequest {
+  readonly csrPem: Uint8Array;
+  readonly token: string;
 }
 
 type TokenOptions = Pick<JoinOptions, "dial" | "remotes" | "token">;
@@ -58,9 +65,10 @@ type CaClient = Client<typeof NodeCaService>;
  */
 export function joinCluster(options: JoinOptions, signal: AbortSignal): Promise<NodeIdentity> {
   const { availability } = options;
-  const issuer = tokenIssuer(options, (client, request, call) =>
-    client.issueNodeCertificate({ ...request, availability, level: LEVEL }, call),
-  );
+  const issuer = tokenIssuer(options, async (client, request, call) => {
+    await options.preflight?.(client, request);
+    return client.issueNodeCertificate({ ...request, availability, level: LEVEL }, call);
+  });
   return NodeIdentity.create(options, { issuer, managers: options.remotes, key: options.key }, signal);
 }
 
@@ -79,11 +87,7 @@ export function rejoinCluster(
 
 function tokenIssuer(
   { dial, remotes, token }: TokenOptions,
-  send: (
-    client: CaClient,
-    request: { readonly csrPem: Uint8Array; readonly token: string },
-    call: CallOptions,
-  ) => Promise<IssueNodeCertificateResponse>,
+  send: (client: CaClient, request: TokenRequest, call: CallOptions) => Promise<IssueNodeCertificateResponse>,
 ): Issuer {
   const { caDigest } = parseJoinToken(token);
   if (remotes.length === 0 || remotes.length > REMOTES_MAX)

@@ -28,6 +28,7 @@ import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
 import { TableWaiters } from "./table/table-waiters.ts";
 import { addressesOf, isBridged, namespaceOf } from "./task-mode.ts";
+import type { KeyCopy } from "./tunnel/keys.ts";
 import type { WireguardTunnel } from "./tunnel/tunnel.ts";
 import { type WithdrawTask, Withdrawals } from "./withdrawals.ts";
 import { redirectToOwnName } from "./named-listeners.ts";
@@ -122,9 +123,10 @@ export class ClusterNetworks {
 
   /** Restores the saved network table. `listenAddr` is the host:port that the node listens on as a manager. */
   async join(
-    self: NodeAddress & { readonly nodeId: string; readonly listenAddr: string },
+    self: NodeAddress & { readonly nodeId: string; readonly listenAddr: string; readonly keyCopy?: KeyCopy },
     signal: AbortSignal,
   ): Promise<void> {
+    this.#options.tunnel?.useKeyCopy(self.keyCopy);
     this.#nodeId = self.nodeId;
     this.#listenAddr = self.listenAddr;
     this.#address = self;
@@ -146,6 +148,11 @@ export class ClusterNetworks {
   /** Undefined outside a cluster. */
   async tunnelSupport(): Promise<TunnelSupport | undefined> {
     return this.#nodeId === undefined ? undefined : this.#options.tunnel?.support(this.#address);
+  }
+
+  /** Throws if this host cannot run a tunnel on the port. Call it outside a cluster. */
+  async tryTunnel(port: number, signal: AbortSignal): Promise<void> {
+    await this.#options.tunnel?.tryOut(port, signal);
   }
 
   get descriptionChanged(): Notifier | undefined {

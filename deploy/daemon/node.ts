@@ -59,6 +59,9 @@ const ADOPTION_MS = 3_000;
 const POLL_MS = 20;
 const SHUTTING_DOWN = "this node is shutting down; restart tsswarmd first";
 
+const tunnelChecks = (): Promise<typeof import("./membership/tunnel-checks.ts")> =>
+  import("./membership/tunnel-checks.ts");
+
 export class SwarmNode {
   readonly imageHandlers: ReturnType<typeof createImageHandlers>;
   readonly volumeHandlers: ReturnType<typeof createVolumeHandlers>;
@@ -207,7 +210,8 @@ export class SwarmNode {
       if (request.forceNewCluster) return this.#forceNewCluster(request, signal);
       this.#requireNoCluster();
       const { addresses, note } = await newAddresses(this.#options, request);
-      const { spec, availability } = request;
+      const { availability } = request;
+      const spec = await (await tunnelChecks()).newClusterSpec(this.#options, request.spec, signal);
       const nodeId = newId(this.#options.random);
       const made = await this.#bootstrap(addresses, signal, (managers, options, csrPem) =>
         managers.create(
@@ -281,6 +285,8 @@ export class SwarmNode {
             availability,
             dial: tlsChannel,
             key: await this.#joinKey.for(token),
+            preflight: async (client, credentials) =>
+              (await tunnelChecks()).checkJoin({ ...this.#options, addresses }, { client, ...credentials }, signal),
           },
           signal,
         );

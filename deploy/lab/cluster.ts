@@ -71,8 +71,8 @@ export async function loadImage(lab: Lab, node: LabNode, file: string, signal: A
 export async function formCluster(lab: Lab, signal: AbortSignal): Promise<void> {
   const [first, ...others] = lab.nodes;
   if (first === undefined) return;
-  const { heartbeatPeriodMs } = lab;
-  const spec = heartbeatPeriodMs === undefined ? undefined : ClusterSpec.create({ name: "default", heartbeatPeriodMs });
+  const { encryptDataPath, heartbeatPeriodMs } = lab;
+  const spec = ClusterSpec.create({ name: "default", heartbeatPeriodMs, encryptDataPath });
   const { addr, joinTokenWorker } = await withNode(lab, first, (local) =>
     local.swarmInit(
       {

@@ -30,6 +30,8 @@ export interface Lab {
   readonly cdiSpecDir?: string;
   /** If set, every daemon serves metrics. */
   readonly metrics?: true;
+  /** Defaults to true, as for any new cluster. */
+  readonly encryptDataPath?: boolean;
   /** Further flags for daemons, by node name. */
   readonly daemonFlags?: Readonly<Record<string, readonly string[]>>;
   /** Defaults to flat. */
@@ -105,6 +107,7 @@ export function planLab(options: {
   readonly genericResources?: readonly string[] | undefined;
   readonly cdiSpecDir?: string | undefined;
   readonly metrics?: boolean | undefined;
+  readonly encryptDataPath?: boolean | undefined;
   readonly topology?: Topology | undefined;
   readonly delayMs?: number | undefined;
 }): Lab {
@@ -133,6 +136,7 @@ export function planLab(options: {
     ...(genericResources.length === 0 ? {} : { genericResources: resourcesByNode(nodes, genericResources) }),
     ...(options.cdiSpecDir === undefined ? {} : { cdiSpecDir: options.cdiSpecDir }),
     ...(options.metrics === true ? { metrics: true } : {}),
+    ...(options.encryptDataPath === false ? { encryptDataPath: false } : {}),
     ...(topology === "flat" ? {} : { topology }),
     ...(delayMs === 0 ? {} : { delayMs }),
     nodes: nodes.map((node, index) => ({ ...node, address: layoutOf({ topology }).address(index, node.name) })),

@@ -104,6 +104,8 @@ export async function powerOff(lab: Lab, node: string): Promise<void> {
   await unpinNamespaces(runDir);
   await unmountAll(runDir);
   await unmountAll(join(stateDir, "volumes"));
+  // A real host has these keys in memory.
+  await rm(join(runDir, "tunnel"), { recursive: true, force: true });
 }
 
 /** Kills every process in a router's network namespace. */

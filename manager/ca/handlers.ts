@@ -11,6 +11,8 @@ import type {
   IssueNodeCertificateRequest,
   IssueNodeCertificateResponse,
   NodeCaService,
+  ProbeTunnelRequest,
+  ProbeTunnelResponse,
   RejoinNodeRequest,
   ReportNodeCertificateRequest,
 } from "../../proto/gen/ca.ts";
@@ -22,7 +24,7 @@ import { newId } from "../../proto/model/ids.ts";
 import { VERSION } from "../../proto/model/levels.ts";
 import { type NormalizedCluster, type NormalizedNode, normalizeNode } from "../../proto/model/objects.ts";
 import { checkSupported } from "../../proto/model/supported.ts";
-import type { Caller } from "../../proto/rpc/caller.ts";
+import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { NodeRoleName } from "../../proto/rpc/tls.ts";
 import { notAppliedError } from "../store/not-applied.ts";
@@ -32,8 +34,9 @@ import { admit, rejoining, storeAdmitted, storeRejoined } from "./admission.ts";
 import { Authority, CSR_LENGTH_MAX, certifiedNode } from "./authority.ts";
 import { rejectionLog } from "./join-limits.ts";
 import { checkKey, withIssuedKey, withUsedKey } from "./node-keys.ts";
+import { type TunnelProbeDeps, probeTunnel } from "./tunnel-probe.ts";
 
-export interface NodeCaOptions {
+export interface NodeCaOptions extends TunnelProbeDeps {
   readonly store: Pick<Store, "update" | "view">;
   readonly clock: Clock;
   readonly random: Random;
@@ -71,6 +74,7 @@ export function nodeCaHandlers(options: NodeCaOptions): Handlers<typeof NodeCaSe
     issueNodeCertificate: (request, { caller }) =>
       ca.limited(request, () => (request.token === "" ? ca.renew(request, caller) : ca.join(request, caller))),
     rejoinNode: (request) => ca.limited(request, () => ca.rejoin(request)),
+    probeTunnel: (request, context) => ca.limited(request, () => ca.probe(request, context)),
     reportNodeCertificate: (request, { caller }) => ca.report(request, caller),
   };
 }
@@ -105,9 +109,21 @@ class NodeCa {
     }
   }
 
+  async probe(request: ProbeTunnelRequest, context: CallContext): Promise<ProbeTunnelResponse> {
+    const { clock, store } = this.#options;
+    this.cluster();
+    try {
+      admit(store.view(), request, clock.now());
+    } catch (error) {
+      this.#logRejection(sourceOf(context.caller));
+      throw error;
+    }
+    return await probeTunnel({ ...this.#options, view: store.view() }, request, context);
+  }
+
   async join(request: IssueNodeCertificateRequest, caller: Caller): Promise<IssueNodeCertificateResponse> {
     const { clock, store, random, logger } = this.#options;
-    const from = "addr" in caller ? caller.addr : "this machine";
+    const from = sourceOf(caller);
     // Without a cluster, no token is known to be invalid.
     this.cluster();
     try {
@@ -231,6 +247,10 @@ class NodeCa {
       this.#authority = { caDigest: root.caDigest, opened: Authority.openStored(this.#options, root) };
     return this.#authority.opened;
   }
+}
+
+function sourceOf(caller: Caller): string {
+  return "addr" in caller ? caller.addr : "this machine";
 }
 
 /** A certificate that was signed in an earlier phase of a rotation must not reach its node. */

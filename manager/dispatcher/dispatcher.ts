@@ -40,6 +40,8 @@ import { NetworkFeed } from "./network/feed.ts";
 import { type NetworkHandlers, networkHandlers } from "./network/handlers.ts";
 import { PathReports } from "./network/path-reports.ts";
 import { Routers } from "./network/routers.ts";
+import { hostOf } from "../../proto/model/network/node-address.ts";
+import { keepEncryption } from "./restore/encryption.ts";
 import { keyOwner, keysOf } from "./network/tunnel-keys.ts";
 import { type HostsOptions, NodeLiveness } from "./liveness/node-liveness.ts";
 import { RegistrationQueue } from "./registration-queue.ts";
@@ -234,6 +236,9 @@ export class Dispatcher {
       this.#life.arrived(nodeId, addr, { isResumed });
       const ready = nodeReady(nodeId, { description, addr });
       let level = this.#storedLevel();
+      // It comes first, so that the node never gets a table with less encryption than it has.
+      if (store.view().nodes.get(nodeId)?.mayRejoin === true && request.encryption !== undefined)
+        await this.#writer.write([keepEncryption(request.encryption)]);
       await this.#writer.write([ready]);
       let reported: Pick<SessionMessage, "node" | "managers" | "hasMovingTasks" | "trust"> | undefined;
       let announced = new Set<string>();
@@ -419,11 +424,4 @@ export class Dispatcher {
     this.#managers = found;
     for (const session of this.#sessions.values()) session.changed.raise();
   }
-}
-
-/** Strips the port, which is the connection's ephemeral one. */
-function hostOf(addr: string): string {
-  const colon = addr.lastIndexOf(":");
-  const host = colon < 0 ? addr : addr.slice(0, colon);
-  return host.replace(/^\[(.*)\]$/, "$1").replace(/^::ffff:(?=\d+\.)/, "");
 }

@@ -20,6 +20,7 @@ import { checkHandlers } from "../alerts/handlers.ts";
 import { announceRouters } from "../alerts/announce-routers.ts";
 import { Advisor } from "../autoscale/advisor.ts";
 import { nodeCaHandlers } from "../ca/handlers.ts";
+import type { ExchangeNonce } from "../ca/tunnel-probe.ts";
 import { driveRotations, prepareRotation } from "../ca/rotation.ts";
 import { rotateTokens } from "../ca/tokens.ts";
 import { UserAuthority } from "../ca/user-authority.ts";
@@ -90,6 +91,7 @@ export interface LeaderServicesOptions {
   readonly alerts?: Alerts | undefined;
   readonly acme?: ReturnType<typeof outside> | undefined;
   readonly verifyImage?: AdmissionDeps["verifyImage"];
+  readonly exchangeNonce?: ExchangeNonce | undefined;
   readonly queryTag?: DailyCheckDeps["queryTag"];
   readonly repositories?: Repositories | undefined;
   readonly imageExporter?: ImageExporter | undefined;
@@ -156,7 +158,14 @@ export class LeaderServices {
       logger: logger.child("leader"),
     });
     const signing = authoredStore(store, log.self.nodeId);
-    const nodeCa = nodeCaHandlers({ store: signing, clock, random, logger: logger.child("ca") });
+    const nodeCa = nodeCaHandlers({
+      ...options,
+      leaderId: log.self.nodeId,
+      store: signing,
+      clock,
+      random,
+      logger: logger.child("ca"),
+    });
     this.nodeCa = linearizableWrites(withAuthors(nodeCa), { log, store });
     this.imageSources = new ImageSources({
       store,

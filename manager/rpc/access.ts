@@ -77,6 +77,7 @@ export const ACCESS: AccessTable = {
     issueNodeCertificate: [...ANYONE, "expired"],
     reportNodeCertificate: NODES,
     rejoinNode: ["anonymous"],
+    probeTunnel: ["anonymous"],
   },
   raftMembership: {
     join: MANAGERS,

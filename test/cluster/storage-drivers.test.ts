@@ -152,7 +152,7 @@ test("a daemon in a container picks vfs and runs a service with limits", async (
     await inner("info"),
     /Storage Driver:\s+vfs\n[^]*overlay2 does not work here \(the file system is overlayfs/,
   );
-  await inner("swarm init");
+  await inner("swarm init --encrypt-data-path=false");
   await inner("image load --demo");
   await inner(`service create --name site --limit-memory 64m -p 8080:80 ${DEMO}`);
   assert.notEqual(await on("m1", "exec inner wget -qO- http://127.0.0.1:8080"), "");

@@ -146,7 +146,7 @@ export class TunnelDevice {
     if (state.port !== port)
       await wireguard.configure({ port }, signal).catch((error: unknown) => {
         if (!hasErrno(error, "EADDRINUSE")) throw error;
-        const message = `UDP port ${port} is in use on this node; stop the program that uses it`;
+        const message = `UDP port ${port} is in use on this node; stop the program that uses it, or choose another --tunnel-port for the cluster`;
         throw new SwarmError("FailedPrecondition", message, { cause: error });
       });
     const hasNewKey = state.publicKey !== key.publicKey;

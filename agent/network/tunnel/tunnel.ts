@@ -17,7 +17,7 @@ import { NatTraversal } from "../nat/traversal.ts";
 import type { NodeAddress } from "../path/data-path.ts";
 import { type TunnelAccess, tunnelAddressOf, tunnelPath } from "./access.ts";
 import { TunnelDevice, type TunnelPlan } from "./device.ts";
-import { TunnelKeys } from "./keys.ts";
+import { type KeyCopy, TunnelKeys, newKeyPair } from "./keys.ts";
 import { rotationStep } from "./rotation.ts";
 
 /** While a node has a next key, the device is checked this often for a handshake with it. */
@@ -25,6 +25,7 @@ const ROTATION_POLL_MS = 200;
 /** After this long without a change of the nodes, the periodic repair is enough. */
 const ROTATION_MS_MAX = 120_000;
 const OWN_ADDRS_MAX = 256;
+const TRIAL = { address: "192.0.2.1", mtu: 1_280, isRelay: false };
 const IMPLEMENTATIONS = {
   kernel: TunnelSupport_Implementation.KERNEL,
   "wireguard-go": TunnelSupport_Implementation.WIREGUARD_GO,
@@ -68,6 +69,23 @@ export class WireguardTunnel implements TunnelAccess {
       peers: (signal) => this.peers(signal),
       apply: (signal) => this.#follow(signal),
     });
+  }
+
+  /** Call this before the key is first used. */
+  useKeyCopy(copy: KeyCopy | undefined): void {
+    this.#keys.copy = copy;
+  }
+
+  /** Creates a device without peers and removes it again. Throws if that fails. */
+  tryOut(port: number, signal: AbortSignal): Promise<void> {
+    return this.#turn.run(async () => {
+      try {
+        await this.#device.follow({ ...TRIAL, port, key: newKeyPair(), peers: () => [] }, signal);
+      } finally {
+        await this.#device.remove(new AbortController().signal);
+        await this.#device.removeNamespace();
+      }
+    }, signal);
   }
 
   /** Describes this node's end of the tunnel for the managers. */
@@ -168,6 +186,11 @@ export class WireguardTunnel implements TunnelAccess {
         this.nat.stop();
         return [];
       }
+      await this.#keys
+        .updateCopy()
+        .catch((error: unknown) =>
+          this.#options.logger.warn("failed to save the tunnel's key", { error: errorText(error) }),
+        );
       // The second attempt has a new device.
       const found = await this.#attempt(plan, signal);
       const result = found instanceof SwarmError ? await this.#attempt(plan, signal) : found;

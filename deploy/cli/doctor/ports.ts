@@ -74,7 +74,7 @@ function dataPathPort(host: PortsHost): KernelCheck {
   );
 }
 
-/** Most clusters do not use the port, so only a conflict is listed. The kernel's WireGuard socket has no process. */
+/** A cluster may use another port, so only a conflict is listed. The kernel's WireGuard socket has no process. */
 function tunnelPort(host: PortsHost): readonly KernelCheck[] {
   const port = DEFAULTS.tunnelPort;
   const holder = holderOf(host, "udp", port) ?? "";

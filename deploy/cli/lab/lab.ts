@@ -10,7 +10,7 @@ import { SwarmError } from "../../../proto/base/errors.ts";
 import { ago, parseDuration } from "../../../proto/base/units.ts";
 import { type Context, print } from "../context.ts";
 import { printList } from "../format/list.ts";
-import { collect, parseIntegerFlag } from "../options.ts";
+import { addSwitch, collect, parseIntegerFlag } from "../options.ts";
 import { untilUp } from "../../lab/cluster.ts";
 import { type Lab, MANAGERS_MAX, NODES_MAX, listLabs, nodeOf, labNodePaths, planLab, readLab } from "../../lab/lab.ts";
 import { type Direction, cutNode, healNode } from "../../lab/network.ts";
@@ -27,6 +27,7 @@ interface UpOptions extends Named {
   readonly workers: string;
   readonly dispatcherHeartbeat?: string;
   readonly metrics?: boolean;
+  readonly encryptDataPath?: boolean;
   readonly cdiSpecDir?: string;
   readonly topology: Topology;
   readonly delay?: string;
@@ -46,7 +47,10 @@ export function addLab(command: Command, context: Context): void {
     );
   };
 
-  named(command.command("up").description("Create a cluster on this host"))
+  addSwitch(named(command.command("up").description("Create a cluster on this host")), {
+    flag: "--encrypt-data-path",
+    help: "Encrypt the traffic between nodes (default true)",
+  })
     .option("--managers <number>", "Number of managers", "1")
     .option("--workers <number>", "Number of workers", "2")
     .option(
@@ -75,6 +79,7 @@ export function addLab(command: Command, context: Context): void {
         nowMs: context.now(),
         heartbeatPeriodMs,
         metrics: options.metrics,
+        encryptDataPath: options.encryptDataPath,
         cdiSpecDir: options.cdiSpecDir,
         topology: options.topology,
         delayMs: options.delay === undefined ? undefined : parseDuration(options.delay),

@@ -16,7 +16,7 @@ export interface EncryptionOptions {
 export function addEncryptionFlags(command: Command): void {
   addSwitch(command, {
     flag: "--encrypt-data-path",
-    help: "Encrypt the traffic of all overlay networks between nodes, including ingress",
+    help: "Encrypt the traffic of all overlay networks between nodes, including ingress (default true in a new cluster)",
   });
   command.option(
     "--tunnel-port <uint32>",

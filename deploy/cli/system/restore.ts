@@ -3,10 +3,7 @@
 import type { Command } from "commander";
 import { SwarmError, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
-import { isDirect } from "../../../proto/model/network/driver.ts";
-import { normalizeNetwork } from "../../../proto/model/objects.ts";
 import { APPLY_COMMAND, STATUS_COMMAND } from "../../../proto/model/restore.ts";
-import { collectPages } from "../../../proto/rpc/pages.ts";
 import { retry } from "../../client/follow.ts";
 import { restoreStatus, untilNodesReported, untilRestoreApplied } from "../../client/operations/system.ts";
 import { type Context, print, warn } from "../context.ts";
@@ -101,8 +98,8 @@ async function restore(context: Context, file: string | undefined, options: Opti
   }
   await retry(context, () => warnOfEmptySecrets(context));
   warnOfUnconfirmedUsers(context, await retry(context, () => restoreStatus(context)));
-  await retry(context, () => warnOfLostEncryption(context, { isHeld }));
   if (isHeld) await printHold(context);
+  else await retry(context, () => warnOfLostEncryption(context));
   if (missing.length > 0) throw preconditionError(`the state is restored, but without ${missing.join(", ")}`);
 }
 
@@ -140,23 +137,11 @@ async function apply(context: Context): Promise<void> {
   );
 }
 
-/**
- * Only the nodes know whether --encrypt-data-path was turned on after the backup, and their reports keep it on only
- * during a hold, in a cluster without a direct network.
- */
-async function warnOfLostEncryption(context: Context, { isHeld }: { readonly isHeld: boolean }): Promise<void> {
-  const { signal } = context;
-  const control = await context.control();
-  if ((await control.getCluster({}, { signal })).spec?.encryptDataPath === true) return;
-  const { networks } = await collectPages(control.listNetworks({ filters: [] }, { signal }));
-  const direct = networks.map(normalizeNetwork).flatMap(({ spec }) => (isDirect(spec) ? [spec.name] : []));
-  if (isHeld && direct.length === 0) return;
-  const first = direct.length === 0 ? "" : `remove the direct networks (${direct.join(", ")}) and `;
-  warn(
-    context,
-    asWarning(
-      "restore-encryption-off",
-      `WARNING: --encrypt-data-path is off, as in the backup. If you turned it on later, ${first}run 'tsswarm swarm update --encrypt-data-path' again.`,
-    ),
-  );
+/** Only the nodes know whether --encrypt-data-path was turned on after the backup, and they may all be lost. */
+async function warnOfLostEncryption(context: Context): Promise<void> {
+  const { spec } = await (await context.control()).getCluster({}, { signal: context.signal });
+  if (spec?.encryptDataPath === true) return;
+  const text =
+    "WARNING: --encrypt-data-path is off, as in the backup, until a node that used it connects. If all such nodes are lost, run 'tsswarm swarm update --encrypt-data-path'.";
+  warn(context, asWarning("restore-encryption-off", text));
 }

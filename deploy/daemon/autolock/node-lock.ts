@@ -36,6 +36,11 @@ export class NodeLock implements KeyWrapper {
     this.disk = new DiskLock(lockFile(stateDir), random);
   }
 
+  /** Where the WireGuard key outlasts a reboot. It would let a locked disk's thief into the encrypted networks. */
+  get tunnelKeyCopy(): { readonly path: string; readonly isAllowed: () => boolean } {
+    return { path: tunnelKeyPath(this.#stateDir), isAllowed: () => !existsSync(lockFile(this.#stateDir).path) };
+  }
+
   wrap(keyPem: string, { role, unlockKey }: Parameters<KeyWrapper["wrap"]>[1]): Promise<string> {
     return this.#turns.run("", async () => {
       this.#hasManagerKey = role === "manager";
@@ -83,6 +88,10 @@ async function readCredential(environment: NodeJS.ProcessEnv): Promise<string | 
   return dir === "" ? undefined : readTextIfExists(join(dir, CREDENTIAL));
 }
 
+function tunnelKeyPath(stateDir: string): string {
+  return join(stateDir, "node", "tunnel-key");
+}
+
 function lockFile(stateDir: string): LockFile {
   const path = join(stateDir, "node", "autolock");
   return {
@@ -91,6 +100,7 @@ function lockFile(stateDir: string): LockFile {
     write: async (text) => {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       await writeAtomic(path, text, { sync: true, exclusive: true });
+      await rm(tunnelKeyPath(stateDir), { force: true });
     },
     remove: async () => {
       await rm(`${path}.tmp`, { force: true });

@@ -23,6 +23,7 @@ import type { DaemonContext } from "../components.ts";
 import { DashboardSwitch } from "../dashboard/dashboard-switch.ts";
 import { acmeRequester } from "../outbound/acme-http.ts";
 import { httpsRequester } from "../outbound/https-request.ts";
+import { nonceExchanger } from "../outbound/nonces.ts";
 import { webhookPoster } from "../outbound/post-webhook.ts";
 import { registryOptions } from "../settings/registry-settings.ts";
 import type { RemoteApi } from "../remote/api.ts";
@@ -145,6 +146,7 @@ export function managerOptions(
     advertiseAddr: addresses.advertiseAddr,
     dial: (addr) => tlsChannel(addr, clientCredentials(identity().tls)),
     pingTunnel: (nodeId, ms) => options.components.nat.ping(nodeId, ms),
+    exchangeNonce: nonceExchanger(clock),
     postWebhook: webhookPoster(clock, environment),
     acmeHttp: acmeRequester(clock, environment),
     redis: options.components.redis,

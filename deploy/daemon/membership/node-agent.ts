@@ -142,7 +142,7 @@ export class NodeAgent {
     await clusterNetworks.start(signal);
     const { host } = splitHostPort(advertiseAddr, { flag: "--advertise-addr" });
     const self = { nodeId: member.nodeId, advertised: host, dataPathAddr, listenAddr, hostAddrs };
-    await clusterNetworks.join(self, signal);
+    await clusterNetworks.join({ ...self, keyCopy: options.lock.tunnelKeyCopy }, signal);
     return new NodeAgent(
       options,
       member,

@@ -41,8 +41,7 @@ export const TSSWARM: SystemPackage = {
   deb: {
     relations: [
       "Depends: libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 5.2), init-system-helpers (>= 1.54), util-linux",
-      "Recommends: btrfs-progs, iproute2, kmod, nftables, openssh-client, restic, rsync",
-      "Suggests: wireguard-go",
+      "Recommends: btrfs-progs, iproute2, kmod, nftables, openssh-client, restic, rsync, wireguard-go",
     ],
     scripts: scriptsIn("debian", ["preinst", "postinst", "prerm", "postrm"]),
   },

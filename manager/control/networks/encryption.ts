@@ -19,7 +19,7 @@ export function checkNetworkEncryption(view: ReadTx, spec: NetworkSpec): void {
   const cluster = view.clusters.all()[0]?.spec;
   if (isDirect(spec) && cluster?.encryptDataPath === true)
     throw preconditionError(
-      "the direct datapath cannot be encrypted, and the cluster has --encrypt-data-path: omit --opt tsswarm.datapath",
+      'the direct datapath cannot be encrypted, and the cluster encrypts its data path: omit --opt tsswarm.datapath, or on a private network run "tsswarm swarm update --encrypt-data-path=false"',
     );
   if (hasEncryptedOption(spec) && !usesTunnel(view)) checkPortFree(view, tunnelPortOf(cluster));
 }

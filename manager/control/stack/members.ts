@@ -1,5 +1,7 @@
 // Finds the objects of a stack by its label, whether a deployment or `docker stack deploy` created them.
 
+import type { NetworkSpec } from "../../../proto/gen/specs.ts";
+import { hasEncryptedOption } from "../../../proto/model/network/encryption.ts";
 import { STACK_LABEL, StepKind } from "../../../proto/model/service/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { compareText } from "../text.ts";
@@ -13,6 +15,8 @@ export interface Member {
   readonly kind: StepKind;
   readonly name: string;
   readonly objectId: string;
+  /** Set for an encrypted network, so that the stack's removal records it for the next deploy. */
+  readonly network?: NetworkSpec;
 }
 
 export function belongsTo({ labels }: Labelled, stack: string): boolean {
@@ -40,6 +44,9 @@ export function membersOf(view: ReadTx, stack: string): readonly Member[] {
     ...of(StepKind.SERVICE, view.services.all()),
     ...of(StepKind.SECRET, view.secrets.all()),
     ...of(StepKind.CONFIG, view.configs.all()),
-    ...of(StepKind.NETWORK, view.networks.all()),
+    ...of(StepKind.NETWORK, view.networks.all()).map((member) => {
+      const network = view.networks.get(member.objectId)?.spec;
+      return network !== undefined && hasEncryptedOption(network) ? { ...member, network } : member;
+    }),
   ];
 }

@@ -3,10 +3,10 @@
 
 import { SwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
-import { labeled } from "../../../proto/base/warning.ts";
+import { asWarning, labeled } from "../../../proto/base/warning.ts";
 import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import type { StackFile, StackSpec } from "../../../proto/gen/stacks.ts";
-import { OVERLAY_DRIVER } from "../../../proto/model/network/driver.ts";
+import { ENCRYPTED_OPTION, OVERLAY_DRIVER, isDirect } from "../../../proto/model/network/driver.ts";
 import { hasEncryptedOption, isEncrypted } from "../../../proto/model/network/encryption.ts";
 import { Action, StepKind, stepTitle } from "../../../proto/model/service/stack.ts";
 import { encryptionWarnings } from "../networks/encryption.ts";
@@ -96,7 +96,7 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   );
   const [found] = draft.view.networks.byName(name);
   if (found === undefined) {
-    draft.add({ kind: StepKind.NETWORK, action: Action.CREATE, name, network });
+    draft.add({ kind: StepKind.NETWORK, action: Action.CREATE, name, network: withFormerEncryption(draft, network) });
     return;
   }
   if (!belongsTo(found.spec, draft.stack)) throw foreign(ownerText(found.spec));
@@ -105,6 +105,20 @@ function planNetwork(draft: Draft, requested: NetworkSpec): void {
   if (hasEncryptedOption(network) && !isEncrypted(found.spec, draft.view.clusters.all()[0]?.spec))
     throw fieldError("options", `it exists and is not encrypted; ${NETWORK_FIX}`);
   draft.add({ kind: StepKind.NETWORK, name, objectId: found.id });
+}
+
+/** A network that was encrypted when its stack was removed stays so, unless the file asks for a kind that cannot be. */
+function withFormerEncryption({ real, stack, warnings }: Draft, network: NetworkSpec): NetworkSpec {
+  if (network.driver !== OVERLAY_DRIVER || isDirect(network) || hasEncryptedOption(network)) return network;
+  const wasEncrypted = real.deployments
+    .byStack(stack)
+    .filter(({ isRemoval }) => isRemoval)
+    .flatMap(({ id }) => real.deploymentSteps.byDeployment(id))
+    .some((step) => step.network?.name === network.name && hasEncryptedOption(step.network));
+  if (!wasEncrypted) return network;
+  const text = `network ${network.name} keeps its encryption; give it another name to end that`;
+  warnings.push(asWarning("network-setting-ignored", text));
+  return { ...network, options: { ...network.options, [ENCRYPTED_OPTION]: "" } };
 }
 
 function planFile(draft: Draft, kind: StepKind, { data: sent, keepsContent, ...requested }: StackFile): void {

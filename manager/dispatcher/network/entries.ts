@@ -28,6 +28,7 @@ import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/sta
 import { clusterAttachments } from "../../../proto/model/task/networks.ts";
 import { awaitsPorts, servesOpenPorts } from "../../../proto/model/routes/closed-ports.ts";
 import { composeNameOf, hasHostnamesOn } from "../../../proto/model/network/discovery.ts";
+import { nodeAddress } from "../../../proto/model/network/node-address.ts";
 
 /** The IANA port for VXLAN. */
 const DATA_PATH_PORT = 4_789;
@@ -106,12 +107,6 @@ export function nodeEntry(
     networkIsolation: cluster?.networkIsolation === true,
     ...(tunnel && { tunnel }),
   };
-}
-
-/** Returns the node's VXLAN address: the one that it reports, or else the source address of its session. */
-function nodeAddress({ description, status }: NormalizedNode): string {
-  const addr = description.dataPath?.addr ?? "";
-  return addr === "" ? status.addr : addr;
 }
 
 /** `tasks` must be all tasks of the service. */

@@ -7,14 +7,13 @@ import { because } from "../../../proto/base/reason.ts";
 import type { NodeEntry, VirtualAddress } from "../../../proto/gen/networks.ts";
 import { Cluster, type NetworkAttachment, Node, Service, Task, TaskVolumes } from "../../../proto/gen/objects.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
-import { isDirect } from "../../../proto/model/network/driver.ts";
 import { isEncrypted } from "../../../proto/model/network/encryption.ts";
 import { type NormalizedTask, normalizeTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf, writesLocalVolume } from "../../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import { withStatus } from "../../../proto/model/task/times.ts";
 import { KIND_NAMES } from "../../store/kinds.ts";
-import type { ReadTx, WriteTx } from "../../store/tx.ts";
+import type { ReadTx } from "../../store/tx.ts";
 import type { Write } from "../batch-writer.ts";
 import { taskOrphaned, taskStatus } from "../node-writes.ts";
 
@@ -74,18 +73,6 @@ export function nodeReported(nodeId: string, nodes: readonly NodeEntry[]): Write
     tx.clusters.update({ ...cluster, restore });
     return Cluster.encode({ ...cluster, restore }).finish().byteLength;
   };
-}
-
-/**
- * Turns --encrypt-data-path on, so that a backup from before that setting does not put running tasks' traffic in clear.
- * The setting cannot coexist with a direct network.
- */
-export function keepEncrypting(tx: WriteTx): number {
-  const [cluster] = tx.clusters.all();
-  if (cluster?.restore === undefined || cluster.spec.encryptDataPath === true) return 0;
-  if (tx.networks.all().some(({ spec }) => isDirect(spec))) return 0;
-  tx.clusters.update({ ...cluster, spec: { ...cluster.spec, encryptDataPath: true } });
-  return Cluster.encode(cluster).finish().byteLength;
 }
 
 /** Returns the ids of the nodes that this node's report covers. */

@@ -8,7 +8,8 @@ import { Task } from "../../../proto/gen/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import type { Store } from "../../store/store.ts";
 import type { BatchWriter } from "../batch-writer.ts";
-import { keepEncrypting, nodeReported, restoreReportWrites } from "./report-writes.ts";
+import { keepEncryption } from "./encryption.ts";
+import { nodeReported, restoreReportWrites } from "./report-writes.ts";
 import { keepsItsTable } from "./kept-entries.ts";
 import { checkReportedTask } from "./reported-task.ts";
 import type { Session } from "../session.ts";
@@ -77,7 +78,8 @@ export class RestoreReports {
   #complete(session: Session, report: Report, lastPage: TaskReport): Promise<void> {
     const store = async (): Promise<void> => {
       const { nodeId } = session;
-      if (lastPage.ingressEncrypted === true) await this.#writer.write([keepEncrypting]);
+      if (lastPage.ingressEncrypted === true)
+        await this.#writer.write([keepEncryption({ dataPath: true, networks: [], tunnelPort: 0 })]);
       await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
       await this.#writer.write([nodeReported(nodeId, lastPage.nodes)]);
       if (this.#reports.get(session) === report) this.#reports.delete(session);

@@ -23,11 +23,11 @@ export function tunnelPortOf(cluster: Settings | undefined): number {
   return cluster?.tunnelPort ?? DEFAULTS.tunnelPort;
 }
 
-/** Returns the settings to store. An absent one keeps its value, and a default is stored as absent. */
+/** Returns the settings to store. An absent one keeps its value, and the default port is stored as absent. */
 export function storedEncryption(requested: Settings, before: Settings = {}): Settings {
   const port = requested.tunnelPort ?? before.tunnelPort;
   return {
-    encryptDataPath: (requested.encryptDataPath ?? before.encryptDataPath) === true ? true : undefined,
+    encryptDataPath: requested.encryptDataPath ?? before.encryptDataPath,
     tunnelPort: port === DEFAULTS.tunnelPort ? undefined : port,
   };
 }

@@ -43,7 +43,7 @@ export function isRemoval({ action }: Pick<DeploymentStep, "action">): boolean {
   return action === Action.REMOVE || action === Action.REMOVE_FIRST;
 }
 
-/** The step without the object that it writes. */
+/** The step without the object that it writes. A removal keeps its record of an encrypted network. */
 export function withoutPayload(step: NormalizedStep): NormalizedStep {
-  return { ...step, network: undefined, file: undefined, service: undefined };
+  return { ...step, network: isRemoval(step) ? step.network : undefined, file: undefined, service: undefined };
 }

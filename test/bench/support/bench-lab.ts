@@ -47,7 +47,7 @@ export class BenchLab {
   ): Promise<T> {
     const { name, managers = 1, workers, metrics, daemonFlags = {} } = options;
     const plan = planLab({ name: `b${process.pid}-${name}`, managers, workers, metrics, nowMs: systemClock.now() });
-    const lab = { ...plan, daemonFlags };
+    const lab = { ...plan, daemonFlags, encryptDataPath: false };
     await labUp(lab, signal);
     const bench = new BenchLab(lab, signal);
     try {

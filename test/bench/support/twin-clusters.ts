@@ -99,7 +99,7 @@ async function startTsswarm({ first, second }: Nodes): Promise<void> {
   // Docker has the default ports.
   const listen = "--listen-addr 0.0.0.0:2378";
   await Promise.all([first, second].map((machine) => machine.until("systemctl start tsswarmd", () => true)));
-  const init = `tsswarm swarm init --advertise-addr ${first.address}:2378 ${listen} --data-path-port 4790 ${HEARTBEAT}`;
+  const init = `tsswarm swarm init --advertise-addr ${first.address}:2378 ${listen} --data-path-port 4790 --encrypt-data-path=false ${HEARTBEAT}`;
   await first.until(`${init} || ${IN_SWARM}`, () => true);
   const token = await first.tsswarm("swarm", "join-token", "-q", "worker");
   const join = `tsswarm swarm join ${listen} --token ${token.trim()} ${first.address}:2378`;

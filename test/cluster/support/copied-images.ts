@@ -54,7 +54,7 @@ interface StoreOptions {
 
 /** Writes an image store with the demo images to the state directory `to`. */
 export async function writeStore({ name, to, command }: StoreOptions, signal: AbortSignal): Promise<void> {
-  const source = planLab({ name, managers: 1, workers: 0, nowMs: Date.now() });
+  const source = planLab({ name, managers: 1, workers: 0, encryptDataPath: false, nowMs: Date.now() });
   await labUp(source, signal);
   try {
     const { socket, stateDir } = labNodePaths(name, "m1");

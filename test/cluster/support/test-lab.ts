@@ -40,6 +40,8 @@ export interface TestLabOptions {
   readonly genericResources?: readonly string[];
   readonly cdiSpecDir?: string;
   readonly metrics?: boolean;
+  /** Defaults to false, unlike in a real cluster, because wireguard-go is slow. */
+  readonly encryptDataPath?: boolean;
   readonly topology?: Topology;
   readonly delayMs?: number;
   /** Replaces the default setup. Pass `labUp` if the demo images must be loaded and not copied. */
@@ -52,7 +54,7 @@ const NO_WAY_OUT = { HTTPS_PROXY: "http://127.0.0.1:9", HTTP_PROXY: "http://127.
 /** Call this at the top of a test file. It registers the teardown for process exit. */
 export async function openTestLab(options: TestLabOptions): Promise<TestLab> {
   const name = `t${process.pid}-${options.name}`;
-  const lab = planLab({ managers: 1, ...options, name, nowMs: systemClock.now() });
+  const lab = planLab({ managers: 1, encryptDataPath: false, ...options, name, nowMs: systemClock.now() });
   const test = new TestLab(lab);
   // Registry credentials are private to the lab too.
   Object.assign(process.env, NO_WAY_OUT, { DOCKER_CONFIG: `${test.scratch}/docker`, SUDO_USER: "" });

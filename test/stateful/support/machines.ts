@@ -48,7 +48,9 @@ export class Machines {
     const tsswarm = `${release === undefined ? BIN_DIR : (await buildRelease(release)).binDir}/tsswarm`;
     const up = async (lab: { readonly name: string }): Promise<void> => {
       const size = ["--managers", `${MANAGERS}`, "--workers", `${workers}`, "--dispatcher-heartbeat", HEARTBEAT];
-      const words = [tsswarm, "lab", "up", "--name", lab.name, ...size];
+      // Earlier releases lack the flag, and do not encrypt.
+      const plain = release === undefined ? ["--encrypt-data-path=false"] : [];
+      const words = [tsswarm, "lab", "up", "--name", lab.name, ...size, ...plain];
       succeeded(words, await runProgram(words, { timeoutMs: COMMAND_MS_MAX }));
     };
     return new Machines(await openTestLab({ name, managers: MANAGERS, workers, up }), tsswarm);

@@ -12,6 +12,7 @@ import type { Store } from "../../../manager/store/store.ts";
 import { silentLogger } from "../../../proto/base/log.ts";
 import { seededRandom } from "../../../proto/base/random.ts";
 import { UpdateClusterRequest } from "../../../proto/gen/control.ts";
+import type { EncryptionInUse } from "../../../proto/gen/dispatcher.ts";
 import { NodeDescription } from "../../../proto/gen/objects.ts";
 import { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { missingNetworks } from "../../../manager/allocator/predefined-networks.ts";
@@ -70,7 +71,7 @@ export class TunnelCluster {
   }
 
   /** Registers the node, whose ID is its hostname. A node that is registered describes itself again. */
-  async register(description: NodeDescription): Promise<Agent> {
+  async register(description: NodeDescription, encryption?: EncryptionInUse): Promise<Agent> {
     const nodeId = description.hostname;
     const { nodes } = this.store.view();
     const ingressAddresses = [`10.57.0.${nodes.count() + 2}/16`];
@@ -79,7 +80,7 @@ export class TunnelCluster {
     const caller = { kind: "node", nodeId, role: "worker", clusterId: "c1", addr: "10.0.0.5:4000" } as const;
     const context: CallContext = { caller, signal: this.#stop.signal };
     const { handlers, networkHandlers } = this.dispatcher;
-    const request = { description, sessionId: this.#sessionIds.get(nodeId) ?? "", reportsTasks: true };
+    const request = { description, sessionId: this.#sessionIds.get(nodeId) ?? "", reportsTasks: true, encryption };
     const session = handlers.session(request, context)[Symbol.asyncIterator]();
     const [first] = await Promise.all([session.next(), this.settle()]);
     assert.ok(first.done !== true);

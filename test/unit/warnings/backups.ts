@@ -22,6 +22,7 @@ export const BACKUPS: WarningTable = {
       "Only the user can mount the same storage on every node, and a backup fails on a node without the repository.",
     "keep-passphrase": "A cluster that is lost cannot hand out its passphrase.",
     "recovery-lacks": "What no backup holds cannot be restored, and the plan says so before the user confirms it.",
+    "restore-encryption-off": "If every node is lost, nothing records that encryption was turned on after the backup.",
     "restore-lacks": "What the backup does not hold cannot be restored, and tasks that need it wait.",
     "restore-silent-nodes": "A node that does not report cannot be told to stop its tasks.",
   },
@@ -34,6 +35,5 @@ export const BACKUPS: WarningTable = {
   leak: {
     "destination-plain-http": "The network path can tamper with requests, though not read the backups.",
     "repository-key-stays": "Former nodes can still open the repository.",
-    "restore-encryption-off": "Overlay traffic is unencrypted again, as it was when the backup was made.",
   },
 };

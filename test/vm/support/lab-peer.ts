@@ -20,7 +20,15 @@ export async function initPeer(lab: TestLab, net: Wire): Promise<void> {
     ip -n ${netns} link set eth1 up`;
   await must(net.within(["sh", "-ec", connect]));
   await lab.run("swarm", "leave", "--force");
-  await lab.run("swarm", "init", "--advertise-addr", PEER.v4, "--dispatcher-heartbeat", "60s");
+  await lab.run(
+    "swarm",
+    "init",
+    "--advertise-addr",
+    PEER.v4,
+    "--dispatcher-heartbeat",
+    "60s",
+    "--encrypt-data-path=false",
+  );
   for (const [name, flag] of Object.entries(NETWORKS)) await lab.run("network", "create", flag, name);
 }
 

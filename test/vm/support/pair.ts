@@ -114,7 +114,10 @@ export async function installDeb(machine: Machine, dpkgFlags = ""): Promise<void
 
 /** An emulated machine may take longer than the command waits, and needs a longer heartbeat period. */
 export async function initCluster(machine: Machine): Promise<void> {
-  await machine.until(`tsswarm swarm init --dispatcher-heartbeat 60s || ${IN_SWARM}`, () => true);
+  await machine.until(
+    `tsswarm swarm init --dispatcher-heartbeat 60s --encrypt-data-path=false || ${IN_SWARM}`,
+    () => true,
+  );
 }
 
 /** Makes the first machine a manager and the second its worker. */

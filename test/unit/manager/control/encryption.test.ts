@@ -7,6 +7,7 @@ import { StackSpec } from "../../../../proto/gen/stacks.ts";
 import { LOCAL, create, make, spec } from "../../../support/clusters/network-control.ts";
 import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 import { TunnelCluster } from "../../../support/clusters/tunnel-cluster.ts";
+import { addNode } from "../../../support/manager/cluster-state.ts";
 import { withWireGuard, withoutWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
 
 const ENCRYPTED = { options: { encrypted: "" } };
@@ -45,7 +46,7 @@ test("direct networks and encryption exclude each other, in either order", async
   await assert.rejects(cluster.update(ON), /direct datapath: remove fast first$/);
   await control.removeNetwork({ ref: "fast" }, LOCAL);
   await cluster.update(ON);
-  await assert.rejects(make(control, "fast", DIRECT), /the cluster has --encrypt-data-path/);
+  await assert.rejects(make(control, "fast", DIRECT), /"tsswarm swarm update --encrypt-data-path=false"$/);
 });
 
 test("the tunnel's port is reserved only while it is used, and is never taken from a service", async (t) => {
@@ -73,13 +74,50 @@ test("clients that do not know the settings keep them", async (t) => {
   await cluster.update({ taskHistoryLimit: 3 });
   assert.deepEqual(settings(), [true, 5_000]);
   await cluster.update({ encryptDataPath: false, tunnelPort: 4_797 });
-  assert.deepEqual(settings(), [undefined, undefined]);
+  assert.deepEqual(settings(), [false, undefined]);
   const relays = [];
   for (const relay of [true, undefined, false]) {
     const version = store.view().nodes.get("a")?.meta.version ?? 0;
     relays.push((await control.updateNode({ id: "a", version, spec: NodeSpec.create({ relay }) }, LOCAL)).spec?.relay);
   }
   assert.deepEqual(relays, [true, true, undefined]);
+});
+
+test("a stack's network stays encrypted if a later file omits the option, also after the stack's removal", async () => {
+  const cluster = new StackCluster();
+  const stack = (name: string, options = {}) => StackSpec.create({ name: "shop", networks: [{ name, options }] });
+  const optionsOf = (name: string) => cluster.fake.view.networks.byName(name)[0]?.spec.options;
+  await cluster.deploy(stack("shop_back", ENCRYPTED.options));
+  await cluster.deploy(stack("shop_back"));
+  assert.deepEqual(optionsOf("shop_back"), ENCRYPTED.options);
+  for (let again = 0; again < 2; again += 1) {
+    await cluster.remove();
+    assert.equal(optionsOf("shop_back"), undefined);
+    await cluster.deploy(stack("shop_back"));
+    assert.deepEqual(optionsOf("shop_back"), ENCRYPTED.options);
+  }
+  await cluster.remove();
+  await cluster.deploy(stack("shop_other"));
+  assert.deepEqual(optionsOf("shop_other"), {});
+});
+
+test("after a restore, nodes keep the encryption and the port that they use", async (t) => {
+  const cluster = await TunnelCluster.open(t);
+  const { control, store } = cluster;
+  await make(control, "fast", DIRECT);
+  await make(control, "back");
+  const settings = () => [store.view().clusters.all()[0]?.spec].flatMap((s) => [s?.encryptDataPath, s?.tunnelPort]);
+  const optionsOf = (name: string) => store.view().networks.byName(name)[0]?.spec.options;
+  const inUse = { dataPath: true, networks: ["back"], tunnelPort: 5_000 };
+  await cluster.register(withWireGuard("m"), inUse);
+  assert.deepEqual(settings(), [undefined, undefined], "a node that missed a change has no say without a restore");
+  for (const id of ["a", "late"]) await addNode(store, id, { mayRejoin: true });
+  const { table } = await cluster.register(withWireGuard("a"), inUse);
+  assert.deepEqual(settings(), [true, 5_000]);
+  assert.ok(table.networks.values().some(({ encrypted, ingress }) => encrypted && ingress));
+  assert.deepEqual([optionsOf("fast"), optionsOf("back")], [{}, ENCRYPTED.options]);
+  await cluster.register(withWireGuard("late"), { dataPath: false, networks: [], tunnelPort: 6_000 });
+  assert.deepEqual(settings(), [true, 5_000]);
 });
 
 test("a stack fails if it asks to encrypt a network that exists in clear", async () => {

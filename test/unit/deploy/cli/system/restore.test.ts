@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 import { ListBackupsResponse } from "../../../../../proto/gen/backup-control.ts";
 import { VersionResponse, type RepositoryRequest } from "../../../../../proto/gen/local.ts";
-import { Cluster, Network } from "../../../../../proto/gen/objects.ts";
+import { Cluster } from "../../../../../proto/gen/objects.ts";
 import { RestoreStatus } from "../../../../../proto/gen/restore.ts";
 import { VERSION } from "../../../../../proto/model/levels.ts";
 import { runCommand } from "../../../../support/cli/run-command.ts";
@@ -40,9 +40,8 @@ test("--apply returns when the hold has ended, and succeeds when there is none",
   assert.deepEqual(await apply(), { out: "No restore is waiting to be applied.\n", err: "", code: 0 });
 });
 
-test("warns if the nodes' reports cannot keep --encrypt-data-path on", async () => {
-  const warnings = async (flags: string[], { datapath = "vxlan", encryptDataPath = false }): Promise<string> => {
-    const spec = { name: "fast", driver: "overlay", options: { "tsswarm.datapath": datapath } };
+test("warns if no node has turned --encrypt-data-path on yet", async () => {
+  const warnings = async (flags: string[], { encryptDataPath = false }): Promise<string> => {
     const local = {
       version: () => Promise.resolve(VersionResponse.create({ version: VERSION })),
       restoreCluster: () => Readable.from([{ addr: "10.0.0.1:2377", nodeId: "m" }]),
@@ -52,7 +51,6 @@ test("warns if the nodes' reports cannot keep --encrypt-data-path on", async () 
       getRestore: () => Promise.resolve(RestoreStatus.create()),
       listBackupDestinations: () => Readable.from([{ destinations: [] }]),
       listFiles: () => Readable.from([{ files: [] }]),
-      listNetworks: () => Readable.from([{ networks: [Network.create({ meta: {}, spec })] }]),
       getSso: () => Promise.resolve({ spec: undefined, hasClientSecret: false }),
       listWebhooks: () => Promise.resolve({ webhooks: [] }),
     };
@@ -60,8 +58,7 @@ test("warns if the nodes' reports cannot keep --encrypt-data-path on", async () 
     assert.equal(code, 0, err);
     return err;
   };
-  assert.match(await warnings(["--apply"], {}), /--encrypt-data-path is off.* later, run 'tsswarm swarm update/);
-  assert.match(await warnings([], { datapath: "direct" }), /remove the direct networks \(fast\) and run/);
+  assert.match(await warnings(["--apply"], {}), /--encrypt-data-path is off.* are lost, run 'tsswarm swarm update/);
   assert.equal(await warnings(["--apply"], { encryptDataPath: true }), "");
   assert.equal(await warnings([], {}), "");
 });
