@@ -191,7 +191,7 @@ const SUITES = { dockerd: "forky", firewalld: "trixie", "pebble-ari": "trixie" }
 
 /** The keys of UNPACKED that each profile needs. */
 const TOOLS = {
-  test: ["apparmor"],
+  test: ["apparmor", "sshd"],
   cluster: ["prometheus", "postgresql", "pebble", "zfs-fuse"],
   http: ["bind", "keepalived", "pebble", "pebble-ari"],
   network: ["image-peers", "firewalls", "firewalld"],

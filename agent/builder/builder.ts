@@ -10,6 +10,7 @@ import { cached } from "../../proto/base/cached.ts";
 import { wrapDiskFullError } from "../../proto/base/disk-full.ts";
 import { firstError, invalid, unavailable } from "../../proto/base/errors.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
+import { httpHostsOf } from "../../proto/model/image/build-fetch.ts";
 import { longId } from "../engine/deps.ts";
 import { type TargetPlatform, platformText } from "../image/platform.ts";
 import { isNodeLocal } from "../image/registry/address-rule.ts";
@@ -26,7 +27,7 @@ import { Planner } from "./plan/planner.ts";
 import { readTargets } from "./plan/platforms.ts";
 import type { BaseImage, Plan } from "./plan/types.ts";
 import { Preview } from "./preview.ts";
-import { Progress, buildWarnings } from "./progress.ts";
+import { Progress } from "./progress.ts";
 import { checkAllowed } from "./run/run.ts";
 import { UserCgroups } from "./share/cgroups.ts";
 import { BuildQueue } from "./share/queue.ts";
@@ -114,8 +115,7 @@ export class ImageBuilder implements Builder {
     const { entitlements = [], network } = request.run ?? {};
     const checks = {
       isLocal: network === "host" || entitlements.includes("network.host") ? undefined : isNodeLocal,
-      // A check fails on any warning, and is only about the Dockerfile.
-      warn: request.output.kind === "check" ? () => undefined : buildWarnings(request.progress, id),
+      httpHosts: restriction === undefined ? httpHostsOf(request.args) : [],
     };
     const files = held.use(
       openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock, logger, forbids, checks }),

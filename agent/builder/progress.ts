@@ -19,19 +19,6 @@ export interface StepEnd {
   readonly id: string;
 }
 
-const WARNINGS_MAX = 100;
-
-/** Returns a function that reports warnings about the whole build, each only once. */
-export function buildWarnings(emit: BuildRequest["progress"], buildId: string): (text: WarningText) => void {
-  const step = { name: "", id: `sha256:${keyOf(buildId, "warnings")}` };
-  const seen = new Set<string>();
-  return (text) => {
-    if (seen.has(text) || seen.size >= WARNINGS_MAX) return;
-    seen.add(text);
-    void emit({ step, kind: "warning", text });
-  };
-}
-
 export class Progress {
   readonly #emit: BuildRequest["progress"];
   readonly #buildId: string;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
 import { once } from "node:events";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { type IncomingMessage, type ServerResponse, createServer } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -17,6 +17,7 @@ import type { SshAgent } from "../../agent/builder/types.ts";
 import { isNodeLocal } from "../../agent/image/registry/address-rule.ts";
 import { Certificates } from "../../agent/image/registry/certificates.ts";
 import { makeCertificates } from "../support/registry/certificates.ts";
+import { startSshd } from "../support/servers/sshd.ts";
 import { access, copied, copy, dateOf, scratch, tarOf } from "../build/support/copying.ts";
 
 const REPOSITORY = join(scratch, "r.git");
@@ -135,13 +136,13 @@ test("a kept .git has the tag and no credentials", async () => {
 
 test("fetches submodules with the build's token, and never from the node's disk", async () => {
   const secret = (id: string): Promise<Buffer | undefined> =>
-    Promise.resolve(id === "GIT_AUTH_TOKEN" ? Buffer.from("sesame\r\n") : undefined);
+    Promise.resolve(id === `GIT_AUTH_TOKEN.${new URL(SECURE).host}` ? Buffer.from("sesame\r\n") : undefined);
   for (const [name, url] of Object.entries({ near: "../private2.git", disk: REPOSITORY }))
     commit(
       `heads/${name}`,
       tree({ ".gitmodules": blob(`[submodule "s"]\npath=s\nurl=${url}\n`), s: `160000 commit ${V1}` }),
     );
-  assert.equal(await copied(`ADD ${BASE}/private.git#near:s /`, { secret }), "a=1");
+  assert.equal(await copied(`ADD ${SECURE}/private.git#near:s /`, { secret }), "a=1");
   await assert.rejects(copy(`ADD ${BASE}/r.git#disk /`), /'file' not allowed/);
 });
 
@@ -153,6 +154,35 @@ test("rejects a repository of a billion files before checkout", async () => {
   }
   commit("heads/bomb", level);
   await assert.rejects(copy(`ADD ${BASE}/r.git#bomb /`), /more than a million files/);
+});
+
+test("an SSH server's key must be in the client's known hosts", async (t) => {
+  const keyOf = (name: string): string => {
+    execFileSync("ssh-keygen", ["-q", "-t", "ed25519", "-N", "", "-f", join(scratch, name)]);
+    return readFileSync(join(scratch, `${name}.pub`), "utf8");
+  };
+  const [right, wrong] = [keyOf("host-key"), keyOf("other-key")];
+  const free = createServer().listen(0, "127.0.0.1");
+  await once(free, "listening");
+  const { port } = free.address() as AddressInfo;
+  await once(free.close(), "close");
+  const options = [
+    `ListenAddress=127.0.0.1:${port}`,
+    `HostKey=${scratch}/host-key`,
+    "AuthorizedKeysFile=none",
+    "PidFile=none",
+  ];
+  t.after(await startSshd({ dir: scratch, options }));
+  const ssh = (): Promise<SshAgent> => Promise.resolve(() => Promise.resolve());
+  const fetch = (key?: string) => {
+    const known = key === undefined ? undefined : Buffer.from(`[127.0.0.1]:${port} ${key}`);
+    const secret = (id: string) => Promise.resolve(id === "GIT_KNOWN_HOSTS" ? known : undefined);
+    return copy(`ADD ssh://git@127.0.0.1:${port}/r /`, { secret, ssh });
+  };
+  for (const key of [undefined, wrong])
+    await assert.rejects(fetch(key), /Host key verification failed.*GIT_KNOWN_HOSTS/s);
+  // The server is accepted, and then rejects the user, whose agent has no keys.
+  await assert.rejects(fetch(right), /Permission denied/);
 });
 
 test("git's ssh is given the client's agent", async () => {
@@ -217,66 +247,47 @@ test("under an address rule, names are checked when dialed, and git uses only HT
   await assert.rejects(copy(`ADD ${BASE}/r.git#plain /`, { forbids }), /'git' not allowed/);
 });
 
-/** An admin's checks. `warnings()` returns the new warnings. */
-function checksOf(isLocal?: (address: string) => boolean) {
-  const seen: string[] = [];
-  const checks = { isLocal, warn: (text: string) => void seen.push(text) };
-  return { checks, warnings: () => seen.splice(0).join("\n") };
-}
-
-test("an admin's fetch from the node's own address warns, and fails under the strict check", async () => {
-  const isLocal = (address: string): boolean => address === "127.0.0.2";
-  const [usual, strict] = [checksOf(isLocal), checksOf(isLocal)];
+test("an admin's fetch from the node's own address needs the host's network", async () => {
+  const checks = { isLocal: (address: string): boolean => address === "127.0.0.2" };
   const modules = blob(`[submodule "s"]\npath=s\nurl=http://${INNER}/r.git\n`);
   commit("heads/local", tree({ ".gitmodules": modules, s: `160000 commit ${V1}` }));
   for (const url of [`http://${INNER}/plain`, `${BASE}/inner`, `${BASE}/inner.git`, `${BASE}/r.git#local`]) {
-    await copy(`ADD ${url} /x`, usual);
-    assert.match(usual.warnings(), /127\.0\.0\.2.*--allow network.host/, url);
+    await copy(`ADD ${url} /x`, { checks: {} });
     innerRequests = 0;
-    await assert.rejects(copy(`ADD ${url} /x`, strict), /loopback or link-local.*--allow network.host/, url);
+    await assert.rejects(copy(`ADD ${url} /x`, { checks }), /loopback or link-local.*--allow network.host/, url);
     assert.equal(innerRequests, 0);
   }
   const ssh = (): Promise<SshAgent> => Promise.resolve(() => Promise.resolve());
-  await assert.rejects(copy(`ADD ssh://git@${INNER}/r /`, { ...strict, ssh }), /loopback or link-local/);
-  await assert.rejects(copy(`ADD git://${HOST}/r.git /`, strict), /git protocol.*build-local-addresses/);
-  assert.equal(await copied(`ADD ${BASE}/r.git#v1 ${BASE}/plain /`, usual), "a=1 plain=text");
-  assert.equal(usual.warnings(), "");
+  await assert.rejects(copy(`ADD ssh://git@${INNER}/r /`, { checks, ssh }), /loopback or link-local/);
+  await assert.rejects(copy(`ADD git://${HOST}/r.git /`, { checks }), /git protocol.*--allow network.host/);
+  assert.equal(await copied(`ADD ${BASE}/r.git#v1 ${BASE}/plain /`, { checks }), "a=1 plain=text");
 });
 
-test("a redirect from https to http warns, and fails for a deployer or under the strict check", async (t) => {
+test("a redirect from https to http needs a checksum, or an exception for the URL's host", async (t) => {
   const tls = { id: "test", isVerified: true, context: createSecureContext({ ca: caPem }) };
   t.mock.method(Certificates.prototype, "verified", () => Promise.resolve(tls));
-  const [usual, strict] = [checksOf(), checksOf()];
+  const { host } = new URL(SECURE);
   for (const [path, files] of Object.entries({ down: "down=text", "down.git#v1": "a=1" })) {
     const line = `ADD ${SECURE}/${path} /`;
-    assert.equal(await copied(line, usual), files);
-    assert.match(usual.warnings(), /plain http/);
-    for (const asked of [strict, { forbids: () => false }]) await assert.rejects(copy(line, asked), /plain http/);
+    for (const asked of [{}, { forbids: () => false }, { checks: { httpHosts: [OTHER] } }])
+      await assert.rejects(copy(line, asked), new RegExp(`plain http.*ALLOW_HTTP_HOSTS=\\S*${host}$`));
+    assert.equal(await copied(line, { checks: { httpHosts: [host] } }), files);
   }
   const checksum = `sha256:${hash("sha256", "text")}`;
-  assert.equal(await copied(`ADD ${SECURE}/down /`, { ...strict, checksum }), "down=text");
-  assert.equal(await copied(`ADD ${SECURE}/r.git#v1 /`, strict), "a=1");
+  assert.equal(await copied(`ADD ${SECURE}/down /`, { checksum }), "down=text");
+  assert.equal(await copied(`ADD ${SECURE}/r.git#v1 /`), "a=1");
 });
 
-test("a git token for http or for any server warns, and is withheld for a deployer or under the strict check", async () => {
+test("a git token is sent only to a server that the user names, and over http only with an exception", async () => {
   const only = (name: string) => (id: string) => Promise.resolve(id === name ? Buffer.from("sesame") : undefined);
-  const [usual, strict] = [checksOf(), checksOf()];
-  const risky = [
-    [SECURE, only("GIT_AUTH_TOKEN"), /names no server/],
-    [BASE, only(`GIT_AUTH_TOKEN.${HOST}`), /without TLS/],
-  ] as const;
-  for (const [base, secret, why] of risky) {
-    const line = `ADD ${base}/private.git#v1 /`;
-    assert.equal(await copied(line, { ...usual, secret }), "a=1");
-    assert.match(usual.warnings(), why);
-    for (const asked of [strict, { forbids: () => false }])
-      await assert.rejects(copy(line, { ...asked, secret }), /403/);
-    assert.match(strict.warnings(), /is not sent/);
-  }
-  const url = `${SECURE}/private.git#v1`;
-  const named = only(`GIT_AUTH_TOKEN.${new URL(SECURE).host}`);
-  assert.equal(await copied(`ADD ${url} /`, { ...strict, secret: named }), "a=1");
-  const context = { kind: "url", url } as const;
-  assert.equal(await copied("COPY . /", { ...strict, context, secret: only("GIT_AUTH_TOKEN") }), "a=1");
-  assert.equal(strict.warnings(), "");
+  const [url, plain] = [`${SECURE}/private.git#v1`, `ADD ${BASE}/private.git#v1 /`];
+  const [unnamed, named] = [only("GIT_AUTH_TOKEN"), only(`GIT_AUTH_TOKEN.${HOST}`)];
+  const checks = { httpHosts: [HOST] };
+  await assert.rejects(copy(`ADD ${url} /`, { secret: unnamed }), /403.*renaming it to GIT_AUTH_TOKEN\.127/s);
+  await assert.rejects(copy(plain, { secret: unnamed, checks }), /403.*renaming it/s);
+  await assert.rejects(copy(plain, { secret: named }), /403.*was not sent.*ALLOW_HTTP_HOSTS=127/s);
+  assert.equal(await copied(plain, { secret: named, checks }), "a=1");
+  assert.equal(await copied(`ADD ${BASE}/r.git#v1 /`, { secret: unnamed }), "a=1", "a public one needs none");
+  assert.equal(await copied(`ADD ${url} /`, { secret: only(`GIT_AUTH_TOKEN.${new URL(SECURE).host}`) }), "a=1");
+  assert.equal(await copied("COPY . /", { context: { kind: "url", url }, secret: unnamed }), "a=1");
 });

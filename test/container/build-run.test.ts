@@ -84,22 +84,14 @@ test("BUILDKIT_CACHE_MOUNT_NS separates cache mounts, and the results of steps t
   for (const other of ["blog", ""]) assert.equal(await logOf(other, "echo /ns/*"), "/ns/*\n");
 });
 
-test("a fetch from a loopback address warns once, unless the host's network is allowed", async (t) => {
+test("a fetch from a loopback address fails, unless the host's network is allowed", async (t) => {
   const server = createServer((_, response) => response.end("text")).listen(0, "127.0.0.1");
   t.after(() => server.close().closeAllConnections());
   await once(server, "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const warnings: string[] = [];
-  const progress: BuildRequest["progress"] = (event) => {
-    if (event.kind === "warning") warnings.push(event.text);
-    return undefined;
-  };
-  for (const entitlements of [[], ["network.host"]])
-    await build(`${FROM}ADD ${url}/a ${url}/b /`, { progress, run: { entitlements } });
-  assert.deepEqual(
-    warnings.map((text) => /fetches from ([\d.]+)/.exec(text)?.[1]),
-    ["127.0.0.1"],
-  );
+  const file = `${FROM}ADD ${url}/a /`;
+  await assert.rejects(build(file), /127\.0\.0\.1 is a loopback.*--allow network.host/);
+  for (const run of [{ entitlements: ["network.host"] }, { network: "host" }]) await build(file, { run });
 });
 
 test("SSH_AUTH_SOCK connects to the client's agent while the step runs", async () => {

@@ -1,4 +1,4 @@
-// Builds, pulls and stacks on a daemon with every strict check on.
+// Builds, pulls and stacks on a daemon whose flags still have --strict, which has no effect.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -40,7 +40,7 @@ test("a fetch from loopback needs --allow network.host", async (t) => {
   const build = (...flags: string[]) =>
     lab.tsswarm("m1", ["build", "-q", ...flags, "-"], { input: `${FROM}ADD ${url} /` });
   const denied = await build();
-  assert.match(`${denied.code} ${denied.stderr}`, /^1 .*--allow network.host \(strict check "build-local-addresses"/s);
+  assert.match(`${denied.code} ${denied.stderr}`, /^1 .*--allow network.host /s);
   assert.partialDeepStrictEqual(await build("--allow", "network.host"), { code: 0, stderr: "" });
 });
 

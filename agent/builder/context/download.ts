@@ -7,7 +7,7 @@ import type { HttpResponse } from "../../image/registry/response.ts";
 import { Certificates } from "../../image/registry/certificates.ts";
 import { RegistryError } from "../../image/registry/registry-error.ts";
 import { Transport } from "../../image/registry/transport.ts";
-import { addressRuleOf } from "./fetch-checks.ts";
+import { addressRuleOf, missingHttpException } from "./fetch-checks.ts";
 import { basicAuthOf, redactUrlCredentials } from "./source-url.ts";
 import { type FetchDeps, transfer } from "./transfer.ts";
 
@@ -37,8 +37,9 @@ export async function download(
   const rule = addressRuleOf(fetching);
   const transport = new Transport({ clock: fetching.clock, environment: process.env, ruleFor: () => rule });
   const onDowngrade = ({ host }: URL): void => {
-    const problem = `${shown} redirects to plain http at ${host}: use another URL, or verify it with ADD --checksum`;
-    if (checksum === "") throw invalid(problem);
+    const fix = missingHttpException(fetching, url);
+    if (checksum === "" && fix !== undefined)
+      throw invalid(`it redirects to plain http at ${host}: verify it with ADD --checksum, or ${fix}`);
   };
   try {
     const answer = await follow(transport, url, fetching.signal, onDowngrade);

@@ -19,8 +19,9 @@ const SETTINGS = {
   GIT_ALLOW_PROTOCOL: "https",
   GIT_HTTP_LOW_SPEED_LIMIT: "1",
   GIT_HTTP_LOW_SPEED_TIME: "120",
+  KNOWN_HOSTS: "/dev/null",
   GIT_SSH_COMMAND:
-    "ssh -F /dev/null -o BatchMode=yes -o ConnectTimeout=15 -o IdentityFile=none -o LogLevel=ERROR -o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=accept-new",
+    'ssh -F /dev/null -o BatchMode=yes -o ConnectTimeout=15 -o IdentityFile=none -o LogLevel=ERROR -o UserKnownHostsFile="$KNOWN_HOSTS" -o StrictHostKeyChecking=yes',
 };
 
 export interface GitOptions {

@@ -5,7 +5,7 @@ import { abortable } from "../../../proto/base/abort.ts";
 import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { checkHost } from "../../image/registry/address-rule.ts";
 import { bareHost } from "../../image/registry/proxy.ts";
-import { addressRuleOf } from "./fetch-checks.ts";
+import { HOST_NETWORK, addressRuleOf } from "./fetch-checks.ts";
 import { type GitProxy, openGitProxy } from "./git-proxy.ts";
 import type { FetchDeps } from "./transfer.ts";
 
@@ -28,14 +28,18 @@ export async function openGitNetwork(
   const forbids = addressRuleOf(fetching);
   if (forbids === undefined) return { protocols: ["https", "ssh", "git"] };
   if (remote.startsWith("git:"))
-    throw invalid(`${remote} uses the git protocol: use its https URL, or build with --allow network.host`);
+    throw invalid(`${remote} uses the git protocol: use its https URL, or build with ${HOST_NETWORK}`);
   if (!isHttp) {
-    const host = bareHost(URL.parse(remote)?.hostname ?? /@([^:]*)/.exec(remote)?.[1] ?? "");
-    const checked = checkHost(host, { forbids, isProxied: true }).catch((error: unknown) => {
+    const checked = checkHost(bareHost(hostOfRemote(remote)), { forbids, isProxied: true }).catch((error: unknown) => {
       throw invalid(errorText(error));
     });
     await abortable(checked, fetching.signal);
   }
   const proxy = held.use(await openGitProxy({ clock: fetching.clock, forbids }));
   return { protocols: isDeployer ? ["https"] : ["https", "ssh"], proxy };
+}
+
+/** Without the port. The remote is a URL, or USER@HOST:PATH. */
+export function hostOfRemote(remote: string): string {
+  return (URL.parse(remote)?.hostname ?? /@([^:]*)/.exec(remote)?.[1] ?? "").toLowerCase();
 }

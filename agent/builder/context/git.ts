@@ -6,15 +6,19 @@ import { join } from "node:path";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { SwarmError, exhausted, invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { type GitRepository, redactUrlCredentials } from "./source-url.ts";
-import { type GitServer, gitAuthEnv } from "./git-auth.ts";
+import { HOST_NETWORK, missingHttpException } from "./fetch-checks.ts";
+import { type GitServer, KNOWN_HOSTS_FIX, gitAuth } from "./git-auth.ts";
 import { type GitOptions, git, gitOutput } from "./git-command.ts";
-import { openGitNetwork } from "./git-network.ts";
+import { hostOfRemote, openGitNetwork } from "./git-network.ts";
 import type { FetchDeps } from "./transfer.ts";
 
 const CHECKOUT_MS = 30 * 60_000;
 const FILES_MAX = 1_000_000;
 /** What curl says of a redirect, and git of a submodule, if http is not an allowed protocol. */
 const NEEDS_HTTP = /Protocol "http"|transport 'http' not allowed/;
+const NEEDS_GIT = /transport 'git' not allowed/;
+/** What ssh says of an unknown or changed key. */
+const UNKNOWN_HOST = /Host key verification failed/;
 
 /** `checksum` is a prefix of the commit ID and may be empty. */
 type CheckoutRequest = GitRepository & GitServer & { readonly checksum: string; readonly keepGitDir: boolean };
@@ -33,25 +37,29 @@ export async function checkOut(
   await mkdir(thread.dir, { recursive: true, mode: 0o700 });
   await using held = new AsyncDisposableStack();
   const { protocols, proxy } = await openGitNetwork(request.remote, held, fetching);
-  const env = { ...(await gitAuthEnv(request, held, fetching)), ...proxy?.env };
+  const auth = await gitAuth(request, held, fetching);
+  const url = /^https?:/.test(request.remote) ? URL.parse(request.remote) : null;
+  const httpFix =
+    url?.protocol === "http:"
+      ? undefined
+      : missingHttpException(fetching, url ?? { host: hostOfRemote(request.remote) });
+  const allowed = httpFix === undefined ? [...protocols, "http"] : protocols;
+  const env = { ...auth.env, ...proxy?.env, GIT_ALLOW_PROTOCOL: allowed.join(":") };
+  const explained = (message: string): string => {
+    if (httpFix !== undefined && NEEDS_HTTP.test(message))
+      return `it redirects to plain http, or has a submodule that uses it: use https URLs, or ${httpFix}`;
+    if (NEEDS_GIT.test(message)) return `${message}; a submodule with the git protocol needs ${HOST_NETWORK}`;
+    const hint = UNKNOWN_HOST.test(message) ? KNOWN_HOSTS_FIX : auth.withheld;
+    return hint === undefined ? message : `${message}; ${hint}`;
+  };
   const checkedOut = await withDeadline({ clock, parent, ms: CHECKOUT_MS, what: "it" }, async (signal) => {
-    const attempt = async (allowed: readonly string[]): Promise<string> => {
-      await git(["init", "-q", "--template=", dir], { dir: thread.dir, env, signal });
-      return fill(request, { dir, env: { ...env, GIT_ALLOW_PROTOCOL: allowed.join(":") }, signal });
-    };
-    const withHttp = [...protocols, "http"];
-    const commit = request.remote.startsWith("http:")
-      ? await attempt(withHttp)
-      : await attempt(protocols).catch(async (error: unknown) => {
-          if (!isSwarmError(error) || !NEEDS_HTTP.test(error.message)) throw error;
-          const problem = `${redactUrlCredentials(request.remote)} redirects to plain http, or has a submodule that uses it: use https URLs`;
-          throw invalid(problem);
-        });
+    await git(["init", "-q", "--template=", dir], { dir: thread.dir, env, signal });
+    const commit = await fill(request, { dir, env, signal });
     return { commit, dateS: Number(await git(["log", "-1", "--format=%ct", commit], { dir, env, signal })) };
   }).catch((error: unknown) => {
     throw parent.aborted || !isSwarmError(error)
       ? error
-      : new SwarmError(error.code, `${text} failed: ${proxy?.failure() ?? error.message}`);
+      : new SwarmError(error.code, `${text} failed: ${proxy?.failure() ?? explained(error.message)}`);
   });
   await thread.call("openCheckout", [tree, { dir, subdir: request.subdir }], parent);
   if (!request.keepGitDir) await thread.call("exclude", [tree, ["**/.git"]], parent);

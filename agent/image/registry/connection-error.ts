@@ -32,17 +32,9 @@ export function connectionError(error: unknown, method: string, url: URL): Regis
   });
 }
 
-/** Whether a connection failed because the server's certificate was rejected. */
-export function isCertificateError(error: unknown): boolean {
-  return (
-    error instanceof RegistryError &&
-    error.status === 0 &&
-    (UNKNOWN_AUTHORITY.has(error.code) || error.code.includes("CERT_"))
-  );
-}
-
 function reasonOf(error: unknown, code: string, { host, hostname }: URL): string {
   const directory = `/etc/docker/certs.d/${host}`;
+  const unverified = `To accept it from a registry, start tsswarmd with --insecure-registry ${host}`;
   if (code === "ENOTFOUND") return `lookup ${hostname}: no such host`;
   if (code === "EAI_AGAIN") return `lookup ${hostname}: temporary failure in name resolution`;
   if (code === "ECONNRESET") return "connection reset (unexpected EOF)";
@@ -54,10 +46,10 @@ function reasonOf(error: unknown, code: string, { host, hostname }: URL): string
     );
   }
   if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
-    return `tls: failed to verify certificate: x509: certificate is not valid for ${hostname}: ${errorText(error)}`;
+    return `tls: failed to verify certificate: x509: certificate is not valid for ${hostname}: ${errorText(error)}. ${unverified}`;
   }
   if (code === "CERT_HAS_EXPIRED") {
-    return "tls: failed to verify certificate: x509: certificate has expired; this node's clock may be wrong";
+    return `tls: failed to verify certificate: x509: certificate has expired; this node's clock may be wrong. ${unverified}`;
   }
   if (isPlainHttpResponse(error)) {
     return (

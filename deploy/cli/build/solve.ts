@@ -16,7 +16,7 @@ import { openSources } from "./files/sources.ts";
 import { Display, type Mode } from "./progress/display.ts";
 import { requestOf } from "./request.ts";
 import { outputHandlers, sessionHandlers } from "./session.ts";
-import { sshHandlers } from "./ssh.ts";
+import { secretsWithKnownHosts, sshHandlers } from "./ssh.ts";
 import type { Output } from "./values.ts";
 
 /** The progress stream ends with the build, unless the build was rejected before it started. */
@@ -40,7 +40,7 @@ export async function solve(
   const sources = await openSources(context, job);
   if (sources.archive !== undefined) held.defer(() => context.stdin.destroy());
   const handlers = [
-    ...sessionHandlers(context, sources, job.secrets),
+    ...sessionHandlers(context, sources, secretsWithKnownHosts(context, job)),
     ...outputHandlers(context, output),
     ...(await sshHandlers(context, job.ssh ?? [], held)),
   ];

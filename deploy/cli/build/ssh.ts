@@ -2,20 +2,22 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { connect } from "node:net";
-import { resolve } from "node:path";
+import { homedir } from "node:os";
+import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { invalid } from "../../../proto/base/errors.ts";
+import { hasErrno, invalid } from "../../../proto/base/errors.ts";
 import { SESSION } from "../../../proto/buildkit/methods.ts";
 import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
 import type { Context } from "../context.ts";
 import { IS_WINDOWS } from "../../client/host-files.ts";
 import { labelsOf } from "../options.ts";
 import { bytesOf, requireProvided } from "./session.ts";
-import { splitCommas } from "../../../proto/model/image/build-job.ts";
+import { KNOWN_HOSTS_SECRET } from "../../../proto/model/image/build-fetch.ts";
+import { type BuildJob, splitCommas } from "../../../proto/model/image/build-job.ts";
 
 /** On Windows, an agent listens on a named pipe. */
 const PIPES = "\\\\.\\pipe\\";
@@ -56,6 +58,20 @@ export async function sshHandlers(
       for await (const data of agent as AsyncIterable<Buffer>) await call.send({ data });
     }),
   ];
+}
+
+/** A build that gets the user's SSH agent trusts the servers that the user's ssh does, unless it has its own list. */
+export function secretsWithKnownHosts({ env }: Context, { secrets, ssh = [] }: BuildJob): BuildJob["secrets"] {
+  if (ssh.length === 0 || secrets.has(KNOWN_HOSTS_SECRET)) return secrets;
+  const files = [join(env["HOME"] || homedir(), ".ssh", "known_hosts"), "/etc/ssh/ssh_known_hosts"].map((path) => {
+    try {
+      return readFileSync(path, "utf8");
+    } catch (error) {
+      if (hasErrno(error, "ENOENT", "ENOTDIR", "EACCES")) return "";
+      throw error;
+    }
+  });
+  return new Map([...secrets, [KNOWN_HOSTS_SECRET, Buffer.from(files.join("\n"))]]);
 }
 
 async function agentWith({ env, signal }: Context, keys: readonly string[], held: DisposableStack): Promise<string> {

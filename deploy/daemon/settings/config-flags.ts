@@ -25,7 +25,10 @@ export function applyConfigFile(command: Command, { path, settings }: ConfigFile
   );
   const unknown = Object.keys(settings).filter((key) => !options.has(key));
   if (unknown.length > 0) {
-    const known = [...new Set(options.values())].map((option) => keysOfFlag(option.name())[0]).sort();
+    const known = [...new Set(options.values())]
+      .filter(({ hidden }) => !hidden)
+      .map((option) => keysOfFlag(option.name())[0])
+      .sort();
     const names = unknown.map((key) => JSON.stringify(key)).join(", ");
     throw invalid(`${path}: unknown ${plural(unknown.length, "key")} ${names}; the keys are ${known.join(", ")}`);
   }

@@ -26,7 +26,5 @@ export const CONTAINERS: WarningTable = {
     "other-platform": "The user named an image that exists only for another platform.",
     "container-ports-discarded": "The user chose a network mode in which the container has no ports of its own.",
   },
-  leak: {
-    "build-fetch": "A build can reach the node's local addresses, or send a secret over an unverified connection.",
-  },
+  leak: {},
 };

@@ -19,6 +19,14 @@ export function consentedBuilds(
   onProgress: OnProgress,
 ): readonly ServiceBuild[] {
   const { allow = [], plan } = options;
+  const lacking = builds.filter(({ job }) => privilegesOf(job).some((name) => !allow.includes(name)));
+  if (!plan && lacking.length > 0) {
+    const names = new Set(lacking.flatMap(({ job }) => privilegesOf(job)).filter((name) => !allow.includes(name)));
+    const services = lacking.map(({ service }) => service).join(", ");
+    throw preconditionError(
+      `the build of service ${services} is privileged: if that is intended, add --allow ${[...names].join(",")}`,
+    );
+  }
   /** By the context that refers to a skipped image, the privileges that it lacks. */
   const skipped = new Map<string, readonly BuildPrivilege[]>();
   return builds.filter(({ image, job, service }) => {
@@ -26,8 +34,6 @@ export function consentedBuilds(
     const missing = [...new Set([...privilegesOf(job), ...inherited])].filter((name) => !allow.includes(name));
     if (missing.length === 0) return true;
     const flag = `--allow ${missing.join(",")}`;
-    if (!plan)
-      throw preconditionError(`the build of service ${service} is privileged: if that is intended, add ${flag}`);
     onProgress({
       kind: "warning",
       message: asWarning(
@@ -40,7 +46,7 @@ export function consentedBuilds(
   });
 }
 
-function privilegesOf({ allow, network = "", ssh = [] }: BuildJob): readonly BuildPrivilege[] {
+export function privilegesOf({ allow, network = "", ssh = [] }: BuildJob): readonly BuildPrivilege[] {
   const requested = [
     ...splitCommas(allow),
     PLAIN_NETWORKS.includes(network) ? "" : "network.host",

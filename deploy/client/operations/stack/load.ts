@@ -6,7 +6,7 @@ import { invalid } from "../../../../proto/base/errors.ts";
 import { asUtf8 } from "../../../../proto/base/text-file.ts";
 import type { StoredSource } from "../../../../proto/gen/stack-versions.ts";
 import { ALLOWANCES } from "../../../../proto/model/service/privileges.ts";
-import { type Project, loadProject } from "../../../docker/compose/load.ts";
+import { type LoadRequest, type Project, loadProject } from "../../../docker/compose/load.ts";
 import type { Losses } from "../../../docker/compose/losses.ts";
 import { type Files, type ReadContext, attempt } from "../../../docker/compose/read-context.ts";
 import { hostPathNotes } from "../../../docker/compose/stack/host-paths.ts";
@@ -16,7 +16,8 @@ import { checkNoVariableLost } from "../../../docker/compose/usage.ts";
 import { type OnProgress, reportWarnings } from "../../operation.ts";
 import { linesOf, readBounded } from "../../small-files.ts";
 import { pathsOf } from "./build-consent.ts";
-import type { ConsentOptions } from "./consent.ts";
+import type { Consent, ConsentOptions } from "./consent.ts";
+import { missingConsent } from "./missing-consent.ts";
 import { ProjectPaths } from "./project-paths.ts";
 
 export interface StackText {
@@ -89,35 +90,32 @@ export function readProject(
     Pick<ReadContext, "obstacles"> & {
       readonly name?: string;
       readonly interpolates?: boolean;
+      /** Truthy if images are built. */
+      readonly build?: unknown;
     },
 ): Project & { readonly paths: ProjectPaths } {
   const { allow = [], envFiles = [], files = [], interpolates = true, name, obstacles, profiles = [], text } = source;
   const texts = text === undefined ? source.texts : [{ name: "stdin", text }];
   if ([source.files, source.texts, text].filter((each) => each !== undefined).length !== 1)
     throw invalid('a stack needs either "files" or "text"');
-  const paths = new ProjectPaths({
-    composeFiles: files,
+  const disk = source.disk ?? diskFiles(source.stdin);
+  const request: LoadRequest = {
+    ...(texts === undefined
+      ? { paths: files, cwd: resolve(), files: disk }
+      : { paths: texts.map(pastedPath), cwd: resolve("/"), files: pastedFiles(texts, source.basedOn) }),
     envFiles,
-    allow,
-  });
-  const origin =
-    texts === undefined
-      ? { paths: files, cwd: resolve(), files: paths.guard(source.disk ?? diskFiles(source.stdin)) }
-      : { paths: texts.map(pastedPath), cwd: resolve("/"), files: pastedFiles(texts, source.basedOn) };
-  return {
-    ...loadProject({
-      ...origin,
-      envFiles,
-      profiles,
-      interpolates,
-      name,
-      obstacles,
-      isUp: source.up,
-      envLosses: source.envLosses,
-      env: source.variables ?? {},
-    }),
-    paths,
+    profiles,
+    interpolates,
+    name,
+    obstacles,
+    isUp: source.up,
+    envLosses: source.envLosses,
+    env: source.variables ?? {},
   };
+  const survey = (): readonly Consent[] =>
+    missingConsent({ request, builds: Boolean(source.build), outside: (path) => paths.outside(path) });
+  const paths: ProjectPaths = new ProjectPaths({ composeFiles: files, envFiles, allow, survey });
+  return { ...loadProject(texts === undefined ? { ...request, files: paths.guard(disk) } : request), paths };
 }
 
 function pastedPath({ name }: StackText): string {

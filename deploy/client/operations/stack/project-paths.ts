@@ -3,10 +3,11 @@
 
 import { existsSync, realpathSync } from "node:fs";
 import { devNull } from "node:os";
-import { dirname, resolve } from "node:path";
+import { dirname, resolve, sep } from "node:path";
 import { subpathOf } from "../../../docker/compose/up/layout.ts";
-import { invalid } from "../../../../proto/base/errors.ts";
+import { preconditionError } from "../../../../proto/base/errors.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
+import { shellWord } from "../../../../proto/base/shell.ts";
 import type { Files } from "../../../docker/compose/read-context.ts";
 import { type Consent, READ_PREFIX } from "./consent.ts";
 
@@ -15,14 +16,19 @@ export interface ProjectPathsOptions {
   readonly composeFiles: readonly string[];
   readonly envFiles: readonly string[];
   readonly allow: readonly Consent[];
+  /** Lists what else the project needs, for the error. */
+  readonly survey?: (() => readonly Consent[]) | undefined;
 }
 
 export class ProjectPaths {
   readonly #roots: readonly string[];
   readonly #typed: ReadonlySet<string>;
   readonly #allowsAll: boolean;
+  readonly #survey: () => readonly Consent[];
+  #needed: readonly Consent[] | undefined;
 
-  constructor({ allow, composeFiles, envFiles }: ProjectPathsOptions) {
+  constructor({ allow, composeFiles, envFiles, survey }: ProjectPathsOptions) {
+    this.#survey = () => (survey?.() ?? []).filter((each) => !allow.includes(each));
     const isStream = (path: string): boolean =>
       path === "-" || /^\/(?:dev\/(?:stdin$|fd\/)|proc\/self\/fd\/)/.test(path);
     const dirs = composeFiles.map((path) => (isStream(path) ? resolve() : dirname(resolve(path))));
@@ -36,11 +42,13 @@ export class ProjectPaths {
 
   /** Throws for a path outside the project. */
   check(path: string): void {
-    const target = this.#outside(path);
+    const target = this.outside(path);
     if (target === undefined) return;
     const name = target === resolve(path) ? target : `${path} (${target})`;
-    throw invalid(
-      sanitizeLine(`${name} is outside the project: if that is intended, add --allow ${READ_PREFIX}${target}`),
+    const all = [...new Set<Consent>([...(this.#needed ??= this.#survey()), `${READ_PREFIX}${target}`])];
+    const needed = all.filter((each) => !all.some((dir) => each.startsWith(`${dir}${sep}`)));
+    throw preconditionError(
+      sanitizeLine(`${name} is outside the project: if that is intended, add --allow ${shellWord(needed.join(","))}`),
     );
   }
 
@@ -53,12 +61,13 @@ export class ProjectPaths {
     return {
       text: (path) => files.text(checked(path)),
       bytes: (path) => files.bytes(checked(path)),
-      isRegular: (path) => this.#outside(path) === undefined && files.isRegular?.(path) !== false,
+      isRegular: (path) => this.outside(path) === undefined && files.isRegular?.(path) !== false,
       isExecutable: (path) => files.isExecutable?.(path) === true,
     };
   }
 
-  #outside(path: string): string | undefined {
+  /** Returns the real path if it needs consent. */
+  outside(path: string): string | undefined {
     if (this.#allowsAll || this.#typed.has(path)) return undefined;
     // The kernel applies ".." after a symlink, and parts of Node before it.
     const targets = [path, resolve(path)].filter((each) => existsSync(each)).map(targetOf);

@@ -51,8 +51,7 @@ export async function loadForUp(
   const converted = loadStack({ ...request, build }, onProgress, scope);
   const binds = scanned && (await withPerNodeSeeds(scanned, converted.spec, scope));
   reportWarnings(onProgress, scope.notes.lines());
-  for (const each of converted.builds)
-    obstacles.attempt(() => consentedBuilds([each], { ...request, plan: false }, onProgress));
+  obstacles.attempt(() => consentedBuilds(converted.builds, { ...request, plan: false }, onProgress));
   return { ...converted, scope, binds, deployed, source: storedSourceOf(project, request) };
 }
 

@@ -171,7 +171,7 @@ test("one run lists all obstacles, including paths outside the project, and uplo
   project.edit(services, "volumes: {dir.huge.part: {}}");
   symlinkSync("../other", `${project.dir}/link`);
   truncateSync(`${project.dir}/huge/a`, 2 ** 36);
-  const { code, err } = await project.tryUp("--strict", "compose-paths");
+  const { code, err } = await project.tryUp();
   for (const line of [
     /:2: .*not exist/,
     /:3: .*fs.read/,
@@ -183,7 +183,7 @@ test("one run lists all obstacles, including paths outside the project, and uplo
     assert.match(err, line);
   assert.deepEqual([code, project.uploads.size], [1, 0]);
   project.edit({ b: services.b, c: services.c }, "volumes: {dir.link: {labels: {tier: gold}}}");
-  await project.up("--strict", "compose-paths", "--allow", `fs.read=${project.dir}/..`);
+  await project.up("--allow", `fs.read=${project.dir}/..`);
   assert.deepEqual([project.mounts("b"), project.mounts("c")], [["../outer:/x:ro"], ["shop_dir.link:/x"]]);
   assert.equal(project.mountsOf("c")[0]?.volumeLabels["tier"], "gold");
 });
@@ -238,7 +238,7 @@ test("stack deploy and its plan note a missing directory and a read-only relativ
   assert.deepEqual(project.mounts("web"), [`${project.dir}/settings:/settings:ro`]);
 });
 
-test("files beyond the project's repository are sent only with --allow", async (t) => {
+test("files outside the project are sent only with --allow", async (t) => {
   const project = new BoundProject(t, {}, { ".git/HEAD": "", "config/a": "", "../.ssh/key": "A=1", "../.aws/key": "" });
   project.dir += "/docker";
   project.edit({ a: ["../../.ssh:/x:ro"], b: ["./link:/x"], c: { env_file: "../../.ssh/key" } });
@@ -246,8 +246,11 @@ test("files beyond the project's repository are sent only with --allow", async (
   const { code, err } = await project.tryUp();
   for (const line of [/:2: .*fs.read/, /:3: .*fs.read/, /:4: .*fs.read/]) assert.match(err, line);
   assert.deepEqual([code, project.uploads.size], [1, 0]);
-  await project.up("--plan", "--allow", `fs.read=${project.dir}/../..`);
+  const flags = new Set(err.match(/(?<=add --allow )\S+/g));
+  assert.equal(flags.size, 1, err);
+  await project.up("--plan", "--allow", ...flags);
   project.edit({ a: { volumes: ["../config:/x:ro"], env_file: "/dev/null" } });
-  await project.up();
+  assert.match((await project.tryUp()).err, /add --allow fs.read=\S+\/config$/m);
+  await project.up("--allow", `fs.read=${project.dir}/../config`);
   assert.deepEqual(project.sent("a"), ["a"]);
 });

@@ -23,11 +23,16 @@ symlinkSync(`${other}/Dockerfile`, `${app}/linked/Dockerfile`);
 /** A build that starts ends with this error. */
 const BUILT = /the build started/;
 
-function stack(words: string, file: string, env: Record<string, string> = {}): Promise<CommandOutcome> {
+function stack(
+  line: string | readonly string[],
+  file: string,
+  env: Record<string, string> = {},
+): Promise<CommandOutcome> {
   const { control } = new StackCluster();
   writeFileSync(`${app}/compose.yml`, file);
-  const name = words.startsWith("config") ? [] : ["shop"];
-  return runCommand(["stack", ...words.split(" "), "-c", `${app}/compose.yml`, ...name], {
+  const words = typeof line === "string" ? line.split(" ") : line;
+  const name = words[0] === "config" ? [] : ["shop"];
+  return runCommand(["stack", ...words, "-c", `${app}/compose.yml`, ...name], {
     env: { DOCKER_CONFIG: "/nonexistent", ...env },
     local: {
       resolveImage: () => Promise.resolve({ digest: "", platforms: [], warning: "" }),
@@ -43,7 +48,7 @@ function stack(words: string, file: string, env: Record<string, string> = {}): P
 
 const web = (keys: string, rest = ""): string => `services: {web: {image: nginx, ${keys}}}\n${rest}`;
 
-test("reading outside the project warns, fails under the strict check, and is silent with --allow", async () => {
+test("reading outside the project needs --allow, and --strict has no effect", async () => {
   const files = ["../app-other", other, "out"].flatMap((dir) => [
     `include: [${dir}/base.yml]`,
     web(`extends: {file: ${dir}/base.yml, service: base}`),
@@ -61,31 +66,43 @@ test("reading outside the project warns, fails under the strict check, and is si
     const diff = "diff --build --allow ssh";
     const usual = await stack(diff, file);
     assert.match(usual.err, /is outside the project.*--allow fs.read=/, file);
-    const strict = await stack(`${diff} --strict compose-paths`, file);
-    assert.deepEqual([strict.code, strict.out], [1, ""], file);
-    assert.match(strict.err, /strict check "compose-paths"/, file);
+    assert.deepEqual([usual.code, usual.out], [1, ""], file);
     const allowed = await stack(`${diff} --strict all --allow fs.read=${other}`, file);
     assert.doesNotMatch(allowed.err, /outside/, file);
-    assert.equal(allowed.out, usual.out);
     assert.ok(allowed.code === 0 || BUILT.test(allowed.err), allowed.err);
   }
 });
 
-test("stack config applies the same check, also from the environment and to a linked --env-file", async () => {
+test("one error has the flag for all paths and privileges, and nothing that the files contain", async () => {
+  const more = `${root}/more dir`;
+  mkdirSync(more);
+  for (const name of ["env", "key", "nested"]) writeFileSync(`${more}/${name}`, "A=hush\n");
+  writeFileSync(`${more}/lib.yml`, "services: {lib: {image: nginx, env_file: nested}}");
+  const file = web(
+    `env_file: "${more}/env", secrets: [a], build: {context: ../app-other, network: host}`,
+    `secrets: {a: {file: "${more}/key"}}\ninclude: ["${more}/lib.yml"]`,
+  );
+  const { code, err } = await stack("deploy --build", file);
+  const [, flag = ""] = /add --allow '(.*)'$/m.exec(err) ?? [];
+  const paths = [other, ...["env", "key", "lib.yml", "nested"].map((name) => `${more}/${name}`)];
+  assert.deepEqual([code, flag.split(",").sort()], [1, [...paths.map((path) => `fs.read=${path}`), "network.host"]]);
+  assert.doesNotMatch(err, /hush/);
+  assert.match((await stack(["deploy", "--build", "--allow", flag], file)).err, BUILT);
+});
+
+test("stack config applies the same check, also to a linked --env-file", async () => {
   const file = web("env_file: out/vars");
-  const usual = await stack("config", file);
-  assert.match(usual.out, /hush/);
-  assert.match(usual.err, /outside the project/);
-  const env = { TSSWARM_STRICT: "all" };
-  assert.equal((await stack("config", file, env)).out, "");
-  assert.deepEqual(await stack("config --allow fs.read=*", file, env), { ...usual, err: "" });
+  const env = { TSSWARM_STRICT: "compose-paths" };
+  assert.partialDeepStrictEqual(await stack("config", file), { code: 1, out: "" });
+  const allowed = await stack("config --allow fs.read=*", file, env);
+  assert.deepEqual([allowed.out.includes("hush"), allowed.err], [true, ""]);
   assert.equal((await stack(`config --env-file ${app}/.env`, web("user: $A"), env)).code, 1);
   assert.match((await stack(`config --env-file ${other}/vars`, web("user: $A"), env)).out, /hush/);
   const inside = await stack("config", web("env_file: vars, user: '${UNSET:-}'"), env);
   assert.deepEqual([inside.code, inside.err], [0, ""]);
 });
 
-test("a privileged build warns in a deploy, is skipped in a preview, and fails under the strict check", async () => {
+test("a privileged build needs --allow in a deploy, and is skipped in a preview without it", async () => {
   const builds = {
     "network: host": "network.host",
     "network: shop_backend": "network.host",
@@ -96,8 +113,8 @@ test("a privileged build warns in a deploy, is skipped in a preview, and fails u
   for (const [keys, allow] of Object.entries(builds)) {
     const file = web(`build: {context: ., ${keys}}`);
     const usual = await stack("deploy --build", file);
-    assert.ok(usual.err.includes(`--allow ${allow}`) && BUILT.test(usual.err), usual.err);
-    assert.match((await stack("deploy --build --strict build-privileges", file)).err, /^[^\n]*strict check[^\n]*\n$/);
+    assert.ok(usual.err.includes(`--allow ${allow}`) && usual.code === 1 && !BUILT.test(usual.err), usual.err);
+    assert.match((await stack(`deploy --build --allow ${allow}`, file)).err, BUILT);
     for (const preview of ["deploy --plan --build", "diff --build"]) {
       const { code, err, out } = await stack(preview, file);
       assert.deepEqual([code, out.includes("shop_web")], [0, true], err);
