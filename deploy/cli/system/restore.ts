@@ -141,7 +141,11 @@ async function apply(context: Context): Promise<void> {
 async function warnOfLostEncryption(context: Context): Promise<void> {
   const { spec } = await (await context.control()).getCluster({}, { signal: context.signal });
   if (spec?.encryptDataPath === true) return;
-  const text =
-    "WARNING: --encrypt-data-path is off, as in the backup, until a node that used it connects. If all such nodes are lost, run 'tsswarm swarm update --encrypt-data-path'.";
-  warn(context, asWarning("restore-encryption-off", text));
+  warn(
+    context,
+    asWarning(
+      "restore-encryption-off",
+      "WARNING: --encrypt-data-path is off, as in the backup, until a node that used it connects. If all such nodes are lost, run 'tsswarm swarm update --encrypt-data-path'.",
+    ),
+  );
 }
