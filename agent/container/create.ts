@@ -51,6 +51,7 @@ export async function createContainer(options: CreateContainerOptions, signal: A
     ...(idMap && { idMap }),
     stopSignal: stopSignal(spec, image),
     addresses: [],
+    metadata: network.metadata ?? "blocked",
     ports: [],
   };
   const note = async (change: Partial<ContainerRecord>, container?: Container): Promise<void> => {

@@ -8,6 +8,7 @@ import type { IdMap } from "../../native/index.ts";
 import { writeAtomic } from "../../proto/base/durable.ts";
 import { readJsonFile } from "../../proto/base/json-file.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
+import type { MetadataAccess } from "../../proto/model/network/metadata.ts";
 
 const FILE = "task.json";
 
@@ -32,6 +33,8 @@ export interface ContainerRecord {
   readonly joinedTaskId?: string | undefined;
   /** A sidecar is being stopped for a volume's new files, so its exit is neither a success nor a failure. */
   readonly isEvicted?: boolean;
+  /** Absent if 0.4.0 created the container. */
+  readonly metadata?: MetadataAccess;
   /** Host ports actually bound. */
   readonly ports: readonly PortConfig[];
 }

@@ -22,6 +22,7 @@ import {
   limitValuesOf,
   whyUnenforced,
 } from "../../proto/base/limit-kinds.ts";
+import { METADATA_LABEL } from "../../proto/model/network/metadata.ts";
 
 export function normalizeConfig(config: ContainerConfig): NormalizedConfig {
   const { container = ContainerSpec.create(), limits = Resources.create() } = config;
@@ -34,6 +35,8 @@ export function withImage(spec: ContainerSpec, image: ImageConfig): ContainerSpe
   const hasCommand = spec.command.length > 0;
   const command = hasCommand ? spec.command : (image.Entrypoint ?? []);
   const set = new Set(spec.env.map(variableOf));
+  // Tools that recreate a container pass its labels back as their own.
+  const { [METADATA_LABEL]: _allowed, ...labels } = image.Labels ?? {};
   return {
     ...spec,
     command: command.length === 1 && command[0] === "" ? [] : command,
@@ -42,7 +45,7 @@ export function withImage(spec: ContainerSpec, image: ImageConfig): ContainerSpe
     user: spec.user || (image.User ?? ""),
     dir: spec.dir || (image.WorkingDir ?? ""),
     stopSignal: spec.stopSignal || (image.StopSignal ?? ""),
-    labels: { ...image.Labels, ...spec.labels },
+    labels: { ...labels, ...spec.labels },
   };
 }
 

@@ -4,6 +4,7 @@
 import type { NetworkPlace, PublishedPort } from "../../proto/gen/containers.ts";
 import type { NetworkAttachment } from "../../proto/gen/objects.ts";
 import type { PortConfig } from "../../proto/gen/specs.ts";
+import type { MetadataAccess } from "../../proto/model/network/metadata.ts";
 import type { AttachedNetwork } from "./component.ts";
 
 export interface NetworkRequest {
@@ -21,6 +22,10 @@ export interface NetworkRequest {
   readonly hasDiscovery?: boolean;
   /** A sidecar gets no interface, not even on the default bridge. */
   readonly isSidecar?: boolean;
+  /** Its access to metadata services. Defaults to "blocked". */
+  readonly metadata?: MetadataAccess;
+  /** It may send with any source address. */
+  readonly managesNetwork?: boolean;
   /** Set for a standalone container, absent for a task. */
   readonly standalone?: StandaloneNetworkRequest;
 }

@@ -36,6 +36,8 @@ import type { NetworkComponents } from "./networks.ts";
 import type { SubsystemOptions } from "./options.ts";
 import type { VolumeComponents } from "./volumes.ts";
 import { declaredVolumes } from "../../proto/model/image/volumes.ts";
+import { NetworkGuard } from "../container/guard/guard.ts";
+import { guardedLocalNetworks, reportBlockedMetadata } from "./guard.ts";
 
 export interface ContainerComponents {
   /** Set if this node cannot enforce memory limits. */
@@ -44,6 +46,7 @@ export interface ContainerComponents {
   readonly cdiDevices: () => Promise<readonly string[]>;
   readonly apparmor: ContainerProfiles;
   readonly engine: ContainerEngine;
+  readonly guard: NetworkGuard;
   readonly endedRuns: ExitedRuns;
   readonly sampler: Sampler<DetailedSample>;
   readonly executor: ContainerExecutor;
@@ -105,10 +108,24 @@ export function createContainers(options: SubsystemOptions, resources: Resources
     clock,
     logger: logger.child("container"),
   };
+  const guard = new NetworkGuard({
+    worker: bridge.worker,
+    filter: bridge.metadata,
+    clock,
+    blocksInherited: options.blocksInheritedMetadata,
+    onBlocked: (id) =>
+      reportBlockedMetadata(
+        { events, logger: deps.logger },
+        engine
+          .list()
+          .find((each) => each.id === id)
+          ?.view(),
+      ),
+  });
   const engine: ContainerEngine = new ContainerEngine({
     ...deps,
     dir: join(stateDir, "engine"),
-    network: localNetworks,
+    network: guardedLocalNetworks(guard, localNetworks),
     missingLimits,
     isCgroupV2: cgroups.version === "v2",
     image: (ref) => images.resolve(ref),
@@ -130,7 +147,9 @@ export function createContainers(options: SubsystemOptions, resources: Resources
         () => [],
       ),
     untilPathsReported: (until) => resources.hostPathReporter.untilReported(until),
-    network: clusterNetworks,
+    network: guard.around(clusterNetworks, ({ containerId, network }) =>
+      [bridge.reservedFor(containerId) ?? [], network.networks].flat().flatMap(({ addresses }) => addresses),
+    ),
     portProbe: (id) =>
       new PortProbe({
         worker: bridge.worker,
@@ -153,5 +172,5 @@ export function createContainers(options: SubsystemOptions, resources: Resources
   });
   const cdiDevices = async (): Promise<string[]> =>
     [...(await readCdiCatalog(options.cdiSpecDirs)).devices.keys()].sort();
-  return { engine, executor, shipper, sampler, endedRuns, describe, memoryWarning, cdiDevices, apparmor };
+  return { engine, guard, executor, shipper, sampler, endedRuns, describe, memoryWarning, cdiDevices, apparmor };
 }

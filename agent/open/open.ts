@@ -107,6 +107,7 @@ export async function openAgentComponents(
   await images.open(signal);
   await volumes.open();
   await volumeParts.volumeLeases.open();
+  await containers.guard.open([join(stateDir, "containers"), join(stateDir, "engine")], signal);
   await localNetworks.open(signal);
   await networks.bridge.firewalld.start(signal);
   await logs.recover([join(stateDir, "containers"), join(stateDir, "engine")]);

@@ -34,6 +34,7 @@ export interface AgentComponentsOptions extends Required<Pick<ClusterNeedsOption
   /** Undefined for the bundled HAProxy. */
   readonly haproxyPath?: string | undefined;
   readonly ipForwardNoDrop: boolean;
+  readonly blocksInheritedMetadata: boolean;
   readonly imageCleaning: NonNullable<ImageStoreOptions["cleaning"]>;
   readonly buildCacheBytes: number | undefined;
   /** Other ports that the daemon listens on. Containers cannot publish them. */

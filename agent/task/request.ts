@@ -12,6 +12,8 @@ import type { TemplateNode } from "../../proto/model/task/template-context.ts";
 import { optionsOf } from "./options.ts";
 import { containerIdentity } from "./engine-view.ts";
 import { expandTask } from "./templates.ts";
+import { metadataAccessOf } from "../../proto/model/network/metadata.ts";
+import { managesNetwork } from "../container/guard/exceptions.ts";
 
 /** Throws InvalidArgument if a template expands to an invalid value. */
 export function requestOf(requested: NormalizedTask, node: TemplateNode): ContainerRequest {
@@ -44,6 +46,7 @@ export function requestOf(requested: NormalizedTask, node: TemplateNode): Contai
 }
 
 export function networkRequestOf({
+  blocksMetadata = false,
   id,
   networks,
   ports,
@@ -58,5 +61,7 @@ export function networkRequestOf({
     networks,
     ports,
     dnsServers: spec.container.dnsServers,
+    metadata: metadataAccessOf(spec.container.allowMetadata, blocksMetadata),
+    managesNetwork: managesNetwork(spec.container, spec.container.privileged),
   };
 }

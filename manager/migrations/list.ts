@@ -5,6 +5,7 @@ import { BACKUP_SCHEDULES } from "./backup-states.ts";
 import { BOUND_FILES } from "./bound-files.ts";
 import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
 import type { Migration } from "./migration.ts";
+import { METADATA_ACCESS } from "./metadata-access.ts";
 import { OPTIONAL_LIMITS } from "./optional-limits.ts";
 import { STATUS_REASONS } from "./status-reasons.ts";
 import { TASK_LOGS } from "./task-logs.ts";
@@ -21,4 +22,5 @@ export const MIGRATIONS: readonly Migration[] = [
   PLAIN_VOLUMES,
   BOUND_FILES,
   OPTIONAL_LIMITS,
+  METADATA_ACCESS,
 ];

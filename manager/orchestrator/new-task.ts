@@ -19,6 +19,7 @@ import { routeTargetsOf } from "../../proto/model/routes/targets.ts";
 import { type Slot, isTerminatedOrLost, isTerminated, slotOf } from "./slots.ts";
 import { isOnlyRecord } from "../volumes/host-paths/last-task.ts";
 import { isInterrupted } from "./update/failure.ts";
+import { isMigrated } from "../../proto/model/migrated.ts";
 
 /** The spec defaults to the service's latest. */
 export interface NewTaskOptions {
@@ -63,6 +64,7 @@ export function newTask(
     serviceName: service.spec.name,
     serviceLabels: service.spec.labels,
     defaultLog: tx.clusters.all()[0]?.spec.defaultLog ?? {},
+    blocksMetadata: blocksMetadata(tx, service) || undefined,
     routeTargets: like === undefined ? routeTargetsOf(service.spec) : like.routeTargets,
     status: TaskStatus.create({ state: TaskState.NEW, atMs: now, message: "created" }),
     desiredState: waits ? TaskState.READY : TaskState.RUNNING,
@@ -77,6 +79,12 @@ export function newTask(
   // Normalizing copies the specification, but tasks must share it to save memory.
   const normalized = { ...normalizeTask({ ...task, spec }), spec, ports: like?.ports ?? [] };
   return waits || !mustWait(tx, service, normalized) ? normalized : { ...normalized, desiredState: TaskState.READY };
+}
+
+/** A one-off run has the access of the service that it belongs to. */
+function blocksMetadata(tx: ReadTx, service: NormalizedService): boolean {
+  const owner = tx.services.get(service.spec.task.oneOff?.serviceId ?? "") ?? service;
+  return isMigrated(tx, 5) && owner.inheritsMetadata !== true;
 }
 
 function latestSpec({ jobStatus, spec: { task } }: NormalizedService): NormalizedTask["spec"] {

@@ -14,15 +14,16 @@ const SHIM_PROFILE = "profile tsswarm-shim flags=(unconfined) {}";
 
 /**
  * The ABI fixes what is mediated, so a newer kernel or parser denies nothing more, such as user namespaces or message
- * queues. Parsers before 3.0 have neither ABI files nor the unconfined flag.
+ * queues. Parsers before 3.0 have neither ABI files nor the unconfined flag, and may not know AF_XDP.
  */
 export function profileText({ hasAbi }: { readonly hasAbi: boolean }): string {
+  const families = ["alg", "vsock", ...(hasAbi ? ["xdp"] : [])];
   return `${hasAbi ? `abi <abi/3.0>,\n${SHIM_PROFILE}` : ""}
-${containerProfile(APPARMOR_MOUNT_PROFILE, "mount, pivot_root")}
-${containerProfile(APPARMOR_PROFILE, "audit deny mount")}`;
+${containerProfile(APPARMOR_MOUNT_PROFILE, "mount, pivot_root", families)}
+${containerProfile(APPARMOR_PROFILE, "audit deny mount", families)}`;
 }
 
-function containerProfile(name: string, mountRules: string): string {
+function containerProfile(name: string, mountRules: string, deniedFamilies: readonly string[]): string {
   return `profile ${name} flags=(attach_disconnected, mediate_deleted) {
   # Every program inherits this profile, so none of the host's can attach.
   file,
@@ -36,8 +37,7 @@ function containerProfile(name: string, mountRules: string): string {
   umount,
 
   # Seccomp cannot see the address family when a 32-bit program uses socketcall.
-  audit deny network alg,
-  audit deny network vsock,
+  ${deniedFamilies.map((family) => `audit deny network ${family},`).join("\n  ")}
   network,
   unix,
 

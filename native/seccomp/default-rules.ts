@@ -67,6 +67,8 @@ export const ALLOWED_WITH: Readonly<Record<string, readonly string[]>> = {
     lsm_set_self_attr mount mount_setattr move_mount open_tree perf_event_open quotactl quotactl_fd setdomainname
     sethostname setns syslog umount umount2 unshare
   `),
+  // It allows no further call, only SOCKET_XDP.
+  CAP_NET_ADMIN: [],
   CAP_SYS_BOOT: words("reboot"),
   CAP_SYS_CHROOT: words("chroot"),
   CAP_SYS_MODULE: words("delete_module init_module finit_module"),
@@ -95,8 +97,10 @@ export const CLONE_NAMESPACES = 0x7e020000;
  */
 export const SOCKETS_BELOW = 12;
 export const SOCKETS: readonly number[] = [
-  13, 14, 15, 16, 17, 18, 21, 22, 24, 26, 27, 28, 29, 30, 31, 32, 33, 35, 36, 39, 41, 42, 43, 44, 45,
+  13, 14, 15, 16, 17, 18, 21, 22, 24, 26, 27, 28, 29, 30, 31, 32, 33, 35, 36, 39, 41, 42, 43, 45,
 ];
+/** AF_XDP sends past the egress hook, and so past the source filter. It needs CAP_NET_ADMIN, which lifts that anyway. */
+export const SOCKET_XDP = 44;
 
 function words(text: string): readonly string[] {
   return text.trim().split(/\s+/);

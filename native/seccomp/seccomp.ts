@@ -12,6 +12,7 @@ import {
   CLONE_NAMESPACES,
   PERSONALITIES,
   SOCKETS,
+  SOCKET_XDP,
   SOCKETS_BELOW,
 } from "./default-rules.ts";
 import { syscallTables } from "./syscalls.ts";
@@ -58,9 +59,11 @@ function buildDefault(arch: string, held: readonly string[]): SpecSeccomp {
     syscalls: [
       allow([...ALLOWED, ...(ALLOWED_ON[arch] ?? [])]),
       allow(["socket"], [{ index: 0, value: SOCKETS_BELOW, op: "SCMP_CMP_LT" }]),
-      ...SOCKETS.map((value) => allow(["socket"], [{ index: 0, value, op: "SCMP_CMP_EQ" }])),
+      ...[...SOCKETS, ...(held.includes("CAP_NET_ADMIN") ? [SOCKET_XDP] : [])].map((value) =>
+        allow(["socket"], [{ index: 0, value, op: "SCMP_CMP_EQ" }]),
+      ),
       ...PERSONALITIES.map((value) => allow(["personality"], [{ index: 0, value, op: "SCMP_CMP_EQ" }])),
-      ...held.map((name) => allow(ALLOWED_WITH[name] ?? [])),
+      ...held.map((name) => allow(ALLOWED_WITH[name] ?? [])).filter(({ names }) => names.length > 0),
       ...(mayUnshare
         ? []
         : [

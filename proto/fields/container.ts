@@ -204,6 +204,15 @@ const CONTAINER_ROWS = {
     compose: "custom",
     pretty: "User namespace",
   },
+  allowMetadata: {
+    type: "boolean",
+    flag: "--allow-metadata",
+    help: "Let the containers reach the cloud's metadata service and its credentials",
+    docker: "AllowMetadata",
+    outputOnly: true,
+    compose: "x-tsswarm.allow_metadata",
+    pretty: "Allow metadata",
+  },
   shmBytes: {
     type: "bytes",
     flag: "--shm-size <bytes>",

@@ -96,6 +96,13 @@ export const FEATURES: readonly Feature[] = [
   { level: 5, what: "the data that a removed stack shared", fields: ["DeploymentStep.sharedWith"], otherwise: "store" },
   // An older leader drops it, and the client then checks for itself.
   { level: 5, what: "a deploy's check of ports and routes", fields: ["DeploymentStep.reach?"], otherwise: "store" },
+  { level: 5, what: "--allow-metadata", fields: ["TaskSpec.container.allowMetadata?"], otherwise: "refuse" },
+  {
+    level: 5,
+    what: "blocking metadata services",
+    fields: ["Service.inheritsMetadata?", "Task.blocksMetadata?"],
+    otherwise: "refuse",
+  },
   { level: 5, what: "limits that nodes may ignore", fields: ["Service.optionalLimits?"], otherwise: "refuse" },
   {
     level: 5,

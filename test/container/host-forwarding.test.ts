@@ -8,7 +8,7 @@ import { after, before, test } from "node:test";
 
 import { isInstalled } from "../../proto/base/installed.ts";
 import { BridgeLab, FAMILIES, NODE, NODE_V6, OUTSIDE, OUTSIDE_V6, bound, inside, sh } from "./support/bridge-lab.ts";
-import { LOST_MS, Peer, call } from "./support/network-peer.ts";
+import { LOST_MS, Peer } from "./support/network-peer.ts";
 import { inOwnNetwork } from "./support/own-network.ts";
 
 const SYSCTLS = ["/proc/sys/net/ipv4/ip_forward", "/proc/sys/net/ipv6/conf/all/forwarding"];
@@ -77,35 +77,6 @@ function tests(): void {
     const handles = sh("nft -a list ruleset");
     await lab.check();
     assert.equal(sh("nft -a list ruleset"), handles, "intact rules are not written again");
-  });
-
-  test("the link-local check blocks everything but DNS, also after a flush, until it is turned off", async (t) => {
-    const host = "169.254.201.9";
-    inside(far.pid, `ip addr add ${host}/32 dev eth0`);
-    sh(`ip route add ${host} dev side`);
-    t.after(() => sh(`ip route delete ${host}`));
-    // Within a blocked range, and served by the test's own host.
-    const hostV6 = "fd00:ec2:0:201::9";
-    inside(far.pid, `ip addr add ${hostV6}/128 dev eth0 nodad`);
-    sh(`ip route add ${hostV6} via fd88::2`);
-    t.after(() => sh(`ip route delete ${hostV6}`));
-    const { peer } = await lab.container(t);
-    await expect(peer, [host, hostV6], ["far 10.8.0.1", "far fd88::1"]);
-    await restart();
-    await expect(peer, [host, hostV6, ...FAR], [...LOST, "far 10.8.0.1", "far fd88::1"]);
-    for (const protocol of ["udp", "tcp"] as const) {
-      await far.serve({ protocol, port: 53, name: "dns" });
-      // A UDP server that is not bound to one address replies from the first.
-      if (protocol === "udp") inside(far.pid, `ip route add 10.8.0.1 dev eth0 src ${host}`);
-      assert.equal(await peer.call({ protocol, host, port: 53 }), "dns 10.8.0.1");
-    }
-    inside(far.pid, "ip route delete 10.8.0.1");
-    assert.equal(await call({ protocol: "tcp", host, port: 80 }), "far 10.8.0.1", "the host itself is not affected");
-    sh("nft flush ruleset");
-    await lab.check();
-    await expect(peer, [host], ["lost"]);
-    await restart();
-    await expect(peer, [host], ["far 10.8.0.1"]);
   });
 
   test("guests on a bridge that appears later get out, but a bridge to a network is not routed", async (t) => {

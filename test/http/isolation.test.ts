@@ -20,6 +20,8 @@ after(() => Promise.all(peers.map((peer) => peer.stop())));
 async function peerIn(pid: number | "new" | undefined): Promise<DatagramPeer> {
   const peer = await DatagramPeer.start(pid ?? assert.fail("no process"));
   peers.push(peer);
+  // The node's rules must also hold against a container with NET_ADMIN, which has no source filter.
+  peer.sh("nft add table netdev tsswarm-sources; nft delete table netdev tsswarm-sources");
   return peer;
 }
 

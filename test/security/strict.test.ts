@@ -1,7 +1,6 @@
 // The strict checks of a node, in a cluster where m1 has none and w1 has all, and the workers' Redis user.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { test } from "node:test";
 import { labDir, labNodePaths } from "../../deploy/lab/lab.ts";
 import { labUp } from "../../deploy/lab/up-down.ts";
@@ -18,8 +17,6 @@ const enter = (node: string): string[] => [
 ];
 const redis = await startRedisServer({ host: lab.address("m1"), port: 6379 }, enter("m1"));
 const DEMO = "tsswarm/demo:1";
-/** An address of the test's own, inside each node's namespace. */
-const LINK_LOCAL = "169.254.201.9";
 
 async function on(node: string, line: string, ...more: readonly string[]): Promise<string> {
   const { code, stderr, stdout } = await lab.tsswarm(node, [...line.split(" "), ...more]);
@@ -71,29 +68,6 @@ test("exec-arguments keeps arguments out of events, their files and the audit lo
     (await lab.on("m1", ["grep", "-rls", "--include=*.jsonl", "--include=*.log", text, labDir(lab.lab.name)])).stdout;
   assert.match(await files("hunter2-m1"), /^\S+\/events\/newer-1.jsonl\n$/);
   assert.equal(await files("hunter2-w1"), "");
-});
-
-test("link-local applies at once to every kind of bridge", async (t) => {
-  const fetch = `timeout 2 wget -qO- http://${LINK_LOCAL}:8099 || echo blocked`;
-  for (const [node, answer] of [
-    ["m1", "reached"],
-    ["w1", "blocked"],
-  ] as const) {
-    await lab.on(node, ["ip", "addr", "add", `${LINK_LOCAL}/32`, "dev", "lo"]);
-    const script = `require("http").createServer((_, r) => r.end("reached")).listen(8099, "${LINK_LOCAL}")`;
-    const server = spawn("nsenter", [...enter(node).slice(1), process.execPath, "-e", script]);
-    t.after(() => server.kill());
-    await eventually(() => lab.http(node, `http://${LINK_LOCAL}:8099`));
-    await on(node, "network create --scope local -o com.docker.network.bridge.name=custom0 custom");
-    if (node === "w1") assert.match((await lab.on(node, ["nft", "list", "ruleset"])).stdout, /from custom0 to 169/);
-    await on(node, "network create --scope local plain");
-    for (const network of ["custom", "plain", "bridge"])
-      assert.equal(await on(node, `run --rm --network ${network} ${DEMO} sh -c`, fetch), answer, network);
-  }
-  await on("m1", `service create --quiet --name web --constraint node.hostname==w1 --publish 8080:80 ${DEMO}`);
-  for (const from of ["m1", "w1"]) await eventually(() => lab.http(from, `http://${lab.address("w1")}:8080`));
-  await eventually(() => lab.http("w1", "http://127.0.0.1:8080"));
-  assert.equal(await on("m1", "exec web.1 sh -c", fetch), "blocked");
 });
 
 test("a worker ships with its own Redis user, and capsules have output only with the redis driver", async () => {

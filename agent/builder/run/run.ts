@@ -20,6 +20,7 @@ import type { StepReporter } from "../progress.ts";
 import type { BuildRequest, LayerTar, LayerBase, RunOptions, SelectedPath } from "../types.ts";
 import { withCacheLocks } from "./cache-mounts.ts";
 import { type Mounted, mountAll } from "./mounts.ts";
+import { METADATA_ENTITLEMENT } from "../../../proto/model/network/metadata.ts";
 
 /** Fixed, as in BuildKit, because the hostname ends up in files. */
 const HOSTNAME = "buildkitsandbox";
@@ -148,6 +149,7 @@ function configOf(
       hostname: hostnameOf(request),
       hosts: lines,
       usernsMode: usernsModeOf(request, run),
+      allowMetadata: request.run?.entitlements?.includes(METADATA_ENTITLEMENT),
     },
     limits: { memoryBytes, nanoCpus: request.restriction?.share?.nanoCpus ?? 0 },
     options: {

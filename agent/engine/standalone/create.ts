@@ -117,7 +117,12 @@ function configOf(
   const storageOptions = hasDefault ? (deps.defaultStorageOptions ?? {}) : config.options.storageOptions;
   return {
     ...config,
-    container: { ...withImage(config.container, imageConfig), mounts, hostname },
+    container: {
+      ...withImage(config.container, imageConfig),
+      mounts,
+      hostname,
+      allowMetadata: config.container.allowMetadata === true,
+    },
     networkMode: byId(config.networkMode || "bridge"),
     options: { ...config.options, storageOptions, pid: byId(config.options.pid), ipc: byId(config.options.ipc) },
   };

@@ -7,6 +7,8 @@ import type { NetworkRequest } from "../../network/request.ts";
 import { peerOf } from "../config.ts";
 import type { EngineDeps } from "../deps.ts";
 import { type Stored, isPersistent } from "./records.ts";
+import { metadataAccessOf } from "../../../proto/model/network/metadata.ts";
+import { managesNetwork } from "../../container/guard/exceptions.ts";
 
 export function requestOf(deps: EngineDeps, stored: Stored): ContainerRequest {
   const { id, idMap, isOfBuild } = stored;
@@ -33,7 +35,16 @@ export function requestOf(deps: EngineDeps, stored: Stored): ContainerRequest {
 export function networkRequestOf({ config, name }: Stored): NetworkRequest {
   const { container, networkMode: mode, places: attachments, ports } = config;
   const standalone = { mode, places: attachments, ports, name, hostname: container.hostname };
-  return { taskId: "", networks: [], ports: [], dnsServers: container.dnsServers, standalone };
+  return {
+    taskId: "",
+    networks: [],
+    ports: [],
+    dnsServers: container.dnsServers,
+    standalone,
+    // Only a container of 0.4.0 lacks the setting.
+    metadata: metadataAccessOf(container.allowMetadata, false),
+    managesNetwork: managesNetwork(container, config.options.privileged),
+  };
 }
 
 /** Throws InvalidArgument if the container joins a private IPC namespace. A task's is shared, because it has no choice. */

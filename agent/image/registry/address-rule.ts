@@ -3,6 +3,7 @@
 
 import { lookup } from "node:dns/promises";
 import { BlockList, type LookupFunction, isIP, isIPv6 } from "node:net";
+import { METADATA_SUBNETS } from "../../../proto/model/network/metadata.ts";
 
 export interface AddressRule {
   /** Returns true for an IP address that must not be dialed. */
@@ -26,13 +27,12 @@ const NODE_LOCAL = new BlockList();
 // Linux connects the unspecified address to the host itself. These also match as IPv4-mapped IPv6 addresses.
 NODE_LOCAL.addSubnet("0.0.0.0", 8);
 NODE_LOCAL.addSubnet("127.0.0.0", 8);
-NODE_LOCAL.addSubnet("169.254.0.0", 16);
 NODE_LOCAL.addSubnet("::", 127, "ipv6");
 NODE_LOCAL.addSubnet("fe80::", 10, "ipv6");
-// EC2's instance metadata, the counterpart of its link-local IPv4 address.
-NODE_LOCAL.addSubnet("fd00:ec2::", 32, "ipv6");
+for (const [address = "", prefix] of METADATA_SUBNETS.map((subnet) => subnet.split("/")))
+  NODE_LOCAL.addSubnet(address, Number(prefix), isIPv6(address) ? "ipv6" : "ipv4");
 
-/** Whether the address is a loopback, unspecified or link-local one. */
+/** Whether the address is a loopback, unspecified or link-local one, or that of a cloud's metadata service. */
 export function isNodeLocal(address: string): boolean {
   const [bare = ""] = address.split("%", 1);
   return isIP(bare) === 0 || NODE_LOCAL.check(bare, isIPv6(bare) ? "ipv6" : "ipv4");

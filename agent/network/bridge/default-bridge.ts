@@ -104,6 +104,10 @@ export class DefaultBridge {
     this.#relay = new LoopbackRelay(options);
   }
 
+  get metadata(): HostForwarding["metadata"] {
+    return this.#forwarding.metadata;
+  }
+
   /** Creates what is missing and adopts what exists. Idempotent. */
   async start(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();

@@ -28,6 +28,8 @@ import {
 import { type Message, ruleText, sameTexts } from "../rule-helpers.ts";
 import { readSysctl, writeSysctl } from "../sysctl.ts";
 import { MAPS, type PortElement, portMessages } from "./port-maps.ts";
+import { filterInterface } from "../guard/source-filter.ts";
+import { NamespaceClient } from "../mesh/namespace-client.ts";
 
 const MTU = 1_500;
 const LOOPBACK_INDEX = 1;
@@ -158,6 +160,8 @@ export class BridgeKernel {
       rtnetlink.linksOf(list).find((link) => link.name === peer.name),
       "the new interface",
     );
+    const addresses = [address.v4, address.v6 ?? []].flat();
+    await filterInterface(new NamespaceClient({ worker: this.#worker, path: "" }), pid, { ...peer, addresses });
     // Other containers must not act as routers.
     const settings = [[`net/ipv6/conf/${device}/accept_ra`, "0"]] as const;
     await this.#worker.act({ kind: "set", pid, settings });

@@ -7,6 +7,7 @@ import { hasErrno, unavailable } from "../../../proto/base/errors.ts";
 import type { LeftoverDevices } from "./leftover-devices.ts";
 import type { NamespaceClient } from "../mesh/namespace-client.ts";
 import type { OverlayDevice } from "../overlay/plan.ts";
+import { filterInterface } from "../guard/source-filter.ts";
 
 export interface InterfaceRequest {
   /** The network's name, for messages. */
@@ -40,7 +41,11 @@ export async function ensureInterface(space: NamespaceClient, request: Interface
   const { index, up } = link;
   if (under.kind === "bridge") await keepPlugged(space, request);
   if (link.mtu !== mtu) await space.route({ pid }, [rtnetlinkLinks.setMtu({ index, mtu })]);
-  if (!up) await setUp(space, request, index);
+  if (!up) {
+    const addresses = device.addresses.map(({ address }) => address);
+    await filterInterface(space, pid, { name: link.name, mac: device.mac, addresses, isOnLan: under.where === "host" });
+    await setUp(space, request, index);
+  }
   const has = new Set(
     (await addressesIn(space, pid)).filter((each) => each.index === index).map((each) => each.address),
   );

@@ -17,6 +17,7 @@ import { subnetOf } from "../mesh/static-config.ts";
 import { MESH } from "../mesh/constants.ts";
 import { macOf } from "../mesh/plan.ts";
 import { NamespaceClient } from "../mesh/namespace-client.ts";
+import { filterInterface } from "../guard/source-filter.ts";
 
 /** Name prefix of the host ends of veths. The container's address follows in hex. */
 export const DIRECT_VETH_PREFIX = "tsd";
@@ -91,6 +92,7 @@ export class DirectKernel {
     ] as const;
     for (const [where, link] of mtus)
       if (link.mtu !== mtu) await this.#space.route(where, [rtnetlinkLinks.setMtu({ index: link.index, mtu })]);
+    if (!there.up) await filterInterface(this.#space, pid, { name: there.name, mac, addresses: [address] });
     const [index, hop] = [there.index, MESH.gateway.v4];
     await this.#space.route({ pid }, [rtnetlink.setUp(LOOPBACK_INDEX), rtnetlink.setUp(index)]);
     await this.#space.ensure({ pid }, [rtnetlink.addAddress({ index, address, prefix: 32 })]);

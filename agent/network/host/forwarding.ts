@@ -7,7 +7,7 @@ import type { Logger } from "../../../proto/base/log.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { keepAcceptingRouterAdvertisements } from "../bridge/host-v6.ts";
 import type { Family } from "../bridge/rules.ts";
-import { type Message, type TableName, type TableRule, ruleText } from "../rule-helpers.ts";
+import { ruleText } from "../rule-helpers.ts";
 import { readSysctl, writeSysctl } from "../sysctl.ts";
 import { dockerBridges } from "./docker-chains.ts";
 import {
@@ -20,7 +20,7 @@ import {
 } from "./forward-rules.ts";
 import { readForwardingRecord, writeForwardingRecord } from "./forwarding-record.ts";
 import { HostChains } from "./host-chains.ts";
-import { LINK_LOCAL_TABLE, linkLocalMessages, linkLocalRules } from "./link-local-rules.ts";
+import { MetadataFilter } from "./metadata-filter.ts";
 import { UserChain } from "./user-chain.ts";
 
 const SYSCTL = { v4: "net/ipv4/ip_forward", v6: "net/ipv6/conf/all/forwarding" } as const;
@@ -39,6 +39,7 @@ export interface HostForwardingOptions {
 }
 
 export class HostForwarding {
+  readonly metadata: MetadataFilter;
   readonly #options: HostForwardingOptions;
   readonly #chains: HostChains;
   readonly #userChains: Readonly<Record<Family, UserChain>>;
@@ -49,6 +50,7 @@ export class HostForwarding {
 
   constructor(options: HostForwardingOptions) {
     this.#options = options;
+    this.metadata = new MetadataFilter(options.worker);
     this.#chains = new HostChains(options.worker);
     const userChain = (family: number): UserChain => new UserChain({ ...options, chains: this.#chains, family });
     this.#userChains = { v4: userChain(nftables.FAMILY.IPV4), v6: userChain(nftables.FAMILY.IPV6) };
@@ -83,7 +85,7 @@ export class HostForwarding {
    */
   release(): Promise<void> {
     return this.#turn.run(async () => {
-      await this.#writeTable(LINK_LOCAL_TABLE, [], linkLocalMessages);
+      await this.metadata.remove();
       const guarded = this.#options.ipForwardNoDrop === true ? [] : await this.#recorded();
       if (guarded.length > 0 && (await this.#bridges()).local.some((name) => !isOwnInterface(name))) return;
       const redirects = await readSysctl(ACCEPT_REDIRECTS);
@@ -96,23 +98,15 @@ export class HostForwarding {
 
   async #writeRules(guarded: readonly Family[]): Promise<void> {
     const own = withOwnInterfaces(this.#options.bridges());
-    await this.#writeTable(LINK_LOCAL_TABLE, linkLocalRules(own), linkLocalMessages);
+    await this.metadata.ensure(own);
     const wanted = forwardRules({
       guarded,
       own,
       dockerBridges: await dockerBridges(this.#chains),
       uplinkBridges: guarded.length === 0 ? [] : (await this.#bridges()).uplink,
     });
-    await this.#writeTable(FORWARD_TABLE, wanted, forwardMessages);
-  }
-
-  async #writeTable<Rule extends TableRule>(
-    table: TableName,
-    wanted: readonly Rule[],
-    messages: (rules: readonly Rule[]) => readonly Message[],
-  ): Promise<void> {
-    await this.#chains.change(table, (found) =>
-      found.map(ruleText).join() === wanted.map(ruleText).join() ? [] : messages(wanted),
+    await this.#chains.change(FORWARD_TABLE, (found) =>
+      found.map(ruleText).join() === wanted.map(ruleText).join() ? [] : forwardMessages(wanted),
     );
   }
 

@@ -196,6 +196,11 @@ export class LocalNetworks {
     return task === undefined ? UNCONNECTED : taskConnections(containerId, task);
   }
 
+  /** Returns a standalone container's addresses (CIDR), including the one that only gives it external access. */
+  addressesOf(containerId: string): readonly string[] {
+    return this.#holdings.all.get(containerId)?.members.flatMap(({ addresses }) => addresses) ?? [];
+  }
+
   /** Returns the address that "host-gateway" resolves to. */
   async hostGateway(): Promise<string> {
     return (await this.catalog()).get(BRIDGE.id)?.ipam[0]?.gateway ?? "";

@@ -12,6 +12,7 @@ import type { Message } from "../rule-helpers.ts";
 import { settingsV6 } from "./bridges.ts";
 import { type Member, isBridged, defaultRoutesOf } from "./members.ts";
 import { OPTION, bridgeOf, isOff } from "./network.ts";
+import { filterInterface } from "../guard/source-filter.ts";
 
 export class Veths {
   readonly #space: NamespaceClient;
@@ -35,6 +36,7 @@ export class Veths {
     const announce = [`net/ipv4/conf/${name}/arp_notify`, "1"] as const;
     const [index] = await Promise.all([
       this.#indexOf({ pid }, name),
+      filterInterface(this.#space, pid, { name, mac, addresses: addresses.map(stripPrefixLength) }),
       this.#space.route("host", portSettings(member)),
       this.#space.set("host", settingsV6(vethOf(member), false)),
       this.#space.set({ pid }, [announce, ...settingsV6(name, addresses.length > 1)]),

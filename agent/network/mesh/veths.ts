@@ -17,6 +17,7 @@ import { type AddressPair, macOf } from "./plan.ts";
 import type { Message } from "../rule-helpers.ts";
 import type { NamespaceClient } from "./namespace-client.ts";
 import { hasProcessExited } from "../component.ts";
+import { filterInterface } from "../guard/source-filter.ts";
 
 const LOOPBACK_INDEX = 1;
 const TYPE_UNICAST = 1;
@@ -91,6 +92,8 @@ export class MeshVeths {
         rtnetlinkLinks.makeVethPair({ mtu, here: { name, mac: MESH.gateway.mac }, there }),
       ]);
     }
+    const addresses = [address.v4, address.v6 ?? []].flat();
+    await filterInterface(this.#space, pid, { name: interfaceName, mac: macOf(address.v4), addresses });
     const inside = await this.#indexOf({ pid }, interfaceName);
     const device = `net/ipv6/conf/${interfaceName}`;
     await this.#space.set({ pid }, address.v6 === undefined ? [] : [[`${device}/disable_ipv6`, "0"]]);

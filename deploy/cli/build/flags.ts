@@ -14,7 +14,11 @@ export function addBuild(command: Command, context: Context): void {
     .description("Build an image from a Dockerfile")
     .argument("<PATH|URL|->")
     .option("--add-host <strings>", 'Add a custom host-to-IP mapping (format: "host:ip")', collect)
-    .option("--allow <list>", 'Allow a privileged entitlement ("network.host", "security.insecure")', collect)
+    .option(
+      "--allow <list>",
+      'Allow a privileged entitlement ("network.host", "network.metadata", "security.insecure")',
+      collect,
+    )
     .option("--build-arg <list>", "Set build-time variables", collect)
     .option("--build-context <list>", "Additional build contexts (name=path, URL or docker-image://image)", collect)
     .option("--cache-from <list>", 'External cache sources ("user/app:cache")', collect)

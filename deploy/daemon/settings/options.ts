@@ -55,6 +55,8 @@ export interface DaemonOptions {
   /** False if the daemon may choose another port than `imagePort`. */
   readonly isImagePortSet: boolean;
   readonly ipForwardNoDrop: boolean;
+  /** Its --strict blocked metadata services under 0.4.0, so its containers have no access to keep. */
+  readonly blocksInheritedMetadata: boolean;
   /** The default bridge's address with its prefix length. Undefined to choose one. */
   readonly bip: string | undefined;
   /** The source of subnets for local networks. An address family without a pool uses the default ones. */
@@ -211,7 +213,7 @@ export function daemonCommand(): Command {
       "Allow plain HTTP or an unverified certificate for a registry (HOST[:PORT] or CIDR)",
       ...REPEATABLE,
     )
-    // Has no effect, because its checks always apply. A daemon whose settings name it must still start.
+    // Its checks always apply, and only blocksInheritedMetadata reads it. A daemon whose settings name it must still start.
     .addOption(new Option("--strict <checks>").argParser(REPEATABLE[0]).default([]).hideHelp())
     .addOption(
       new Option("--log-level <level>", "Set the logging level")
@@ -233,6 +235,7 @@ function optionsOf(command: Command): DaemonOptions {
     advertiseAddr: string;
     imagePort?: number;
     ipForwardNoDrop?: boolean;
+    strict: readonly string[];
     metricsAddr?: string;
     haproxy?: string;
     dockerdSocket: string;
@@ -296,6 +299,10 @@ function optionsOf(command: Command): DaemonOptions {
     haproxyPath,
     dockerdSocket: given.dockerdSocket,
     ipForwardNoDrop: given.ipForwardNoDrop === true,
+    blocksInheritedMetadata: given.strict
+      .join()
+      .split(",")
+      .some((check) => ["all", "link-local"].includes(check.trim())),
     bip: given.bip === undefined ? undefined : parseBip(given.bip),
     defaultAddressPools: parseAddressPools(given.defaultAddressPool),
     ...containers,

@@ -83,6 +83,7 @@ function containerOf(container: ContainerSpec, { mounts, request }: Run): EveryF
     ...inherit(container, ["stopSignal", "stopGraceMs", "hosts", "dnsServers", "dnsSearch", "dnsOptions", "sysctls"]),
     ...inherit(container, ["capabilityAdd", "capabilityDrop", "noNewPrivileges", "privileged", "seccomp", "apparmor"]),
     ...inherit(container, ["ulimits", "oomScoreAdj", "devices", "shmBytes", "pidMode", "ipcMode", "usernsMode"]),
+    allowMetadata: container.allowMetadata,
     command: entrypoint.length > 0 ? entrypoint : container.command,
     args: entrypoint.length + args.length > 0 ? args : container.args,
     env: [...container.env, ...env],

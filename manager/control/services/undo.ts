@@ -79,7 +79,8 @@ export function undoChange(
       ? paused(UpdateStatus.create(), "as before a failed change")
       : changed.updateStatus;
     if (isPausedAgain) withdrawSuccessors(tx, service);
-    tx.services.update(addRevision(tx, { ...changed, previousSpec, updateStatus }, revision));
+    const { inheritsMetadata } = service;
+    tx.services.update(addRevision(tx, { ...changed, previousSpec, updateStatus, inheritsMetadata }, revision));
     const kept = keptText({ earlier: [working ?? earlier.spec], kept: [spec] });
     const warnings = kept === undefined ? [] : [asWarning("route-protection-kept", kept)];
     return { service: findService(tx, service.id), warnings };

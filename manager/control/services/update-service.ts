@@ -266,6 +266,9 @@ function changedService(
   const target = replacesCanary || splitsTraffic === true ? baseline : undefined;
   const previousSpec = (isMidUpdate ? withTasksOf(spec, service.previousSpec) : target) ?? service.spec;
   const ran = isMidUpdate ? service.workingSpec : baseline;
+  // Setting --allow-metadata only overrides it, because that update may be rolled back. Removing the setting ends it.
+  const endsInheritedMetadata =
+    !isRollback && task.container.allowMetadata !== undefined && spec.task.container.allowMetadata === undefined;
   const working = sameTasks && !isRollback ? withTasksOf(spec, ran) : ran;
   return {
     ...service,
@@ -273,6 +276,7 @@ function changedService(
     spec: sameTasks ? { ...spec, task } : withTrialTask(spec),
     previousSpec,
     spreadVolumes: spreadVolumesAfter(service, spec),
+    inheritsMetadata: endsInheritedMetadata ? undefined : service.inheritsMetadata,
     workingSpec: working === undefined || makesSameTasks(working, previousSpec) ? undefined : working,
     specVersion: sameTasks ? service.specVersion : service.specVersion + 1,
     updateStatus: isRollback

@@ -73,6 +73,10 @@ export const CONTAINER_RULES: Rules<ContainerSpec> = {
   dnsOptions: "any",
   capabilityAdd: each(checkCapability),
   capabilityDrop: "any",
+  allowMetadata: (isAllowed, { review, spec }) => {
+    const value = spec.task.oneOff?.serviceName ?? spec.name;
+    if (isAllowed) review.requireGrant("reaching the cloud's metadata service", { kind: "metadata", value });
+  },
   ulimits: each(checkUlimit),
   sysctls: (sysctls, { review }) => {
     for (const name of Object.keys(sysctls))

@@ -55,6 +55,7 @@ export const containerSpec: Mask<ContainerSpec> = maskOf<ContainerSpec>()(
       "image",
       "imageDigest",
       "pinsLater",
+      "allowMetadata",
       "labels",
       "hostname",
       "dir",

@@ -14,7 +14,7 @@ import { progressText, taskError, reasonMask } from "./text.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 
 export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
-  ["id", "specVersion", "pendingDelete", "revision", "movesLeft", "movedAtMs", "spreadVolumes"],
+  ["id", "specVersion", "pendingDelete", "revision", "movesLeft", "movedAtMs", "spreadVolumes", "inheritsMetadata"],
   {
     meta,
     spec: serviceSpec,
@@ -80,6 +80,7 @@ export const task: Mask<Objects.Task> = maskOf<Objects.Task>()(
       pathMounts: () => [],
     }),
     defaultLog: logConfig,
+    blocksMetadata: (blocks) => blocks,
     routeTargets: maskOf<Objects.RouteTargets>()([], { targets: routeTargets }),
   },
 );

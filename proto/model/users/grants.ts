@@ -14,6 +14,7 @@ export const GRANT_KINDS = [
   "config",
   "bind",
   "capability",
+  "metadata",
   "image",
   "build",
   "login",

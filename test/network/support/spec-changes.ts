@@ -166,6 +166,7 @@ function containerChanges({ digests, platform }: LabFacts): readonly Change[] {
       labels: { role: "server" },
       noNewPrivileges: true,
       init: true,
+      allowMetadata: true,
       shmBytes: 134_217_728,
       devices: ["/dev/zero:/dev/other:r"],
       oomScoreAdj: 100,

@@ -254,6 +254,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   "container.pidMode": allowed("pid", sample("--pid - pid", "host", { cli: "none", stack: ["host"] })),
   "container.ipcMode": allowed("ipc", sample("--ipc - ipc", "host", { cli: "guest", stack: ["host"] })),
   "container.usernsMode": sample("--userns - userns_mode", "private", { cli: "keep-id", stack: ["private"] }),
+  "container.allowMetadata": sample("--allow-metadata - x-tsswarm.allow_metadata", true),
   "container.shmBytes": sample("--shm-size - shm_size", mebibytes(128), "much"),
   "container.logDriver": sample("--log-driver TaskTemplate.LogDriver.Name logging.driver", "local"),
   "container.logOptions": sample(

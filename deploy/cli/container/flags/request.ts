@@ -15,6 +15,7 @@ import { volumes } from "./mounts.ts";
 import { type NetworkFlags, address, endpointOf, networks } from "./networks.ts";
 import { ABSENT_FLAGS, CONFIG_FLAGS, HEALTH_FLAGS, HOST_FLAGS, LOG_FLAGS } from "./plain.ts";
 import { type PortFlags, bindingsOf, exposedBy, ports } from "./ports.ts";
+import { METADATA_LABEL } from "../../../../proto/model/network/metadata.ts";
 
 export interface CreateFlags extends DeviceFlags, NetworkFlags, PortFlags, TransferOptions {
   readonly attach?: readonly string[];
@@ -22,6 +23,7 @@ export interface CreateFlags extends DeviceFlags, NetworkFlags, PortFlags, Trans
   readonly detach?: boolean;
   readonly env?: readonly string[];
   readonly envFile?: readonly string[];
+  readonly allowMetadata?: boolean;
   readonly healthcheck?: boolean;
   readonly interactive?: boolean;
   readonly label?: readonly string[];
@@ -47,6 +49,7 @@ export function addCreateFlags(command: Command): Command {
   return addFieldFlags(command, [...CONFIG_FLAGS, ...HEALTH_FLAGS, ...LOG_FLAGS, ...HOST_FLAGS])
     .argument("<image>")
     .argument("[command...]")
+    .option("--allow-metadata", "Let the container reach the cloud's metadata service and its credentials")
     .option("-a, --attach <list>", "Attach to STDIN, STDOUT or STDERR", collectIf(streamName))
     .option("-e, --env <list>", "Set environment variables", collect)
     .option("--env-file <list>", "Read in a file of environment variables", collect)
@@ -88,7 +91,11 @@ export function createRequest(context: Context, { image, words, flags }: CreateA
     AttachStderr: stderr,
     StdinOnce: stdin && flags.interactive === true,
     Env: variablesOf(flags, context.env),
-    Labels: labelsOf([...(flags.labelFile ?? []).flatMap(labelFile), ...(flags.label ?? [])]),
+    Labels: labelsOf([
+      ...(flags.labelFile ?? []).flatMap(labelFile),
+      ...(flags.label ?? []),
+      ...(flags.allowMetadata === true ? [`${METADATA_LABEL}=true`] : []),
+    ]),
     Healthcheck: healthOf(flags),
     ExposedPorts: exposed,
     Volumes: anonymous,

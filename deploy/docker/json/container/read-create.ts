@@ -14,6 +14,7 @@ import { readMounts } from "./read-mounts.ts";
 import { readHostName, readNames, readAttachment, readPorts } from "./read-network.ts";
 import { readProcess } from "./read-process.ts";
 import { checkUnsupported } from "./unsupported.ts";
+import { allowMetadataIn } from "../../../../proto/model/network/metadata.ts";
 
 export interface CreateRequest {
   /** Its `places` hold only the attachments from EndpointsConfig. */
@@ -59,6 +60,7 @@ function readContainer(body: Fields): Pick<CreateRequest["config"], "container" 
     noNewPrivileges,
     apparmor,
     labels: body.stringMap("Labels"),
+    allowMetadata: allowMetadataIn(body.stringMap("Labels")),
     readOnly: host.boolean("ReadonlyRootfs"),
     sysctls: host.stringMap("Sysctls"),
   };

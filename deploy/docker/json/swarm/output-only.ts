@@ -16,6 +16,7 @@ const OUTPUT_ONLY = Object.entries({
   ShmSize: 64 * 2 ** 20,
   UsernsMode: "default",
   AppArmorProfile: "",
+  AllowMetadata: false,
 });
 
 /** Throws InvalidArgument if the request would change one. Clients may omit them, or send back what they were shown. */

@@ -11,11 +11,12 @@ import type { Fields } from "../fields.ts";
 import { readMount } from "../mount.ts";
 import { readReferences } from "../file-references.ts";
 import { readAppArmor, readSeccomp } from "./profiles.ts";
+import { allowMetadataIn } from "../../../../proto/model/network/metadata.ts";
 
 export function readTaskContainer(task: Fields): ContainerSpec {
   const container = task.object("ContainerSpec");
   rejectUnsupported(container);
-  return readMessage(CONTAINER, container, {
+  const spec = readMessage(CONTAINER, container, {
     ...readImage(container.string("Image")),
     mounts: container.objects("Mounts").map(readMount),
     secrets: readReferences(container, "Secret"),
@@ -28,6 +29,7 @@ export function readTaskContainer(task: Fields): ContainerSpec {
     seccomp: readSeccomp(container),
     ...readLogs(task).config,
   });
+  return { ...spec, allowMetadata: allowMetadataIn(spec.labels) };
 }
 
 function readLogs(task: Fields): ReturnType<typeof serviceLogConfig> {

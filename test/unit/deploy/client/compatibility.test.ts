@@ -54,6 +54,7 @@ const mount = (parts: object): Call[] => container({ mounts: [{ type: Mount_Type
 
 /** The requests that ask for each feature. */
 const REQUESTS: Record<string, Call[]> = {
+  "--allow-metadata": container({ allowMetadata: true }),
   "--anonymous-volumes": service({ anonymousVolumes: "keep" }),
   "a volume for a project's writable file": mount({ volumeLabels: { "tsswarm-file": "./a" } }),
   "converting a plain volume": mount({ volumeStaysPlain: true }),
@@ -64,7 +65,7 @@ const REQUESTS: Record<string, Call[]> = {
 };
 
 /** No client's request asks for these: a manager or an agent that supports them chooses to store them. */
-const NOT_REQUESTED = [MIGRATED_LEVEL.what, "limits that nodes may ignore"];
+const NOT_REQUESTED = [MIGRATED_LEVEL.what, "limits that nodes may ignore", "blocking metadata services"];
 
 for (const { fields, level, otherwise, what } of FEATURES) {
   const isInSpec = fields.some((field) => /^(ServiceSpec|TaskSpec|\w+\.spec)\./.test(field));

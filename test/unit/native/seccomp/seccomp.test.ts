@@ -155,16 +155,18 @@ test("by default a container cannot create namespaces, mounts, modules or raw hy
   assert.equal(ask(profile, { table: X86_64, name: "clone3" }), ENOSYS);
   assert.equal(ask(profile, { table: X86_64, name: "clone", args: [0x10000011n] }), EPERM);
   assert.equal(ask(profile, { table: X86_64, name: "clone", args: [0x00000011n] }), RET_ALLOW);
-  // DECnet, AF_ALG and AF_VSOCK, including larger numbers that the kernel truncates to these.
-  for (const kind of [12n, 38n, 40n, 0x1_0000_0026n, 46n, -1n])
+  // DECnet, AF_ALG, AF_VSOCK and AF_XDP, including larger numbers that the kernel truncates to these.
+  for (const kind of [12n, 38n, 40n, 44n, 0x1_0000_0026n, 46n, -1n])
     assert.equal(ask(profile, { table: X86_64, name: "socket", args: [kind] }), EPERM, `${kind}`);
-  for (const kind of [1n, 2n, 10n, 16n, 17n, 29n, 44n])
+  for (const kind of [1n, 2n, 10n, 16n, 17n, 29n])
     assert.equal(ask(profile, { table: X86_64, name: "socket", args: [kind] }), RET_ALLOW, `${kind}`);
   assert.equal(ask(profile, { table: X86_64, name: "personality", args: [0xffffffffn] }), RET_ALLOW);
   assert.equal(ask(profile, { table: X86_64, name: "personality", args: [0x40000n] }), EPERM);
   assert.equal(ask(profile, { table: X86_64, name: "chroot" }), RET_ALLOW, "CAP_SYS_CHROOT is held by default");
   assert.equal(ask(profile, { table: I386, name: "umount" }), EPERM);
   assert.equal(ask(profile, { table: I386, name: "socketcall" }), RET_ALLOW);
+  const admin = defaultSeccomp({ arch: "x64", capabilities: ["CAP_NET_ADMIN"] });
+  assert.equal(ask(admin, { table: X86_64, name: "socket", args: [44n] }), RET_ALLOW);
 });
 
 test("capabilities allow the calls that need them, and only those", () => {

@@ -62,6 +62,7 @@ const GRANTED: readonly (readonly [string, NormalizedServiceSpec])[] = [
   ["port=*", port({ publishMode: PortConfig_PublishMode.HOST })],
   ["bind=/srv/shop", mount({ source: "/srv//shop/" })],
   ["capability=NET_ADMIN", service({ capabilityAdd: ["cap_net_admin"] })],
+  ["metadata=shop_web", service({ allowMetadata: true })],
   ["capability=ALL", service({ capabilityAdd: ["ALL"] })],
   ["network=proxy", on("proxy", { aliases: ["shop_www"] })],
   ["network=bank_net", on("bank_net")],

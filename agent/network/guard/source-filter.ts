@@ -1,0 +1,16 @@
+// Applies the source filter in a container's namespace. Only CAP_NET_ADMIN can change it there, the host's firewall does
+// not affect it, and it ends with the namespace. Whether its table exists is the only record of whether it applies.
+
+import { nftables } from "../../../native/index.ts";
+import type { NamespaceClient } from "../mesh/namespace-client.ts";
+import { type FilteredInterface, SOURCE_TABLE, interfaceMessages } from "./source-rules.ts";
+
+export async function isFiltered(space: NamespaceClient, pid: number): Promise<boolean> {
+  const tables = nftables.tablesOf(await space.nftList({ pid }, nftables.dumpTables()));
+  return tables.some(({ family, table }) => family === SOURCE_TABLE.family && table === SOURCE_TABLE.table);
+}
+
+/** Call this before a new interface is up. */
+export async function filterInterface(space: NamespaceClient, pid: number, device: FilteredInterface): Promise<void> {
+  if (await isFiltered(space, pid)) await space.nft({ pid }, interfaceMessages(device));
+}
