@@ -1,10 +1,11 @@
 // The report that this node sends to a manager restored from a backup: its tasks, with the network table entries that
 // each depends on. Any of them may be missing from the backup.
 
-import type { EncryptionInUse, TaskReport } from "../proto/gen/dispatcher.ts";
+import { ReportedRoute, type EncryptionInUse, type TaskReport } from "../proto/gen/dispatcher.ts";
 import type { EndpointEntry, NetworkEntry, NodeEntry, ServiceEntry } from "../proto/gen/networks.ts";
 import { Task } from "../proto/gen/objects.ts";
 import { hasEncryptedOption } from "../proto/model/network/encryption.ts";
+import type { CertificateEntry, RouteEntry } from "../proto/gen/routes.ts";
 import type { NormalizedTask } from "../proto/model/objects.ts";
 import { writesLocalVolume } from "../proto/model/restore.ts";
 import { isTerminal } from "../proto/model/task/state.ts";
@@ -17,6 +18,10 @@ export interface KnownNetworks {
   readonly nodes: ReadonlyMap<string, NodeEntry>;
   readonly services: ReadonlyMap<string, ServiceEntry>;
   readonly endpoints: ReadonlyMap<string, EndpointEntry>;
+  readonly routing?: {
+    readonly route: ReadonlyMap<string, RouteEntry>;
+    readonly certificate: ReadonlyMap<string, CertificateEntry>;
+  };
 }
 
 /** Yields at least one page. */
@@ -25,17 +30,26 @@ export function* taskReport(
   table: KnownNetworks | undefined,
 ): Generator<TaskReport, void, undefined> {
   let page: Task[] = [];
+  let routes: ReportedRoute[] = [];
   let bytes = 0;
+  // They are read before the first page is sent, because the restored manager's table replaces them.
+  for (const route of servedRoutes(table)) {
+    routes.push(route);
+    bytes += ReportedRoute.encode(route).finish().byteLength;
+    if (bytes < PAGE_BYTES) continue;
+    yield { tasks: [], routes, nodes: [], more: true };
+    [routes, bytes] = [[], 0];
+  }
   for (const task of tasks) {
     const reported = described(task, table);
     page.push(reported);
     bytes += Task.encode(reported).finish().byteLength;
     if (bytes < PAGE_BYTES) continue;
-    yield { tasks: page, nodes: [], more: true };
-    [page, bytes] = [[], 0];
+    yield { tasks: page, routes, nodes: [], more: true };
+    [page, routes, bytes] = [[], [], 0];
   }
   const ingressEncrypted = encryptionInUse(table)?.dataPath;
-  yield { tasks: page, nodes: [...(table?.nodes.values() ?? [])], more: false, ingressEncrypted };
+  yield { tasks: page, routes, nodes: [...(table?.nodes.values() ?? [])], more: false, ingressEncrypted };
 }
 
 export function encryptionInUse(table: KnownNetworks | undefined): EncryptionInUse | undefined {
@@ -47,6 +61,19 @@ export function encryptionInUse(table: KnownNetworks | undefined): EncryptionInU
     networks: networks.filter(hasEncryptedOption).map(({ name }) => name),
     tunnelPort: tunnel?.port ?? 0,
   };
+}
+
+function servedRoutes(table: KnownNetworks | undefined): readonly ReportedRoute[] {
+  const secured = new Set(
+    table?.routing?.certificate.values().flatMap(({ chainPem, host }) => (chainPem ? [host] : [])),
+  );
+  return [...(table?.routing?.route.values() ?? [])].map(({ config, dashboard, resources, serviceName }) => ({
+    serviceName,
+    config,
+    htpasswd: resources?.htpasswd ?? "",
+    securedHosts: config?.hosts.filter((host) => secured.has(host)) ?? [],
+    isDashboard: dashboard !== undefined,
+  }));
 }
 
 function described(task: NormalizedTask, table: KnownNetworks | undefined): Task {

@@ -148,7 +148,7 @@ const LAYERS: readonly Layer[] = [
   ...["dispatcher", "logs"].map((name) => ({
     name: `manager/${name}`,
     files: new RegExp(`^manager/${name}/`),
-    may: /^(manager\/(store|volumes|routing)\/|proto\/)/,
+    may: /^(manager\/(store|volumes|routing)\/|manager\/control\/secrets\/stored\.ts$|proto\/)/,
     packages: /^node:net$/,
     forbidden: [CLOCK, RANDOM],
   })),

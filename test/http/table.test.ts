@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { labNodePaths } from "../../deploy/lab/lab.ts";
 import { openHaproxyProcess } from "../../agent/router/process/haproxy-process.ts";
@@ -12,6 +13,7 @@ import { startWithout } from "../cluster/support/restore-fixture.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { HEALTH_PATH, hasPrivateKey, routerDir, statusOf, untilServed, untilStatus } from "./support/route-probes.ts";
+import { passwordFile } from "../support/fixtures/password-file.ts";
 import { passphraseFlag } from "../cluster/support/passphrase.ts";
 
 const lab = await openTestLab({ name: "table", workers: 1 });
@@ -60,19 +62,33 @@ test("a drained router fails its health URL and goes on serving", async () => {
   await untilStatus(lab, { node: "w1", host, path: HEALTH_PATH }, "200");
 });
 
-test("routes work after a restore, even one that is newer than the backup", async () => {
+test("routes work after a restore, even one that is newer than the backup, and keep their password", async () => {
+  const admin = { host: "admin.test" };
+  await lab.create("admin", "--constraint=node.hostname==w1", "--route=admin.test:80,tls=none", DEMO);
   const backup = `${lab.scratch}/nightly.backup`;
   await lab.run("system", "backup", "-o", backup, passphraseFlag(lab));
   await lab.create("late", "--constraint=node.hostname==w1", "--route=late.test:80", DEMO);
   await untilStatus(lab, { node: "w1", host: "late.test" }, "200");
+  await writeFile(`${lab.scratch}/users`, passwordFile("one"));
+  await lab.run("secret", "create", "users", `${lab.scratch}/users`);
+  await lab.run("service", "update", "--label-add=a=b", "--route-add=admin.test:80,tls=none,basic-auth=users", "admin");
+  await lab.run("service", "rollback", "admin");
+  assert.equal(await statusOf(lab, { node: "w1", ...admin }), "401");
   await lab.kill("m1");
   await startWithout(lab, ["node", "manager"]);
   await lab.run("system", "restore", backup, passphraseFlag(lab));
   await untilServed(lab);
   for (const node of NODES) await untilStatus(lab, { node, host }, "200");
   assert.equal(await statusOf(lab, { node: "w1", host: "late.test" }), "200");
+  assert.equal(await statusOf(lab, { node: "w1", ...admin }), "401");
   await lab.run("system", "restore", "--apply");
   await untilStatus(lab, { node: "w1", host: "late.test" }, "404");
+  for (const node of NODES) {
+    assert.equal(await statusOf(lab, { node, ...admin }), "401");
+    const login = ["-u", "ann:one", "-H", `Host: ${admin.host}`, `http://${lab.address(node)}/`];
+    assert.equal((await lab.on("m1", ["curl", "-sf", "--noproxy", "*", "--max-time", "10", ...login])).code, 0);
+  }
+  await lab.remove("admin");
 });
 
 test("HAProxy stops when its node leaves, and when the last route is removed", async () => {

@@ -3,7 +3,7 @@
 
 import { exhausted } from "../../../proto/base/errors.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
-import type { TaskReport, UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
+import { ReportedRoute, type TaskReport, type UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
 import { Task } from "../../../proto/gen/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import type { Store } from "../../store/store.ts";
@@ -12,6 +12,7 @@ import { keepEncryption } from "./encryption.ts";
 import { nodeReported, restoreReportWrites } from "./report-writes.ts";
 import { keepsItsTable } from "./kept-entries.ts";
 import { checkReportedTask } from "./reported-task.ts";
+import { routeWrites } from "./route-writes.ts";
 import type { Session } from "../session.ts";
 
 /** Limits per report. */
@@ -20,6 +21,7 @@ const BYTES_MAX = 268_435_456;
 
 interface Report {
   readonly tasks: Map<string, Task>;
+  readonly routes: ReportedRoute[];
   bytes: number;
   /** Set when the report is complete. */
   stored?: Promise<void>;
@@ -45,7 +47,7 @@ export class RestoreReports {
   begin(session: Session): boolean {
     this.#reports.delete(session);
     if (!this.#isUnreported(session.nodeId)) return false;
-    this.#reports.set(session, { tasks: new Map(), bytes: 0 });
+    this.#reports.set(session, { tasks: new Map(), routes: [], bytes: 0 });
     return true;
   }
 
@@ -56,6 +58,7 @@ export class RestoreReports {
     if (report.stored !== undefined) return report.stored.then(() => false);
     for (const { status, taskId } of updates) add(report, { ...Task.create({ id: taskId }), status });
     for (const task of page?.tasks ?? []) add(report, task);
+    for (const route of page?.routes ?? []) addRoute(report, route);
     if (page?.more === false) await this.#complete(session, report, page);
     return true;
   }
@@ -80,6 +83,7 @@ export class RestoreReports {
       const { nodeId } = session;
       if (lastPage.ingressEncrypted === true)
         await this.#writer.write([keepEncryption({ dataPath: true, networks: [], tunnelPort: 0 })]);
+      await this.#writer.write(routeWrites(this.#store.view(), nodeId, report.routes));
       await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
       await this.#writer.write([nodeReported(nodeId, lastPage.nodes)]);
       if (this.#reports.get(session) === report) this.#reports.delete(session);
@@ -100,6 +104,13 @@ export class RestoreReports {
       this.#waiting.delete(notice);
     }
   }
+}
+
+function addRoute(report: Report, route: ReportedRoute): void {
+  report.bytes += ReportedRoute.encode(route).finish().byteLength;
+  if (report.routes.length >= TASKS_MAX || report.bytes > BYTES_MAX)
+    throw exhausted(`a node can report at most ${TASKS_MAX} routes and ${BYTES_MAX} bytes`);
+  report.routes.push(route);
 }
 
 function add(report: Report, task: Task): void {

@@ -131,7 +131,7 @@ test("a pruned service that publishes another port keeps running through a faile
 
 test("a deploy does not prune the service that a route's forward-auth needs", async () => {
   const shop = new Shop();
-  const services = { web: web("good:1", "shop.test:80,forward-auth=shop_login:80/check") };
+  const services = { web: web("good:1", "shop.test:80,tls=none,forward-auth=shop_login:80/check") };
   await shop.succeeds({ ...services, login: web("good:1", "login.test:80") });
   await shop.fails(services, /nothing was changed.*once service shop_login is pruned/, "--prune");
   await shop.succeeds({ web: web("good:1", "shop.test:80") }, "--prune --yes");
@@ -139,13 +139,13 @@ test("a deploy does not prune the service that a route's forward-auth needs", as
 
 test("a deploy can change a service beside its broken route, and can fix or remove that route", async () => {
   const shop = new Shop();
-  const broken = "admin.test:80,forward-auth=shop_login:80/check";
+  const broken = "admin.test:80,tls=none,forward-auth=shop_login:80/check";
   await shop.succeeds({ web: web("good:1", "shop.test:80") });
   await shop.run({ web: web("good:1", "shop.test:80", broken) }, "--no-rollback");
   const next = { web: web("good:2", "www.test:80", broken) };
   await shop.fails(next, /rolled back.*no service shop_login\n.*before this deploy.*add --ignore unavailable/);
   await shop.succeeds(next, IGNORE);
-  const another = "new.test:80,forward-auth=shop_other:80/check";
+  const another = "new.test:80,tls=none,forward-auth=shop_other:80/check";
   await shop.fails({ web: web("good:3", "www.test:80", broken, another) }, /no service shop_other$/m, IGNORE);
   await shop.succeeds({ web: web("good:3", "www.test:80", broken), login: web("good:1", "login.test:80") });
   await shop.run({ web: web("good:3", another) }, "--no-rollback");

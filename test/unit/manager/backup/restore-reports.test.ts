@@ -6,13 +6,22 @@ import { type TestContext, test } from "node:test";
 import { Dispatcher } from "../../../../manager/dispatcher/dispatcher.ts";
 import { StreamBroker } from "../../../../manager/dispatcher/stream-broker.ts";
 import { taskFiles } from "../../../../manager/dispatcher/task-files.ts";
+import { type KnownNetworks, taskReport } from "../../../../agent/task-report.ts";
+import { addFile } from "../../../../manager/control/secrets/stored.ts";
+import { resourcesOf } from "../../../../manager/routing/resources.ts";
+import { defined } from "../../../../proto/base/assert.ts";
+import type { NormalizedService } from "../../../../proto/model/objects.ts";
+import { routesOf } from "../../../../proto/model/routes/routes.ts";
+import { parseRoute, printRoute } from "../../../../proto/model/routes/text.ts";
+import { RoutingCluster } from "../../../support/clusters/routing-cluster.ts";
+import { passwordFile } from "../../../support/fixtures/password-file.ts";
 import { beginHold } from "../../../../manager/backup/restore-hold.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import type { UpdateTaskStatusRequest } from "../../../../proto/gen/dispatcher.ts";
 import { Task, TaskStatus } from "../../../../proto/gen/objects.ts";
-import { PortConfig } from "../../../../proto/gen/specs.ts";
+import { FileSpec, PortConfig } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
 import { addCluster, addNode, addService, addTask, memoryStore } from "../../../support/manager/cluster-state.ts";
@@ -72,11 +81,37 @@ async function first<T>(stream: AsyncIterable<T>): Promise<T> {
   return next.value;
 }
 
+/** The table of a router that served these routes before the restore. */
+async function lostTable(...texts: readonly string[]): Promise<KnownNetworks> {
+  const lost = await RoutingCluster.open(texts.map(parseRoute));
+  const data = Buffer.from(passwordFile("new"));
+  await lost.write((tx) => addFile(tx, "secret", { id: "f1", spec: FileSpec.create({ name: "users" }), data }));
+  return (await lost.follow("n1")).table;
+}
+
+for (const saved of [undefined, "old"])
+  test(`a router's report gives the backup's routes their protection, with ${saved ?? "no"} passwords in it`, async (t) => {
+    const { send, store } = await connected(t);
+    const service = (): NormalizedService => defined(store.view().services.get("s1"), "service s1");
+    const routes = ["a.test:80,tls=none", "b.test:80,allow=10.0.0.0/8", "c.test:80", "d.test:80"].map(parseRoute);
+    await store.update((tx) => {
+      tx.services.update({ ...service(), spec: { ...service().spec, routes: { routes } } });
+      const spec = FileSpec.create({ name: "users" });
+      if (saved !== undefined) addFile(tx, "secret", { id: "f1", spec, data: Buffer.from(passwordFile(saved)) });
+    });
+    const later = ["a.test:80,tls=none,basic-auth=users", "b.test:80,allow=10.1.0.0/16", "c.test:80,tls=internal"];
+    const table = await lostTable(...later, "d.test:80,compress");
+    for (const report of taskReport([], table)) await send({ report });
+    const [first] = routesOf(service().spec);
+    assert.deepEqual(routesOf(service().spec).map(printRoute), [...later, "d.test:80"]);
+    assert.equal(first && resourcesOf(store.view(), first)?.htpasswd, passwordFile("new"));
+  });
+
 const kept = (id: string): unknown => [id, TaskState.NEW, TaskState.RUNNING];
 
 test("a task of the backup that the node does not report is not started, and its status is accepted", async (t) => {
   const { assigned, send } = await connected(t);
-  await send({ report: { tasks: [], nodes: [], more: false } });
+  await send({ report: { tasks: [], nodes: [], routes: [], more: false } });
   assert.deepEqual(assigned, [["saved", TaskState.RUNNING, TaskState.ORPHANED]]);
   // The agent repeats the state that it was sent, which must not end its session.
   await send({ updates: [{ taskId: "saved", status: { ...RUNS, state: TaskState.ORPHANED } }] });
@@ -85,15 +120,17 @@ test("a task of the backup that the node does not report is not started, and its
 test("an agent's report is complete with its last page, and the agent gets no secrets", async (t) => {
   const { assigned, beat, send, store } = await connected(t);
   const task = (id: string): Task => Task.create({ id, serviceId: "s1", slot: 1, status: RUNS });
-  await send({ report: { tasks: [task("a")], nodes: [], more: true } });
+  await send({ report: { tasks: [task("a")], nodes: [], routes: [], more: true } });
   await beat();
   await beat();
   assert.deepEqual(assigned, []);
   const badAddress = { ...task("c"), networks: [{ networkId: "net", addresses: ["nowhere"] }] };
   const badPort = { ...task("c"), ports: [PortConfig.create({ publishedPort: 80, targetPort: 70_000 })] };
   for (const bad of [task("../c"), badAddress, badPort])
-    await assert.rejects(send({ report: { tasks: [bad], nodes: [], more: true } }), { code: "InvalidArgument" });
-  await send({ report: { tasks: [task("saved"), task("s1")], nodes: [], more: false } });
+    await assert.rejects(send({ report: { tasks: [bad], nodes: [], routes: [], more: true } }), {
+      code: "InvalidArgument",
+    });
+  await send({ report: { tasks: [task("saved"), task("s1")], nodes: [], routes: [], more: false } });
   assert.deepEqual(assigned, [["saved", TaskState.RUNNING, TaskState.RUNNING], kept("a")]);
   assert.throws(() => taskFiles(store.view(), { nodeId: "n1", taskId: "a" }), { code: "PermissionDenied" });
 });

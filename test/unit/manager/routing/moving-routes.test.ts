@@ -42,7 +42,7 @@ function watch({ fake }: RouteCluster): (readonly RouteEntry[])[] {
 }
 
 for (const [name, [from, to]] of Object.entries(MOVES))
-  for (const option of [",allow=10.0.0.0/8", ",forward-auth=sso:80", ""])
+  for (const option of [",allow=10.0.0.0/8", ",tls=internal,forward-auth=sso:80", ""])
     test(`${option.slice(1) || "maintenance"} holds throughout a move to ${name}, and its rollback`, async () => {
       const cluster = new RouteCluster();
       const routed = { ...PLAIN, "x-tsswarm": { routes: `a.test/admin:80${option}` } };

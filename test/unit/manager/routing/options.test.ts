@@ -8,7 +8,7 @@ import { addFile, addVersion } from "../../../../manager/control/secrets/stored.
 import { RestoreHold } from "../../../../proto/gen/objects.ts";
 import type { RouteEntry } from "../../../../proto/gen/routes.ts";
 import { FileSpec } from "../../../../proto/gen/specs.ts";
-import { parseRoute } from "../../../../proto/model/routes/text.ts";
+import { parseRoute, printRoute } from "../../../../proto/model/routes/text.ts";
 import { addService, webSpec } from "../../../support/manager/cluster-state.ts";
 import { passwordFile } from "../../../support/fixtures/password-file.ts";
 import { type Follower, RoutingCluster } from "../../../support/clusters/routing-cluster.ts";
@@ -45,22 +45,27 @@ test("forward authentication follows its service, whose absence is reported", as
   assert.equal(entries(router)[0]?.resources?.forwardAuthRouteId, "");
 });
 
-test("a router keeps a password that a restored backup lacks, until the hold ends", async () => {
-  const secrets: unknown[] = [];
-  const done = (): Promise<void> => Promise.resolve();
-  const link = new RouterLink(() => ({
-    update: ({ routes }) => secrets.push(...routes.values().map(({ config }) => config?.options?.basicAuthSecret)),
-    checkHealth: done,
-    drain: done,
-    stop: done,
-  }));
-  const lost = await RoutingCluster.open([parseRoute("a.test:80,basic-auth=users")]);
-  link.take((await lost.follow("n1")).table);
-  const restored = await RoutingCluster.open([parseRoute("a.test:80")]);
-  const { table } = await restored.follow("n1");
-  for (const restore of [RestoreHold.create(), RestoreHold.create(), undefined]) {
-    await restored.write((tx) => tx.clusters.update({ ...theCluster(tx), restore }));
-    link.take(table);
-  }
-  assert.deepEqual(secrets, ["users", "users", "users", undefined]);
-});
+for (const [had, saved] of [
+  ["a.test:80,tls=none,basic-auth=users", "a.test:80"],
+  ["a.test:80,allow=10.1.0.0/16", "a.test:80,allow=10.0.0.0/8"],
+  ["a.test:80,tls=none,basic-auth=users,forward-auth=sso:80/", "a.test:80,tls=none,basic-auth=users"],
+] as const)
+  test(`a router keeps ${had} while a restore is held`, async () => {
+    const served: unknown[] = [];
+    const done = (): Promise<void> => Promise.resolve();
+    const link = new RouterLink(() => ({
+      update: ({ routes }) => served.push(...routes.values().map(({ config }) => config && printRoute(config))),
+      checkHealth: done,
+      drain: done,
+      stop: done,
+    }));
+    const lost = await RoutingCluster.open([parseRoute(had)]);
+    link.take((await lost.follow("n1")).table);
+    const restored = await RoutingCluster.open([parseRoute(saved)]);
+    const { table } = await restored.follow("n1");
+    for (const restore of [RestoreHold.create(), RestoreHold.create(), undefined]) {
+      await restored.write((tx) => tx.clusters.update({ ...theCluster(tx), restore }));
+      link.take(table);
+    }
+    assert.deepEqual(served, [had, had, had, saved]);
+  });

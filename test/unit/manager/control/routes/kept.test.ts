@@ -43,7 +43,10 @@ test("absent settings are kept, empty ones are removed, and a rollback restores 
 
 test("an update through Docker's API keeps route options and maintenance", async () => {
   const cluster = new RouteCluster();
-  const texts = ["x.test:80,forward-auth=sso:80/,request-header=x-key:1", "y.test,redirect=https://x.test"];
+  const texts = [
+    "x.test:80,tls=internal,forward-auth=sso:80/,request-header=x-key:1",
+    "y.test,redirect=https://x.test",
+  ];
   await cluster.accepts(`service create --name a --route ${texts.join(" --route ")} web:1`);
   await cluster.control.setRouteMaintenance({ ref: "x.test", enabled: true }, LOCAL);
   for (const [client, change] of Object.entries({ echoing: {}, typed: { Routes: undefined } })) {

@@ -18,7 +18,7 @@ import { shop } from "../../../deploy/docker/compose/support/project.ts";
 function site({
   image = "web:1",
   page = "sorry",
-  routes = "a.test:80,basic-auth=users,error-page=page",
+  routes = "a.test:80,tls=none,basic-auth=users,error-page=page",
   users = passwordFile("one"),
 } = {}): StackSpec {
   const files = { secrets: { users: { file: "./users" } }, configs: { page: { file: "./page" } } };
@@ -109,7 +109,7 @@ test("passwords and pages follow deploys, pages also their rollbacks, and both r
   );
   assert.deepEqual(served(cluster), [passwordFile("three"), "later"]);
   for (const line of ["secret rm shop_users", "config rm shop_page"]) await cluster.rejects(line, /in use .*shop_web/);
-  await cluster.rejects("service create --route b.test:80,basic-auth=typo web", /secret not found: typo/);
+  await cluster.rejects("service create --route b.test:80,tls=none,basic-auth=typo web", /secret not found: typo/);
   await cluster.accepts("service update --yes --route-add a.test:80 shop_web");
   await cluster.accepts("secret rm shop_users");
   await cluster.rejects("service rollback -d --to 1 shop_web", /secret not found: shop_users/);

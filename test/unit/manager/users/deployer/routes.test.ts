@@ -5,8 +5,10 @@ import { test } from "node:test";
 import { confirmingLosses } from "../../../../../deploy/client/operations/confirm-losses.ts";
 import { routeConfig } from "../../../../../manager/users/view/routes.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";
+import { Cluster } from "../../../../../proto/gen/objects.ts";
 import { FileSpec } from "../../../../../proto/gen/specs.ts";
-import type { NormalizedServiceSpec } from "../../../../../proto/model/objects.ts";
+import { LEVEL } from "../../../../../proto/model/levels.ts";
+import { type NormalizedServiceSpec, normalizeCluster } from "../../../../../proto/model/objects.ts";
 import { parseRoute, printRoute } from "../../../../../proto/model/routes/text.ts";
 import { normalizeGrant } from "../../../../../proto/model/users/normalize-grant.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
@@ -17,6 +19,14 @@ import { BANK, Bench, SHOP, assertDenied, service } from "./support/bench.ts";
 
 function routed(text: string, more: object = {}): NormalizedServiceSpec {
   return service({}, {}, { routes: { routes: [parseRoute(text)] }, ...more });
+}
+
+/** A login needs a source of certificates. */
+async function withAcme(): Promise<Bench> {
+  const bench = await Bench.open();
+  const cluster = Cluster.create({ id: "c1", spec: { acme: { agreeTos: true, dns: { job: "dns" } } } });
+  bench.fake.commit((tx) => tx.clusters.create(normalizeCluster({ ...cluster, migratedLevel: LEVEL })));
+  return bench;
 }
 
 /** Confirms that the earlier route's protection ends. */
@@ -108,7 +118,7 @@ test("a deployer with a path of a host cannot take or change another stack's rou
 });
 
 test("options need grants for another stack's secret, config and service, and for the default host", async () => {
-  const bench = await Bench.open();
+  const bench = await withAcme();
   const file = {
     spec: { ...FileSpec.create({ name: "bank_file" }), labels: BANK },
     data: Buffer.from(passwordFile("a")),
@@ -131,7 +141,7 @@ test("options need grants for another stack's secret, config and service, and fo
 });
 
 test("another stack's guarded route cannot be shadowed or put into maintenance, and its headers are hidden", async () => {
-  const bench = await Bench.open();
+  const bench = await withAcme();
   const guarded = "a.test/admin:80,host=*.b.test,forward-auth=sso:80/?key=TOKEN,request-header=x-key:TOKEN";
   await bench.createAsAdmin(routed(guarded, { name: "bank_web", labels: BANK }));
   bench.allow("host=a.test", "host=*.b.test", "host=a.test/admin/help");
@@ -145,7 +155,7 @@ test("another stack's guarded route cannot be shadowed or put into maintenance, 
 });
 
 test("a host's grant suffices below an allow-list, and to move an existing route below a login", async () => {
-  const bench = await Bench.open();
+  const bench = await withAcme();
   const bank = { name: "bank_web", labels: BANK };
   await bench.createAsAdmin(routed("a.test:80,allow=10.0.0.0/8", bank));
   bench.allow("host=a.test");
