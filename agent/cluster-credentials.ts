@@ -5,8 +5,10 @@ import { abortable, withDeadline } from "../proto/base/abort.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import { isSwarmError } from "../proto/base/errors.ts";
 import type { RegistryLogin } from "../proto/gen/specs.ts";
-import { credentialsForPull } from "../proto/model/image/registry-credentials.ts";
-import type { NormalizedRegistryCredential } from "../proto/model/objects.ts";
+import { repositoriesOf } from "../proto/model/image/mounted-images.ts";
+import { type ImageReference, familiarRepository } from "../proto/model/image/reference.ts";
+import { credentialsForPull, isSameCredential } from "../proto/model/image/registry-credentials.ts";
+import type { NormalizedRegistryCredential, NormalizedTask } from "../proto/model/objects.ts";
 
 /** After a restart, existing tasks wait this long for a manager before pulling without the cluster's credentials. */
 const FIRST_UPDATE_TIMEOUT_MS = 10_000;
@@ -25,14 +27,23 @@ export class ClusterCredentials {
   readonly #received: PromiseWithResolvers<void> = Promise.withResolvers();
   /** Keyed by ID. */
   #logins = new Map<string, NormalizedRegistryCredential>();
+  readonly #tasks = new Map<string, NormalizedTask>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#startedMs = clock.monotonicMs();
   }
 
-  take({ complete, removed, updated }: CredentialChanges): void {
-    if (complete) this.#logins = new Map();
+  take(
+    { complete, removed, updated }: CredentialChanges,
+    tasks?: { readonly updated: readonly NormalizedTask[]; readonly removed: readonly string[] },
+  ): void {
+    if (complete) {
+      this.#logins = new Map();
+      this.#tasks.clear();
+    }
+    for (const id of tasks?.removed ?? []) this.#tasks.delete(id);
+    for (const task of tasks?.updated ?? []) this.#tasks.set(task.id, task);
     for (const id of removed) this.#logins.delete(id);
     for (const login of updated) this.#logins.set(login.id, login);
     this.#received.resolve();
@@ -45,6 +56,18 @@ export class ClusterCredentials {
     const ms = this.#startedMs + FIRST_UPDATE_TIMEOUT_MS - this.#clock.monotonicMs();
     if (ms > 0) await this.#waitForFirstUpdate(ms, signal);
     return credentialsForPull(this.#logins.values(), { registry, serviceId });
+  }
+
+  /** For the upkeep of stored images: also has the credentials of this node's services that use the repository. */
+  async loginsForUpkeep(reference: ImageReference, signal: AbortSignal): Promise<readonly RegistryLogin[]> {
+    const { domain: registry } = reference;
+    const shared = await this.loginsFor(registry, signal);
+    const repository = familiarRepository(reference);
+    const tasks = [...this.#tasks.values()].filter(({ spec }) => repositoriesOf(spec.container).includes(repository));
+    const own = [...new Set(tasks.map(({ serviceId }) => serviceId))].flatMap((serviceId) =>
+      credentialsForPull(this.#logins.values(), { registry, serviceId }),
+    );
+    return [...own, ...shared].filter((one, at, all) => all.findIndex((other) => isSameCredential(one, other)) === at);
   }
 
   async #waitForFirstUpdate(ms: number, parent: AbortSignal): Promise<void> {

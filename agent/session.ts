@@ -235,7 +235,7 @@ async function takeAssignments(options: SessionOptions, sessionId: string, signa
   for await (const message of options.client.assignments({ sessionId }, { signal })) {
     const { logins, redis, tasks } = readAssignments(message, sequence);
     options.volumeJobs?.take(message);
-    options.logins?.take(logins);
+    options.logins?.take(logins, tasks);
     if (redis !== "unchanged") options.onRedis?.(redis);
     if (tasks.complete) options.reporter.repeatMissing(tasks.updated);
     await options.worker.assign(tasks);

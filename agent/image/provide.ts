@@ -112,7 +112,10 @@ export class ImageProvider {
   async #provide(wanted: RequestedImage, report: ReportProgress, signal: AbortSignal): Promise<ProvidedImage> {
     const digest = imageDigestOf(wanted);
     const here = await this.#find(wanted);
-    if (wanted.pinsLater === true && digest !== undefined) await this.#checkPublished(wanted, here, signal);
+    if (wanted.pinsLater === true && digest !== undefined)
+      await this.#checkPublished(wanted, here, signal).catch((error: unknown) => {
+        throw withLoginHint(wanted, error);
+      });
     if (here === undefined && ID.test(wanted.image)) throw noSuchImage(wanted.image);
     const mayHaveMoved = digest === undefined && !ID.test(wanted.image) && here?.from === "registry";
     if (here !== undefined && !mayHaveMoved) return this.#resolve(wanted, here);
@@ -123,7 +126,7 @@ export class ImageProvider {
       await (here === undefined ? this.#pull(pull, report, signal) : this.#refresh({ ...pull, here }, report, signal));
     } catch (error) {
       signal.throwIfAborted();
-      throw withDemoHint(wanted.image, await this.#explained(wanted, error));
+      throw withDemoHint(wanted.image, await this.#explained(wanted, withLoginHint(wanted, error)));
     }
     const fetched = await this.#find(wanted);
     if (fetched === undefined) throw unavailable(`image ${wanted.image} was removed right after it was pulled`);
@@ -188,13 +191,22 @@ export class ImageProvider {
     return defined(root, "the result of a lookup");
   }
 
-  #pull(pull: Pull, report: ReportProgress, signal: AbortSignal): Promise<void> {
-    const { reference, root } = pull;
+  async #pull(pull: Pull, report: ReportProgress, signal: AbortSignal): Promise<void> {
+    const { reference, root, serviceId = "" } = pull;
     report(pullProgress());
-    const work: Work<ByteProgress> = (onProgress, until) =>
-      this.#pulls.run(() => this.#fetch(pull, onProgress, until), until);
+    const state = { isOwn: false };
+    const work: Work<ByteProgress> = (onProgress, until) => {
+      state.isOwn = true;
+      return this.#pulls.run(() => this.#fetch(pull, onProgress, until), until);
+    };
+    const join = (key: string): Promise<void> =>
+      this.#fetches.join(key, { work, onProgress: (bytes) => report(pullProgress(bytes)) }, signal);
     const key = reference.digest ?? `${fullReference(reference)} ${root?.digest ?? ""}`;
-    return this.#fetches.join(key, { work, onProgress: (bytes) => report(pullProgress(bytes)) }, signal);
+    await join(key).catch((error: unknown) => {
+      // The fetch may have been that of another service, which lacks this one's credentials.
+      if (state.isOwn || !isSwarmError(error, "Unauthenticated", "PermissionDenied", "NotFound")) throw error;
+      return join(`${key} ${serviceId}`);
+    });
   }
 
   async #registry({ reference, serviceId }: Pull, signal: AbortSignal): Promise<RegistryAccess> {
@@ -251,4 +263,10 @@ export class ImageProvider {
       end();
     }
   }
+}
+
+/** The registry's error suggests a plain `login`, which does not reach the nodes. */
+function withLoginHint({ serviceId = "" }: RequestedImage, error: unknown): unknown {
+  if (serviceId === "" || !isSwarmError(error, "Unauthenticated", "PermissionDenied")) return error;
+  return rewrap(error, `${error.message}; for a service, use "login --cluster" or deploy with --with-registry-auth`);
 }

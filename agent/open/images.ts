@@ -54,10 +54,15 @@ export function createImages(options: SubsystemOptions, uses: ImageUses): ImageC
       querySoleManager: options.querySoleManager,
       queryLeader: (held, until) => peers.tracker.needed(held, until),
     }),
-    registryOf: (repository) =>
-      repository === FILES_REPOSITORY
-        ? undefined
-        : registryOrigin({ registries, reference: parseImageReference(repository), loginsFor }),
+    registryOf: (repository) => {
+      if (repository === FILES_REPOSITORY) return undefined;
+      const reference = parseImageReference(repository);
+      const upkeep = async (registry: string, until: AbortSignal): Promise<readonly RegistryLogin[]> => [
+        ...(await logins.loginsForUpkeep(reference, until)),
+        ...(await hostCredentials(registry, until)),
+      ];
+      return registryOrigin({ registries, reference, loginsFor: upkeep });
+    },
     cleaning: options.imageCleaning,
   });
   const peers: ImagePeers = new ImagePeers({

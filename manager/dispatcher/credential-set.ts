@@ -79,6 +79,7 @@ export class CredentialSet {
       const logins = registry === undefined ? [] : view.registryCredentials.byRegistry(registry);
       const services = new Set(pulling.map(({ serviceId }) => serviceId));
       const own = logins.filter(({ serviceId }) => serviceId !== "" && services.has(serviceId));
+      // There are fallbacks only until an upgrade from 0.4.0 has finished.
       const shared = [...logins.filter(isClusterCredential), ...fallbackCredentials(logins)];
       for (const login of [...own, ...shared]) wanted.set(login.id, login);
     }

@@ -7,6 +7,7 @@ import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settin
 import type { Migration } from "./migration.ts";
 import { METADATA_ACCESS } from "./metadata-access.ts";
 import { OPTIONAL_LIMITS } from "./optional-limits.ts";
+import { SHARED_CREDENTIALS } from "./shared-credentials.ts";
 import { STATUS_REASONS } from "./status-reasons.ts";
 import { TASK_LOGS } from "./task-logs.ts";
 import { PLAIN_VOLUMES } from "./plain-volumes.ts";
@@ -23,4 +24,5 @@ export const MIGRATIONS: readonly Migration[] = [
   BOUND_FILES,
   OPTIONAL_LIMITS,
   METADATA_ACCESS,
+  SHARED_CREDENTIALS,
 ];

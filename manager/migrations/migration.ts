@@ -24,6 +24,8 @@ export interface Migration {
    * - "after the upgrade": when the level may rise. Until then, `isMigrated` is false and the old behavior holds.
    */
   readonly when: "at once" | "after the upgrade";
+  /** Returns the objects that are still to be created. That happens before `changes`, which may erase their sources. */
+  readonly additions?: { readonly [K in Kind]?: (view: ReadTx) => Iterable<Objects[K]> };
   readonly changes: Changes;
   /** The objects that still have the old behavior that it recorded, as warnings of `doctor --cluster`. */
   readonly oldBehavior?: (view: ReadTx) => Iterable<Pick<Risk, "id" | "detail" | "remedy">>;

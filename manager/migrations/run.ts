@@ -23,6 +23,8 @@ interface Work {
   readonly migration: Migration;
   readonly kind: Kind;
   readonly id: string;
+  /** Set if the object is to be created. */
+  readonly added?: Objects[Kind];
 }
 
 /**
@@ -60,6 +62,12 @@ function step(tx: WriteTx, queue: Work[], list: readonly Migration[]): "more" | 
 /** The work of the first migration that has any, because later ones may rely on its result. */
 function nextWork(tx: WriteTx, due: readonly Migration[]): readonly Work[] {
   for (const migration of due) {
+    const additions = KIND_NAMES.flatMap((kind) =>
+      [...(migration.additions?.[kind]?.(tx) ?? [])]
+        .filter(({ id }) => tableOf(tx, kind).get(id) === undefined)
+        .map((added) => ({ migration, kind, id: added.id, added })),
+    );
+    if (additions.length > 0) return additions;
     const found = KIND_NAMES.filter((kind) => kind in migration.changes)
       .flatMap((kind) =>
         tableOf(tx, kind)
@@ -74,9 +82,13 @@ function nextWork(tx: WriteTx, due: readonly Migration[]): readonly Work[] {
 
 /** Returns false if the transaction is full. */
 function apply(tx: WriteTx, work: Work): boolean {
-  const object = changed(tx, work);
+  const object = work.added ?? changed(tx, work);
   if (object === undefined) return true;
   if (tx.changeCount > 0 && !tx.fits(CHANGES_MAX, [object])) return false;
+  if (work.added !== undefined) {
+    tableOf(tx, work.kind).create(object);
+    return true;
+  }
   // Passes measure their deadlines from the time of the last update, which a migration must not move.
   tableOf(tx, work.kind).rewrite(object);
   if (changed(tx, work) !== undefined)

@@ -4,6 +4,7 @@
 import type { UnixMs } from "../../proto/base/clock.ts";
 import { registriesOf } from "../../proto/model/image/mounted-images.ts";
 import { CredentialState, isSameCredential } from "../../proto/model/image/registry-credentials.ts";
+import { isMigrated } from "../../proto/model/migrated.ts";
 import type { NormalizedRegistryCredential, NormalizedService } from "../../proto/model/objects.ts";
 import { Action, DeploymentState, StepKind, hasEnded } from "../../proto/model/service/stack.ts";
 import { isPaused, isRollback, isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
@@ -94,16 +95,18 @@ export class CredentialsPass implements Pass {
         continue;
       }
       // Success does not prove that these credentials work, as pulls may have used others. They replace only identical
-      // copies.
+      // and inherited copies.
       const isReplaced = (other: NormalizedRegistryCredential): boolean =>
         state === CredentialState.SUCCEEDED &&
         other.id !== login.id &&
         other.spec.registry === login.spec.registry &&
-        isSameCredential(other.spec, login.spec);
+        (other.inherited || isSameCredential(other.spec, login.spec));
       const replaced = logins.filter(isReplaced);
       if (!tx.fits(limit, [login, ...idsOf(replaced)])) return "full";
       for (const other of replaced) tx.registryCredentials.remove(other.id);
-      tx.registryCredentials.update({ ...login, state });
+      // In the state SUCCEEDED, they would serve other services too.
+      const isPrivate = state === CredentialState.SUCCEEDED && isMigrated(tx, 5);
+      tx.registryCredentials.update({ ...login, state: isPrivate ? CredentialState.WITHDRAWN : state });
     }
     return logins.length;
   }
@@ -115,7 +118,7 @@ function isMissing(view: ReadTx, source: NormalizedRegistryCredential, { id, spe
   if (!registriesOf(spec.task.container).has(registry)) return false;
   return !view.registryCredentials
     .byService(id)
-    .filter((login) => login.spec.registry === registry)
+    .filter((login) => login.spec.registry === registry && !login.inherited)
     .some((login) => login.deploymentId === source.deploymentId || login.meta.createdAtMs > source.meta.createdAtMs);
 }
 

@@ -103,6 +103,7 @@ export const FEATURES: readonly Feature[] = [
     fields: ["Service.inheritsMetadata?", "Task.blocksMetadata?"],
     otherwise: "refuse",
   },
+  { level: 5, what: "inherited registry credentials", fields: ["RegistryCredential.inherited"], otherwise: "refuse" },
   { level: 5, what: "limits that nodes may ignore", fields: ["Service.optionalLimits?"], otherwise: "refuse" },
   {
     level: 5,

@@ -125,12 +125,16 @@ test("credentials go only to their registry, and to the managers with a service,
     { TaskTemplate: { ContainerSpec: { Image: name } }, Mode: { Replicated: { Replicas: 0 } } },
     own,
   );
-  // It is listed once the leader has seen that the deploy succeeded.
-  const signal = bound();
-  let credentials: readonly unknown[] = [];
-  while (credentials.length === 0)
-    ({ credentials } = await collectPages(lab.control.listRegistryLogins({ filters: [] }, { signal })));
-  assert.partialDeepStrictEqual(credentials, [{ spec: { registry: registry.host, username: "ann" } }]);
+  const request = lab.control.listRegistryLogins({ filters: [] }, { signal: bound() });
+  assert.deepEqual((await collectPages(request)).credentials, [], "they are the service's, not the cluster's");
+  // The lookup of an update has only the stored credentials.
+  const [id = ""] = (await lab.run("service", "ls", "--format", "{{.ID}} {{.Image}}"))
+    .split("\n")
+    .flatMap((line) => (line.includes(name) ? line.split(" ", 1) : []));
+  assert.partialDeepStrictEqual(await lab.tsswarm("m1", ["service", "update", "-d", "--image", name, id]), {
+    code: 0,
+    stderr: "",
+  });
 });
 
 test("fails at once to remove a network that an update may roll back to", async () => {

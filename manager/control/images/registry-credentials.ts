@@ -1,5 +1,5 @@
 // The cluster's registry credentials: one per registry, shared by all nodes and never displayed. A registry that has
-// none is listed with its fallback credentials instead.
+// none is listed with those that its services shared under 0.4.0 instead.
 
 import type { Random } from "../../../proto/base/random.ts";
 import type {
@@ -10,6 +10,7 @@ import type {
 } from "../../../proto/gen/control.ts";
 import { RegistryCredential } from "../../../proto/gen/objects.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
+import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { type FilterTable, compileFilters } from "../../../proto/model/filters.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { isRegistry } from "../../../proto/model/image/reference.ts";
@@ -22,7 +23,7 @@ import { type NormalizedRegistryCredential, normalizeRegistryCredential } from "
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import type { Store } from "../../store/store.ts";
-import type { ReadTx } from "../../store/tx.ts";
+import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { resolve } from "../resolve.ts";
 import { redactFor } from "../redact.ts";
 import { compareText } from "../text.ts";
@@ -76,17 +77,20 @@ export function* listRegistryLogins(
   for (const page of paginate(shown, RegistryCredential)) yield { credentials: [...page] };
 }
 
-/** Nodes drop the credentials, and the registry has no fallback until the next deploy. Services keep their own. */
+/** Also removes what services shared under 0.4.0. Services keep their own credentials. */
 export async function removeRegistryLogin({ store }: RegistryLoginDeps, ref: string): Promise<RemoveResponse> {
-  return store.update((tx) => {
-    const { id, spec } = findLogin(tx, ref);
+  const { id, spec } = await store.update((tx) => findLogin(tx, ref));
+  const step = (tx: WriteTx): boolean => {
     for (const login of tx.registryCredentials.byRegistry(spec.registry)) {
-      if (isClusterCredential(login)) tx.registryCredentials.remove(login.id);
-      else if (login.state === CredentialState.SUCCEEDED)
-        tx.registryCredentials.update({ ...login, state: CredentialState.WITHDRAWN });
+      const isRemoved = isClusterCredential(login) || login.inherited;
+      if (!isRemoved && login.state !== CredentialState.SUCCEEDED) continue;
+      if (tx.changeCount > 0 && !tx.fits(DEFAULTS.transactionChangesMax, [login])) return false;
+      if (isRemoved) tx.registryCredentials.remove(login.id);
+      else tx.registryCredentials.update({ ...login, state: CredentialState.WITHDRAWN });
     }
-    return { id };
-  });
+    return true;
+  };
+  for (;;) if (await store.update(step)) return { id };
 }
 
 const FILTERS: FilterTable<NormalizedRegistryCredential> = {
@@ -94,11 +98,12 @@ const FILTERS: FilterTable<NormalizedRegistryCredential> = {
   registry: (value) => (credential) => credential.spec.registry === value,
 };
 
-/** Returns each registry's preferred credentials among those that any service may use. */
+/** Returns each registry's preferred credentials among those that are not one service's own. */
 function sharedLogins(view: ReadTx): NormalizedRegistryCredential[] {
   const byRegistry = Map.groupBy(view.registryCredentials.all(), ({ spec }) => spec.registry);
   return [...byRegistry.values()].flatMap(
-    (logins) => logins.find(isClusterCredential) ?? fallbackCredential(logins) ?? [],
+    (logins) =>
+      logins.find(isClusterCredential) ?? fallbackCredential(logins) ?? logins.find(({ inherited }) => inherited) ?? [],
   );
 }
 

@@ -53,7 +53,7 @@ export function runService(
     if (request.withVolumes) checkCopyChosen(tx, { job, service });
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
     tx.services.create(addRevision(tx, job, revision));
-    // In any other state, a copy could become the fallback of other services.
+    // In any other state, a copy could serve other services during an upgrade from 0.4.0.
     const copy = { serviceId: jobId, deploymentId: "", state: CredentialState.FAILED };
     for (const login of tx.registryCredentials.byService(service.id))
       tx.registryCredentials.create({ ...login, ...copy, id: newId(deps.random) });

@@ -50,7 +50,7 @@ export function checkedCredentials(
   );
 }
 
-/** Stores the credentials for the registries of the service's images, if any. A few earlier ones remain as fallbacks. */
+/** Stores the credentials for the registries of the service's images, if any. A few earlier ones remain. */
 export function addServiceCredentials(
   tx: WriteTx,
   service: NormalizedService,
@@ -67,9 +67,10 @@ function addCredential(tx: WriteTx, service: NormalizedService, login: Normalize
   const stored = tx.registryCredentials.byService(service.id);
   const earlier = newestFirst(stored.filter(({ spec }) => spec.registry === registry));
   const kept = new Set([
+    ...earlier.filter(({ inherited }) => inherited),
     ...earlier.filter(hasSucceeded).slice(0, SUCCEEDED_KEPT),
     ...earlier
-      .filter((other) => !hasSucceeded(other) && !isSameCredential(other.spec, login.spec))
+      .filter((other) => !other.inherited && !hasSucceeded(other) && !isSameCredential(other.spec, login.spec))
       .slice(0, OTHERS_KEPT),
   ]);
   for (const other of stored) {

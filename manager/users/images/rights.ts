@@ -3,10 +3,11 @@
 import type { TrustsRegistryRequest } from "../../../proto/gen/blobs.ts";
 import type { RegistryLogin } from "../../../proto/gen/specs.ts";
 import { UserRole } from "../../../proto/gen/users.ts";
-import { imagesOf } from "../../../proto/model/image/mounted-images.ts";
+import { imagesOf, repositoriesOf } from "../../../proto/model/image/mounted-images.ts";
 import {
   type ImageReference,
   familiarReference,
+  familiarRepository,
   tagOfImage,
   parseImageReference,
   registryOfImage,
@@ -76,8 +77,13 @@ function registryRights(view: ReadTx, user: NormalizedUser, reference: ImageRefe
   const hasImage = isGranted(user, imageGrant(image));
   const hasLogin = isGranted(user, { kind: "login", value: registry.toLowerCase() });
   const stored = view.registryCredentials.byRegistry(registry.toLowerCase());
-  const services = new Set(ownServices(view, user).map(({ id }) => id));
-  const own = newestFirst(stored.filter(({ serviceId }) => services.has(serviceId)));
+  // A service's credentials serve only its own repositories. Inherited ones were an admin's, so they need the grant.
+  const repository = familiarRepository(reference);
+  const services = ownServices(view, user).filter((service) =>
+    specsOf(service).some(({ task }) => repositoriesOf(task.container).includes(repository)),
+  );
+  const ids = new Set(services.map(({ id }) => id));
+  const own = newestFirst(stored.filter(({ inherited, serviceId }) => ids.has(serviceId) && (hasImage || !inherited)));
   // The login grant covers the cluster's own credentials, but not those that other services were deployed with.
   const shared = hasImage ? stored : stored.filter((each) => hasLogin && isClusterCredential(each));
   return {

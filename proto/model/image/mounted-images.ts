@@ -3,7 +3,7 @@
 import type { PinnedImage, ResolveImageResponse } from "../../gen/local.ts";
 import { type ContainerSpec, type Mount, Mount_Type, type MountedImage, type ProjectFiles } from "../../gen/specs.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../objects.ts";
-import { registryOfImage } from "./reference.ts";
+import { familiarRepository, referenceOfImage, registryOfImage } from "./reference.ts";
 import { FILES_REPOSITORY } from "./project-files.ts";
 
 export type ServiceImage = Pick<ContainerSpec, "image" | "imageDigest" | "localImage" | "pinsLater"> & {
@@ -28,6 +28,13 @@ export function imagesOf(container: ContainerSpec): readonly ServiceImage[] {
 
 export function registriesOf(container: ContainerSpec): ReadonlySet<string> {
   return new Set(imagesOf(container).flatMap(({ files, image }) => (files ? [] : (registryOfImage(image) ?? []))));
+}
+
+/** In their short form, such as "web". */
+export function repositoriesOf(container: ContainerSpec): readonly string[] {
+  return imagesOf(container)
+    .flatMap(({ image }) => referenceOfImage(image) ?? [])
+    .map((reference) => familiarRepository(reference));
 }
 
 /** How `before` mounts the same image name, preferably on the same target. */

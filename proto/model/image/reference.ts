@@ -98,7 +98,7 @@ export function tagOfImage(image: string): string | undefined {
   return reference === undefined || reference.digest !== undefined ? undefined : familiarReference(reference);
 }
 
-function referenceOfImage(image: string): ImageReference | undefined {
+export function referenceOfImage(image: string): ImageReference | undefined {
   if (image.startsWith("sha256:")) return undefined;
   return unlessInvalid(() => parseImageReference(image));
 }

@@ -15,7 +15,10 @@ export function hasSucceeded({ state }: NormalizedRegistryCredential): boolean {
   return state === CredentialState.SUCCEEDED || state === CredentialState.WITHDRAWN;
 }
 
-/** Of one registry's credentials, returns those of the latest successful deploy that was not a deployer's. */
+/**
+ * Of one registry's credentials, returns those that 0.4.0 shares among services. Once an upgrade has finished there are
+ * none, because no credentials are in the state SUCCEEDED (manager/migrations/shared-credentials.ts).
+ */
 export function fallbackCredential(
   credentials: readonly NormalizedRegistryCredential[],
 ): NormalizedRegistryCredential | undefined {
@@ -48,13 +51,18 @@ export function newestFirst(
   return credentials.toSorted((a, b) => (isLater(a, b) ? -1 : 1));
 }
 
-/** Orders one registry's credentials: the service's own (newest first), then the cluster's, then the fallbacks. */
+/** Orders one registry's credentials: the service's own (newest first), the cluster's, then those from 0.4.0. */
 export function credentialsInOrder(
   credentials: readonly NormalizedRegistryCredential[],
   serviceId: string,
 ): readonly NormalizedRegistryCredential[] {
   const own = newestFirst(credentials.filter((each) => serviceId !== "" && each.serviceId === serviceId));
-  const all = [...own, ...credentials.filter(isClusterCredential), ...fallbackCredentials(credentials)];
+  const all = [
+    ...own.filter(({ inherited }) => !inherited),
+    ...credentials.filter(isClusterCredential),
+    ...own.filter(({ inherited }) => inherited),
+    ...fallbackCredentials(credentials),
+  ];
   return all.filter(({ spec }, at) => all.findIndex((other) => isSameCredential(spec, other.spec)) === at);
 }
 

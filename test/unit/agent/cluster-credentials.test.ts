@@ -3,9 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ClusterCredentials } from "../../../agent/cluster-credentials.ts";
-import { RegistryCredential } from "../../../proto/gen/objects.ts";
+import { RegistryCredential, Task } from "../../../proto/gen/objects.ts";
 import { RegistryLogin } from "../../../proto/gen/specs.ts";
-import { type NormalizedRegistryCredential, normalizeRegistryCredential } from "../../../proto/model/objects.ts";
+import { parseImageReference } from "../../../proto/model/image/reference.ts";
+import {
+  type NormalizedRegistryCredential,
+  normalizeRegistryCredential,
+  normalizeTask,
+} from "../../../proto/model/objects.ts";
 import { ManualClock } from "../../support/time/manual-clock.ts";
 
 const { signal } = new AbortController();
@@ -40,4 +45,17 @@ test("a task from before a restart waits for the manager's credentials, with a t
   assert.deepEqual(await never, []);
   assert.deepEqual(await alone.loginsFor("a.example", signal), [], "later ones do not wait again");
   assert.equal(clock.pending, 0);
+});
+
+test("image cleanup uses a service's credentials only for that service's repository", async () => {
+  const logins = new ClusterCredentials(new ManualClock());
+  const task = normalizeTask(
+    Task.create({ id: "t", serviceId: "web", spec: { container: { image: "a.example/web:2" } } }),
+  );
+  const updated = [{ ...credential("a", "1"), serviceId: "web" }];
+  logins.take({ complete: true, updated, removed: [] }, { updated: [task], removed: [] });
+  const count = async (name: string) => (await logins.loginsForUpkeep(parseImageReference(name), signal)).length;
+  assert.deepEqual([await count("a.example/web"), await count("a.example/api")], [1, 0]);
+  logins.take({ complete: false, updated: [], removed: [] }, { updated: [], removed: ["t"] });
+  assert.equal(await count("a.example/web"), 0);
 });

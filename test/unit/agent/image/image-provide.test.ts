@@ -57,7 +57,7 @@ class Ground {
         origins: () => Promise.resolve(this.near),
         whyNoSource: () => this.noSource,
       },
-      loginsFor: () => Promise.resolve(this.logins),
+      loginsFor: (_registry, _signal, serviceId) => Promise.resolve(serviceId === "stranger" ? [] : this.logins),
       clock: this.clock,
       logger: silentLogger,
     } satisfies ImageProviderOptions);
@@ -332,4 +332,14 @@ test("a slow node does not send the name of a locally built image to a registry"
   await ground.clock.advance(20_000);
   assert.equal((await provided).id, ID);
   assert.deepEqual(ground.callers, []);
+});
+
+test("a service without credentials is told how to get them, and does not fail another that joins its fetch", async () => {
+  const ground = new Ground();
+  ground.logins = [RegistryLogin.create({ username: "anna" })];
+  ground.refused = [""];
+  const provide = (serviceId: string) => ground.provider.provide({ image: "web:1", serviceId }, nothing, live);
+  const [denied, allowed] = [provide("stranger"), provide("owner")];
+  await assert.rejects(denied, /"login --cluster" or deploy with --with-registry-auth/);
+  assert.equal((await allowed).id, ID);
 });

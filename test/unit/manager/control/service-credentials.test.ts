@@ -6,12 +6,15 @@ import { test } from "node:test";
 import { CredentialSet } from "../../../../manager/dispatcher/credential-set.ts";
 import { commitEvents } from "../../../../manager/events/commit-events.ts";
 import { diffSubject } from "../../../../manager/history/query/diff-fields.ts";
+import { migrateState } from "../../../../manager/migrations/run.ts";
+import { SHARED_CREDENTIALS } from "../../../../manager/migrations/shared-credentials.ts";
 import { UpdateServiceRequest } from "../../../../proto/gen/control.ts";
+import { Cluster } from "../../../../proto/gen/objects.ts";
 import { RegistryLogin, UpdateConfig, UpdateConfig_FailureAction } from "../../../../proto/gen/specs.ts";
 import { StackService, StackSpec } from "../../../../proto/gen/stacks.ts";
 import { User, UserRole } from "../../../../proto/gen/users.ts";
 import { credentialsForPull } from "../../../../proto/model/image/registry-credentials.ts";
-import type { NormalizedServiceSpec } from "../../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeCluster } from "../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { TaskState, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { normalizeUser } from "../../../../proto/model/users/user.ts";
@@ -92,7 +95,7 @@ class Logins extends StackCluster {
   }
 }
 
-test("a service's credentials come first for it, and after the cluster's for other services once its tasks run", async () => {
+test("a service's credentials come first for it, and serve no other", async () => {
   const cluster = new Logins();
   await cluster.logIn("admin");
   await cluster.create(specOf("web"), "job1");
@@ -100,17 +103,17 @@ test("a service's credentials come first for it, and after the cluster's for oth
   cluster.fake.run();
   cluster.fake.newLeader();
   cluster.wait();
-  assert.deepEqual(cluster.order(), ["admin", "job1"]);
+  assert.deepEqual(cluster.order(), ["admin"]);
   await cluster.update(specOf("web", { tag: "2" }), "job2");
   cluster.fake.run();
   assert.deepEqual(cluster.order("web"), ["job2", "job1", "admin"]);
-  assert.deepEqual(cluster.order(), ["admin", "job1"]);
+  assert.deepEqual(cluster.order(), ["admin"]);
   cluster.wait();
   assert.deepEqual(cluster.order("web"), ["job2", "job1", "admin"]);
   assert.deepEqual(await cluster.listed(), ["admin"]);
 });
 
-test("a deploy that succeeds with wrong credentials keeps the earlier ones as fallbacks, up to a limit", async () => {
+test("a deploy that succeeds with wrong credentials keeps the earlier ones, up to a limit", async () => {
   const cluster = new Logins();
   await cluster.create(specOf("web"), "good");
   cluster.wait();
@@ -119,19 +122,14 @@ test("a deploy that succeeds with wrong credentials keeps the earlier ones as fa
       await cluster.update(specOf("web"), user);
       cluster.wait();
     }
-    return [cluster.order("web"), cluster.order()];
+    assert.deepEqual(cluster.order(), []);
+    return cluster.order("web");
   };
-  assert.deepEqual(await deploy(["wrong", "wrong", "wrong", "wrong"]), [
-    ["wrong", "good"],
-    ["wrong", "good"],
-  ]);
-  assert.deepEqual(await deploy(["a", "b", "c"]), [
-    ["c", "b", "a"],
-    ["c", "b"],
-  ]);
+  assert.deepEqual(await deploy(["wrong", "wrong", "wrong", "wrong"]), ["wrong", "good"]);
+  assert.deepEqual(await deploy(["a", "b", "c"]), ["c", "b", "a"]);
 });
 
-test("a deployer's credentials serve their own service, and do not displace the fallback", async () => {
+test("a deployer's credentials serve their own service, which gets no admin's", async () => {
   const cluster = new Logins();
   await cluster.create(specOf("web"), "root");
   cluster.wait();
@@ -142,16 +140,16 @@ test("a deployer's credentials serve their own service, and do not displace the 
     { ...context, user },
   );
   cluster.wait();
-  assert.deepEqual([cluster.order("api"), cluster.order()], [["ci", "root"], ["root"]]);
+  assert.deepEqual([cluster.order("api"), cluster.order()], [["ci"], []]);
 });
 
-test("the credentials of an unfinished deploy rank after the next ones, and do not become a fallback", async () => {
+test("the credentials of an unfinished deploy rank after the next ones", async () => {
   const cluster = new Logins();
   await cluster.create(specOf("web", { tag: "bad" }), "good");
   cluster.wait();
   await cluster.update(specOf("web"), "wrong");
   cluster.wait();
-  assert.deepEqual([cluster.order("web"), cluster.order()], [["wrong", "good"], ["wrong"]]);
+  assert.deepEqual([cluster.order("web"), cluster.order()], [["wrong", "good"], []]);
 });
 
 test("a rejected or failed change replaces no credentials, and failed ones do not accumulate", async () => {
@@ -165,11 +163,11 @@ test("a rejected or failed change replaces no credentials, and failed ones do no
     await cluster.update(specOf("web", { tag: "bad" }), user);
     cluster.wait();
     assert.match(cluster.service("web").spec.task.container.image, /:1$/);
-    assert.deepEqual([cluster.order("web"), cluster.order()], [[user, ...earlier, "good"], ["good"]]);
+    assert.deepEqual([cluster.order("web"), cluster.order()], [[user, ...earlier, "good"], []]);
   }
 });
 
-test("a stack's credentials reach its services before their tasks, and become the fallback only if the deploy succeeds", async () => {
+test("a stack's credentials reach its services before their tasks", async () => {
   const cluster = new Logins();
   cluster.fake.afterRun = (view) => {
     for (const { serviceId } of view.tasks.all())
@@ -179,11 +177,11 @@ test("a stack's credentials reach its services before their tasks, and become th
   const [web, api] = [specOf("shop_web"), specOf("shop_api")];
   assert.equal(await cluster.deployWith("job1", [web, api]), DeploymentState.COMPLETE);
   cluster.wait();
-  assert.deepEqual(cluster.order(), ["job1"]);
+  assert.deepEqual(cluster.order(), []);
   const broken = [specOf("shop_web", { tag: "2" }), api, specOf("shop_db", { tag: "bad" })];
   assert.equal(await cluster.deployWith("job2", broken), DeploymentState.ROLLED_BACK);
   cluster.wait();
-  assert.deepEqual([cluster.order("shop_web"), cluster.order()], [["job2", "job1"], ["job1"]]);
+  assert.deepEqual([cluster.order("shop_web"), cluster.order()], [["job2", "job1"], []]);
   await cluster.deployWith("job3", [web, api]);
   cluster.wait();
   assert.deepEqual(
@@ -198,21 +196,60 @@ test("a stack's credentials reach its services before their tasks, and become th
   assert.equal(cluster.fake.view.registryCredentials.count(), 0);
 });
 
-test("the fallback is listed, is handed on when its service is removed, and is deleted by a logout", async () => {
+/** Under 0.4.0, "old" and then "web" were deployed with credentials, and "api" without. */
+async function upgraded(): Promise<Logins> {
   const cluster = new Logins();
-  for (const name of ["web", "api"]) {
+  cluster.fake.commit((tx) => {
+    for (const { id } of tx.clusters.all()) tx.clusters.remove(id);
+    tx.clusters.create(normalizeCluster(Cluster.create({ id: "before", migratedLevel: 0 })));
+  });
+  for (const name of ["old", "web"]) {
     await cluster.create(specOf(name), name);
     cluster.wait();
   }
-  assert.deepEqual(await cluster.listed(), ["api"]);
-  await cluster.control.removeService({ ref: "api" }, LOCAL);
-  cluster.fake.run();
-  assert.deepEqual(await cluster.listed(), ["web"]);
-  await cluster.control.removeRegistryLogin({ ref: registry }, LOCAL);
-  assert.deepEqual([await cluster.listed(), cluster.order(), cluster.order("web")], [[], [], ["web"]]);
+  await cluster.create(specOf("api", { node: "n2" }));
+  cluster.wait();
+  assert.deepEqual(cluster.order("api"), ["web", "old"], "the upgrade can still be rolled back");
+  const tasks = cluster.fake.view.tasks.all();
+  await migrateState(cluster.fake.store, [SHARED_CREDENTIALS]);
+  cluster.fake.newLeader();
+  cluster.wait();
+  assert.deepEqual(cluster.fake.view.tasks.all(), tasks);
+  return cluster;
+}
+
+const inheriting = ({ fake }: Logins): readonly string[] =>
+  [...(SHARED_CREDENTIALS.oldBehavior?.(fake.view) ?? [])].map(({ id }) => id.split("/")[1] ?? "").sort();
+
+test("an upgrade keeps shared credentials for existing services only, until they get their own", async () => {
+  const cluster = await upgraded();
+  await cluster.create(specOf("new", { node: "n3" }));
+  cluster.wait();
+  assert.deepEqual(
+    ["old", "web", "api", "new"].map((name) => cluster.order(name).toSorted()),
+    [["old", "web"], ["web"], ["old", "web"], []],
+  );
+  assert.deepEqual([cluster.sentTo("n2").toSorted(), cluster.sentTo("n3")], [["old", "web"], []]);
+  assert.deepEqual(inheriting(cluster), ["api", "old"]);
+  await cluster.control.removeService({ ref: "web" }, LOCAL);
+  await cluster.update(specOf("api", { tag: "bad" }), "failed");
+  cluster.wait();
+  assert.deepEqual(cluster.order("api").toSorted(), ["failed", "old", "web"]);
+  await cluster.update(specOf("api", { tag: "2" }), "api");
+  cluster.wait();
+  assert.deepEqual([cluster.order("api"), inheriting(cluster)], [["api", "failed"], ["old"]]);
 });
 
-test("a node gets its own services' credentials and the fallbacks, only for registries that its tasks use", async () => {
+test("inherited credentials rank after the cluster's, are listed, and are deleted by a logout", async () => {
+  const cluster = await upgraded();
+  assert.equal((await cluster.listed()).length, 1);
+  await cluster.logIn("admin");
+  assert.deepEqual(cluster.order("old"), ["old", "admin", "web"]);
+  await cluster.control.removeRegistryLogin({ ref: registry }, LOCAL);
+  assert.deepEqual([await cluster.listed(), cluster.order("api"), cluster.order("old")], [[], [], ["old"]]);
+});
+
+test("a node gets only the credentials of its own tasks' services", async () => {
   const cluster = new Logins();
   await cluster.create(specOf("db"), "db");
   cluster.wait();
@@ -222,7 +259,7 @@ test("a node gets its own services' credentials and the fallbacks, only for regi
   cluster.wait();
   assert.deepEqual(
     ["n1", "n2", "n3"].map((id) => cluster.sentTo(id).toSorted()),
-    [["api", "db", "web"], ["api", "web"], []],
+    [["db", "web"], ["api"], []],
   );
 });
 
@@ -249,7 +286,7 @@ test("services, events, history and watches do not reveal these credentials", as
     if (message.changes.length === 0) break;
     said.push(message);
   }
-  assert.deepEqual(cluster.order(), ["private-user"]);
+  assert.deepEqual(cluster.order("shop_web"), ["private-user"]);
   assert.match(JSON.stringify(said), /shop_web/);
   assert.doesNotMatch(JSON.stringify(said), /private-user|hush/);
 });

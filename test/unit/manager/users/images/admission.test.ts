@@ -39,9 +39,11 @@ test("pins a public image, and a private one only with the deployer's own creden
   await assertDenied(run(images, { image }, loginOf(closed.host, "anna", "wrong")), /grant image=/);
   assert.equal(await run(images, { image }, loginOf(closed.host, "anna", "a")), SECRET);
   assert.equal(await run(images, { image }), SECRET, "the stack's stored credentials are its own");
+  closed.content.add("other", "1", PUBLIC);
+  await assertDenied(run(images, { image: `${closed.host}/other:1` }), /--with-registry-auth/);
 });
 
-test("tries the cluster's and the host's credentials only with a grant, and another stack's only for its image", async (t) => {
+test("tries the cluster's and the host's credentials only with a grant, and during an upgrade another stack's for its image", async (t) => {
   for (const [source, grant, other] of [
     ["cluster", "login=HOST", "build=HOST/app"],
     ["host", "login=HOST", "build=HOST/app"],
