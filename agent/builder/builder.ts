@@ -115,7 +115,7 @@ export class ImageBuilder implements Builder {
     const { entitlements = [], network } = request.run ?? {};
     const checks = {
       isLocal: network === "host" || entitlements.includes("network.host") ? undefined : isNodeLocal,
-      httpHosts: restriction === undefined ? httpHostsOf(request.args) : [],
+      httpHosts: httpHostsOf(request.args),
     };
     const files = held.use(
       openBuildFiles({ ...request, dir: join(dir, "files"), workers: this.#copiers, clock, logger, forbids, checks }),

@@ -18,6 +18,7 @@ export const GRANT_KINDS = [
   "image",
   "build",
   "login",
+  "http",
   "service",
 ] as const;
 

@@ -32,6 +32,10 @@ const FORMS: Readonly<Partial<Record<GrantKind, Form>>> = {
   bind: { normalize: (value) => (value.startsWith("/") ? cleanPath(value) : undefined), expected: "an absolute path" },
   image: REPOSITORY,
   build: REPOSITORY,
+  http: {
+    normalize: (value) => (value.includes("/") ? undefined : value.toLowerCase()),
+    expected: "a host with an optional port, such as git.example.com:3000",
+  },
   login: {
     normalize: (value) => (value.includes("/") ? undefined : value.toLowerCase()),
     expected: "a registry, such as docker.io or registry.example.com:5000",

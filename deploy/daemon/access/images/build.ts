@@ -2,6 +2,7 @@
 
 import type { BuildRequest, RestrictedImages, RunOptions, BuildShare } from "../../../../agent/index.ts";
 import { requireGrant } from "../../../../proto/model/users/grants.ts";
+import { httpHostsOf } from "../../../../proto/model/image/build-fetch.ts";
 import { imageGrant, DEFAULT_BUILDS, buildScopeOf } from "../../../../proto/model/users/images.ts";
 import { denied } from "../../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
@@ -80,7 +81,8 @@ function shareOf(user: NormalizedUser): BuildShare {
   };
 }
 
-function checkGrants(user: NormalizedUser, { cacheTo = [], output }: BuildRequest): void {
+function checkGrants(user: NormalizedUser, { args, cacheTo = [], output }: BuildRequest): void {
+  requireGrant(user, "fetch over plain http", ...httpHostsOf(args).map((value) => ({ kind: "http", value }) as const));
   const grantsFor = (names: readonly string[]): ReturnType<typeof imageGrant>[] =>
     names.map((name) => imageGrant(name, "build"));
   const tags = output.kind === "image" ? output.tags : [];

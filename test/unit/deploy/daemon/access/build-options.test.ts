@@ -45,6 +45,12 @@ test("options that reach the host, and unclassified ones, are for admins", () =>
   assert.deepEqual(restrict({ run, noCache: true }).run, { ...run, memoryBytes: 0 });
 });
 
+test("each host that may use plain http needs a grant", () => {
+  const args = new Map([["ALLOW_HTTP_HOSTS", "Git.lan:3000, files.lan"]]);
+  assert.throws(() => restrict({ args }, { allow: ["http=files.lan"] }), /without the grant http=git.lan:3000;/);
+  assert.equal(restrict({ args }, { allow: ["http=files.lan", "http=git.lan:3000"] }).args, args);
+});
+
 test("pushing an image or a cache, and building despite --exclude-managers, need a build grant", () => {
   for (const [options, spec] of [
     [{ output: { kind: "image", tags: ["shop-web:1"], pushes: true } }, {}],
