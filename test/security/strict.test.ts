@@ -1,4 +1,4 @@
-// The strict checks of a node, in a cluster where m1 has none and w1 has all, and the workers' Redis user.
+// A node's safe defaults, which hold with and without --strict, and the workers' Redis user.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -43,17 +43,15 @@ function untilConnected(users: string): Promise<true> {
   );
 }
 
-test("info shows the checks", async () => {
-  assert.match(await on("m1", "info"), /^Strict Checks: +none$/m);
-  assert.match(await on("w1", "info"), /^Strict Checks: +build-local-addresses, .*pids-limit/m);
-  assert.doesNotMatch(await on("w1", "info"), /build-privileges|compose-paths/, "only the CLI applies these");
+test("--strict has no effect, and info lists no checks", async () => {
+  assert.doesNotMatch(await on("w1", "info"), /Strict Checks/);
 });
 
 test("pids-limit applies to containers without a limit, also after an update", async () => {
   const limit = (node: string): Promise<string> =>
     on(node, "exec box sh -c", "cat /sys/fs/cgroup/pids.max /sys/fs/cgroup/pids/pids.max 2>/dev/null; true");
   for (const node of ["m1", "w1"]) await on(node, `run -d --name box ${DEMO}`);
-  assert.deepEqual([await limit("m1"), await limit("w1")], ["max", "4096"]);
+  assert.deepEqual([await limit("m1"), await limit("w1")], ["4096", "4096"]);
   await on("w1", "update --pids-limit 9000 box");
   assert.equal(await limit("w1"), "9000");
   await on("w1", "update --pids-limit -1 box");
@@ -62,12 +60,11 @@ test("pids-limit applies to containers without a limit, also after an update", a
 
 test("exec-arguments keeps arguments out of events, their files and the audit log", async () => {
   for (const node of ["m1", "w1"]) await on(node, `exec box echo hunter2-${node}`);
-  assert.match(await on("m1", "events --since 5m --until now"), /exec_start: echo hunter2-m1/);
-  assert.match(await on("w1", "events --since 5m --until now"), /exec_start: echo [\da-f]{64}/);
+  for (const node of ["m1", "w1"])
+    assert.match(await on(node, "events --since 5m --until now"), /exec_start: echo [\da-f]{64}/);
   const files = async (text: string): Promise<string> =>
     (await lab.on("m1", ["grep", "-rls", "--include=*.jsonl", "--include=*.log", text, labDir(lab.lab.name)])).stdout;
-  assert.match(await files("hunter2-m1"), /^\S+\/events\/newer-1.jsonl\n$/);
-  assert.equal(await files("hunter2-w1"), "");
+  assert.equal(await files("hunter2-"), "");
 });
 
 test("a worker ships with its own Redis user, and capsules have output only with the redis driver", async () => {
