@@ -10,6 +10,7 @@ import { OPTIONAL_LIMITS } from "./optional-limits.ts";
 import { SHARED_CREDENTIALS } from "./shared-credentials.ts";
 import { STATUS_REASONS } from "./status-reasons.ts";
 import { TASK_LOGS } from "./task-logs.ts";
+import { PLAIN_LOGINS } from "./plain-logins.ts";
 import { PLAIN_VOLUMES } from "./plain-volumes.ts";
 
 export const MIGRATIONS: readonly Migration[] = [
@@ -23,6 +24,7 @@ export const MIGRATIONS: readonly Migration[] = [
   PLAIN_VOLUMES,
   BOUND_FILES,
   OPTIONAL_LIMITS,
+  PLAIN_LOGINS,
   METADATA_ACCESS,
   SHARED_CREDENTIALS,
 ];

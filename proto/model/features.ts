@@ -104,6 +104,7 @@ export const FEATURES: readonly Feature[] = [
     otherwise: "refuse",
   },
   { level: 5, what: "inherited registry credentials", fields: ["RegistryCredential.inherited"], otherwise: "refuse" },
+  { level: 5, what: "logins over plain HTTP", fields: ["Service.plainLogins?"], otherwise: "refuse" },
   { level: 5, what: "limits that nodes may ignore", fields: ["Service.optionalLimits?"], otherwise: "refuse" },
   {
     level: 5,

@@ -36,7 +36,7 @@ await lab.create(
   "shop_web",
   ...QUICK,
   ...["--label", `${STACK_LABEL}=shop`, "--secret", "shop_key", "--config", "shop_template"],
-  ...["--route", `shop.test:80,${OPTIONS}`, DEMO],
+  ...["--route", `shop.test:80,tls=none,${OPTIONS}`, DEMO],
 );
 await lab.create(
   "blog_db",
@@ -198,7 +198,7 @@ test("an edited route keeps its password, and maintenance is turned on and off",
   assert.match(shown, /next deploy of stack shop undoes.*\+ route shop.test\/app:80/s);
   assert.doesNotMatch(await deployer.content(), /hunter2/);
   await confirm(deployer, "Update");
-  assert.deepEqual(routesOf(await web()).map(printRoute), [`shop.test/app:80,strip-prefix,${OPTIONS}`]);
+  assert.deepEqual(routesOf(await web()).map(printRoute), [`shop.test/app:80,tls=none,strip-prefix,${OPTIONS}`]);
   assert.equal(await status(), "401");
   for (const [name, expected] of Object.entries({ "Start maintenance": "503", "End maintenance": "200" })) {
     await click(deployer, "Manage shop.test/app", name);

@@ -61,9 +61,9 @@ export function traefikRoutes(services: readonly TraefikService[]): readonly Tra
       report(first, `Traefik also protects names such as ${own.path}.php; add a route for each that exists`);
 
     const allowsHttp = [first, ...twins].some(({ isTls }) => !isTls);
-    // By default, a route serves plain HTTP until it has a certificate, which would expose passwords.
+    // A route that has a certificate never asks for a login over plain HTTP.
     const secure = hasLogin(first.route) ? RouteConfig_Http.REDIRECT : RouteConfig_Http.AUTO;
-    const http = allowsHttp ? RouteConfig_Http.ALLOW : secure;
+    const http = allowsHttp && !hasLogin(first.route) ? RouteConfig_Http.ALLOW : secure;
     const route = { ...first.route, ...(isPlain ? { tls: RouteConfig_Tls.NONE } : { http }) };
     const joined = (other: RouteConfig): RouteConfig => ({ ...other, hosts: [...other.hosts, ...route.hosts] });
     const similar = routes.find(

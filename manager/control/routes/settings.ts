@@ -50,6 +50,6 @@ function checkWithout(what: string, view: ReadTx, routed: Routed): void {
   if (route === undefined) return;
   throw fieldError(
     "acme",
-    `${what} cannot be turned off, because route ${routeName(route)} needs it for tls=acme or http=redirect: change that route first`,
+    `${what} cannot be turned off, because route ${routeName(route)} needs it for tls=acme, http=redirect or its login: change that route first`,
   );
 }

@@ -7,13 +7,14 @@ import { type RouteConfig, RouteConfig_Http, RouteConfig_Tls } from "../../../pr
 import { CertificateStatus_State } from "../../../proto/gen/routes.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { certificateSource } from "../../../proto/model/routes/certificates.ts";
-import { isWildcard, wildcardOf } from "../../../proto/model/routes/hosts.ts";
+import { DEFAULT_HOST, isWildcard, wildcardOf } from "../../../proto/model/routes/hosts.ts";
 import { routeName, routesOf } from "../../../proto/model/routes/routes.ts";
 import { acmeOf } from "../../certificates/origin.ts";
 import { checkOwnCertificate, ownWarning, readOwn } from "../../certificates/own.ts";
 import { wildcardAbove } from "../../certificates/sharing.ts";
 import { certificateStatus, whyNoAcme } from "../../certificates/status.ts";
 import { routerConfigOf } from "../../routing/entries.ts";
+import { loginNeedsHttps, mayAskInClear } from "../../routing/protection/plain-logins.ts";
 import { resourceProblem } from "../../routing/resources.ts";
 import { isRouter } from "../../routing/stored-routes.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
@@ -35,22 +36,46 @@ export interface Routed {
  */
 export function checkSources(view: ReadTx, routed: Routed, before: readonly RouteConfig[]): void {
   for (const route of routed.routes) {
-    if (before.some((had) => equalValues(certificateSettings(had), certificateSettings(route)))) continue;
-    if (route.tls === RouteConfig_Tls.SECRET) checkOwnCertificate(view, route);
+    if (!before.some((had) => equalValues(had, route))) checkLoginPage(view, route);
+    const same = before.filter((had) => equalValues(certificateSettings(had), certificateSettings(route)));
+    const needsHttps = (each: RouteConfig): boolean => loginNeedsHttps(view, routed.id, each);
+    if (same.some((had) => needsHttps(had) || !needsHttps(route))) continue;
+    if (route.tls === RouteConfig_Tls.SECRET && same.length === 0) checkOwnCertificate(view, route);
     const problem = sourceProblem(view, routed, route);
     if (problem !== undefined) throw fieldError("routes", `invalid route ${routeName(route)}: ${problem}`);
   }
 }
 
+/** Routers do not serve the login page of an HTTPS route over plain HTTP. */
+function checkLoginPage(view: ReadTx, route: RouteConfig): void {
+  const auth = route.tls === RouteConfig_Tls.NONE ? undefined : route.options?.forwardAuth;
+  const service = auth && liveServiceNamed(view, auth.service);
+  if (service === undefined) return;
+  const routed = { id: service.id, routes: routesOf(service.spec) };
+  const host = routed.routes
+    .flatMap((each) => (each.port !== auth?.port || mayAskInClear(view, service.id, each) ? [] : each.hosts))
+    .find((each) => !hasSourceOrWildcard(view, routed, each));
+  if (host !== undefined)
+    throw fieldError(
+      "routes",
+      `invalid route ${routeName(route)}: its login page needs a certificate for ${host}: first add cert=SECRET, tls=internal or tls=none to that route of service ${service.spec.name}`,
+    );
+}
+
 /** Why a route that needs a certificate has no source for it. */
 export function sourceProblem(view: ReadTx, routed: Routed, route: RouteConfig): string | undefined {
+  const hasLogin = loginNeedsHttps(view, routed.id, route);
+  if (hasLogin && route.http === RouteConfig_Http.ALLOW)
+    return "http=allow would ask for its login over plain HTTP: remove it, or use tls=none if the network is private";
   if (route.tls === RouteConfig_Tls.ACME) return route.hosts.flatMap((host) => whyNoAcme(view, host) ?? [])[0];
-  if (route.http !== RouteConfig_Http.REDIRECT) return undefined;
+  if (route.http !== RouteConfig_Http.REDIRECT && !hasLogin) return undefined;
   const isDashboard = routerConfigOf(view).dashboard === route;
   const host = route.hosts.find((each) => !(isDashboard ? hasSource : hasSourceOrWildcard)(view, routed, each));
   if (host === undefined) return undefined;
-  const subject = isDashboard ? "the dashboard" : "http=redirect";
-  return `${subject} needs a certificate for ${host}: set up ACME, or add cert=SECRET or tls=internal to the route`;
+  const fix = host === DEFAULT_HOST ? "add cert=SECRET" : "set up ACME, or add cert=SECRET or tls=internal";
+  if (route.http !== RouteConfig_Http.REDIRECT)
+    return `its login needs a certificate for ${host}: ${fix} to the route; to ask for it over plain HTTP, add tls=none`;
+  return `${isDashboard ? "the dashboard" : "http=redirect"} needs a certificate for ${host}: ${fix} to the route`;
 }
 
 export function routeWarnings(view: ReadTx, spec: NormalizedServiceSpec): readonly WarningText[] {

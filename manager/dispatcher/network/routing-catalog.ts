@@ -16,6 +16,7 @@ import {
   routerEntry,
 } from "../../routing/entries.ts";
 import { movingEntries } from "../../routing/moving-routes.ts";
+import { type LoginPages, loginPagesIn, withHttpsOnly } from "../../routing/protection/plain-logins.ts";
 import { resourcesOf } from "../../routing/resources.ts";
 import { isDraining, isRouter, liveRoutes } from "../../routing/stored-routes.ts";
 import type { StoreEvent } from "../../store/events.ts";
@@ -43,6 +44,7 @@ export class RoutingCatalog implements EntrySource {
   readonly #routers = new Map<string, Entry>();
   readonly #dashboard: DashboardTargetSource;
   #config: RouterConfig;
+  #loginPages: LoginPages;
 
   /** `onChange` asks for a call of `observe` without a commit. */
   constructor(others: EntrySource, view: () => ReadTx, onChange: () => void) {
@@ -51,6 +53,7 @@ export class RoutingCatalog implements EntrySource {
     this.#view = view;
     const { certificates, nodes, services, tasks } = view();
     this.#config = routerConfigOf(view());
+    this.#loginPages = loginPagesIn(view());
     this.#setClusterRoutes();
     for (const service of services.all()) this.#setRoutes(service.id, routeEntries(service));
     this.#setMovingRoutes();
@@ -83,8 +86,10 @@ export class RoutingCatalog implements EntrySource {
       } else if (kind === "cluster") this.#config = routerConfigOf(this.#view());
     }
     if (keys.length > 0 || events.some(({ kind }) => kind === "deployment")) keys.push(...this.#setMovingRoutes());
-    if (events.some(changesResources))
+    if (events.some(changesResources)) {
+      keys.push(...this.#setLoginPages());
       for (const [id, routes] of this.#dependents) keys.push(...this.#setRoutes(id, routes));
+    }
     if (events.length === 0 || events.some(({ kind }) => kind === "cluster" || kind === "node"))
       keys.push(...this.#setClusterRoutes());
     if (wasActive !== this.#isActive() || events.some(({ kind }) => kind === "cluster"))
@@ -128,7 +133,7 @@ export class RoutingCatalog implements EntrySource {
     else this.#taskIds.delete(taskId);
   }
 
-  /** Returns the keys of the entries that changed, as do the next four methods. */
+  /** Returns the keys of the entries that changed, as do the next five methods. */
   #setClusterRoutes(): readonly EntryKey[] {
     const routes = clusterEntries(this.#config);
     return this.#setRoutes(
@@ -141,6 +146,15 @@ export class RoutingCatalog implements EntrySource {
     );
   }
 
+  #setLoginPages(): readonly EntryKey[] {
+    const [view, before] = [this.#view(), this.#loginPages];
+    if (before.size === 0 && this.#dependents.size === 0) return [];
+    this.#loginPages = loginPagesIn(view);
+    return [...new Set([...before.keys(), ...this.#loginPages.keys()])]
+      .flatMap((name) => view.services.byName(name))
+      .flatMap((service) => this.#setRoutes(service.id, routeEntries(service)));
+  }
+
   #setMovingRoutes(): readonly EntryKey[] {
     const view = this.#view();
     const routes = view.deployments.all().flatMap((deployment) => movingEntries(view, deployment));
@@ -148,7 +162,8 @@ export class RoutingCatalog implements EntrySource {
   }
 
   #setRoutes(serviceId: string, stored: readonly RouteEntry[]): readonly EntryKey[] {
-    const routes = stored.map((route) => {
+    const routes = stored.map((entry) => {
+      const route = withHttpsOnly(this.#view(), entry, this.#loginPages);
       const resources = route.config && resourcesOf(this.#view(), route.config);
       return resources === undefined ? route : { ...route, resources };
     });
@@ -176,6 +191,7 @@ export class RoutingCatalog implements EntrySource {
 }
 
 function changesResources(event: StoreEvent): boolean {
+  if (event.kind === "cluster") return event.object.migratedLevel !== event.old?.migratedLevel;
   if (event.kind !== "service") return ["secret", "config", "fileVersion"].includes(event.kind);
   const { action, object, old } = event;
   if (action !== "update") return object.spec.routes !== undefined;

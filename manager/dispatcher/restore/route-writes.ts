@@ -18,6 +18,7 @@ import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { addFile, addVersion } from "../../control/secrets/stored.ts";
 import { routerConfigOf } from "../../routing/entries.ts";
 import { withProtection } from "../../routing/protection/kept.ts";
+import { type LoginPages, asksForLogin, loginPagesIn } from "../../routing/protection/plain-logins.ts";
 import { sitesIn } from "../../routing/protection/successions.ts";
 import { isRouter } from "../../routing/stored-routes.ts";
 import { addRevision } from "../../store/revisions.ts";
@@ -35,8 +36,9 @@ export function routeWrites(view: ReadTx, nodeId: string, all: readonly Reported
     (each): each is Reported => !each.isDashboard && each.config !== undefined && !routeProblem(each.config),
   );
   const secured = new Set(reported.flatMap(({ securedHosts }) => securedHosts));
+  const pages = loginPagesIn(view);
   const sites = reported.flatMap((each) =>
-    sitesIn({ name: each.serviceName, routes: { routes: [storedForm(view, each)] } }),
+    sitesIn({ name: each.serviceName, routes: { routes: [storedForm(view, each, pages)] } }),
   );
   const services = reported.length === 0 ? [] : view.services.byState("routed");
   const current = { sites, hasCertificate: (host: string) => secured.has(host) };
@@ -71,7 +73,10 @@ export function routeWrites(view: ReadTx, nodeId: string, all: readonly Reported
     : [...writes, (tx) => keepAllowList(tx, dashboard)];
 }
 
-function storedForm(view: ReadTx, { config: route }: Reported): RouteConfig {
+function storedForm(view: ReadTx, { config: route, serviceName }: Reported, pages: LoginPages): RouteConfig {
+  // The leader sends a route that asks for a login with http=redirect in any case.
+  if (asksForLogin(pages, serviceName, route))
+    return route.http === RouteConfig_Http.REDIRECT ? { ...route, http: RouteConfig_Http.AUTO } : route;
   // A route whose certificate the backup lacks must not fall back to plain HTTP.
   const isLost = route.tls === RouteConfig_Tls.SECRET && view.secrets.byName(route.certSecret).length === 0;
   return isLost && route.http === RouteConfig_Http.AUTO ? { ...route, http: RouteConfig_Http.REDIRECT } : route;

@@ -4,11 +4,12 @@ import type { VirtualAddress } from "../../../proto/gen/networks.ts";
 import { isPulling, errorOfTask } from "../../../proto/model/task/status.ts";
 import { noteOf } from "../../../proto/model/note.ts";
 import type * as Objects from "../../../proto/gen/objects.ts";
+import type { RouteList } from "../../../proto/gen/route-specs.ts";
 import { withoutCause } from "../../../proto/model/users/hidden.ts";
 import { logConfig } from "./container.ts";
 import { type Mask, each, maskOf } from "./mask.ts";
 import { meta } from "./objects.ts";
-import { closedPorts, routeTargets } from "./routes.ts";
+import { closedPorts, routeConfig, routeTargets } from "./routes.ts";
 import { genericResources, ports, resources, serviceSpec, taskSpec } from "./specs.ts";
 import { progressText, taskError, reasonMask } from "./text.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
@@ -21,6 +22,7 @@ export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
     previousSpec: serviceSpec,
     workingSpec: serviceSpec,
     optionalLimits: resources,
+    plainLogins: maskOf<RouteList>()([], { routes: each(routeConfig) }),
     firstPull: maskOf<Objects.FirstPull>()(["image", "digest"], {}),
     maintenance: maskOf<Objects.RouteMaintenance>()(["sites"], {}),
     scaling: maskOf<Objects.ScalingDecision>()(["atMs", "from", "to", "reason", "revision", "sinceVersion"], {}),

@@ -88,7 +88,7 @@ function routeChanges(): readonly Change[] {
     { path: `${at}hosts`, value: [ROUTE_HOST], with: { [`${at}port`]: 80 } },
     ...each(at, { path: "/shop", port: NAME_PORT, protocol: RouteConfig_Protocol.H2C, tls: RouteConfig_Tls.INTERNAL }),
     { path: `${at}certSecret`, value: "site", with: { [`${at}tls`]: RouteConfig_Tls.SECRET } },
-    ...each(at, { keySecret: "site", http: RouteConfig_Http.ALLOW, sticky: true }),
+    ...each(at, { keySecret: "site", http: RouteConfig_Http.REDIRECT, sticky: true }),
     ...each(at, { allow: ["192.0.2.0/24"], drainTimeoutMs: 1_000 }),
     ...routeOptionChanges(`${at}options.`),
     { path: "routes.routes", value: [] },
