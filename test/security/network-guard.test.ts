@@ -122,6 +122,7 @@ test("only a service, container or build with the exception reaches the metadata
   assert.match((await build()).stderr, REFUSED);
   assert.equal((await build("--allow", "network.metadata")).code, 0);
   assert.match(await run("run --rm --name brief --entrypoint sh sly -c", FETCH), REFUSED);
+  assert.match((await lab.tsswarm("m1", ["doctor"])).stdout, /^ok +metadata .*--allow-metadata$/m);
   const events = await run("events --since 5m --until now --filter event=metadata_blocked");
   assert.match(events, /--allow-metadata.*name=brief/);
   assert.match(events, /--allow-metadata.*name=web\.1/);

@@ -2,8 +2,8 @@
 
 import type { Privilege } from "../../../../proto/model/service/privileges.ts";
 
-/** The names are those of `docker buildx bake --allow`. */
-export const BUILD_PRIVILEGES = ["network.host", "security.insecure", "ssh"] as const;
+/** Except for network.metadata, the names are those of `docker buildx bake --allow`. */
+export const BUILD_PRIVILEGES = ["network.host", "network.metadata", "security.insecure", "ssh"] as const;
 export const READ_PREFIX = "fs.read=";
 
 export type BuildPrivilege = (typeof BUILD_PRIVILEGES)[number];

@@ -6,6 +6,7 @@ import { httpHostsOf } from "../../../../proto/model/image/build-fetch.ts";
 import { imageGrant, DEFAULT_BUILDS, buildScopeOf } from "../../../../proto/model/users/images.ts";
 import { denied } from "../../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../../proto/model/users/user.ts";
+import { METADATA_ENTITLEMENT } from "../../../../proto/model/network/metadata.ts";
 
 /** Returns what the value needs the admin role for, if anything. */
 type Rules<T> = { readonly [K in keyof T]-?: "allowed" | ((value: NonNullable<T[K]>) => string | undefined) };
@@ -20,7 +21,7 @@ const RUN_RULES: Rules<RunOptions> = {
   memoryBytes: "allowed",
   ulimits: (all) => all.flatMap(({ name }) => (ULIMITS.has(name) ? [] : `--ulimit ${name}`))[0],
   cgroupParent: (name) => (name === "" ? undefined : "--cgroup-parent"),
-  entitlements: ([name]) => (name === undefined ? undefined : `--allow ${name}`),
+  entitlements: (all) => all.flatMap((name) => (name === METADATA_ENTITLEMENT ? [] : `--allow ${name}`))[0],
 };
 
 const RULES: Rules<Omit<BuildRequest, "restriction">> = {
@@ -81,7 +82,9 @@ function shareOf(user: NormalizedUser): BuildShare {
   };
 }
 
-function checkGrants(user: NormalizedUser, { args, cacheTo = [], output }: BuildRequest): void {
+function checkGrants(user: NormalizedUser, { args, cacheTo = [], output, run }: BuildRequest): void {
+  if (run?.entitlements?.includes(METADATA_ENTITLEMENT) === true)
+    requireGrant(user, `build with --allow ${METADATA_ENTITLEMENT}`, { kind: "metadata", value: "build" });
   requireGrant(user, "fetch over plain http", ...httpHostsOf(args).map((value) => ({ kind: "http", value }) as const));
   const grantsFor = (names: readonly string[]): ReturnType<typeof imageGrant>[] =>
     names.map((name) => imageGrant(name, "build"));

@@ -107,6 +107,7 @@ test("a privileged build needs --allow in a deploy, and is skipped in a preview 
     "network: host": "network.host",
     "network: shop_backend": "network.host",
     "entitlements: ['network.host,security.insecure']": "network.host,security.insecure",
+    "entitlements: [network.metadata]": "network.metadata",
     "privileged: true": "security.insecure",
     "ssh: [default]": "ssh",
   };

@@ -51,6 +51,13 @@ test("each host that may use plain http needs a grant", () => {
   assert.equal(restrict({ args }, { allow: ["http=files.lan", "http=git.lan:3000"] }).args, args);
 });
 
+test("reaching the metadata service needs a grant, which covers no other entitlement", () => {
+  const [run, spec] = [{ entitlements: ["network.metadata"] }, { allow: ["metadata=build"] }];
+  assert.throws(() => restrict({ run }), /without the grant metadata=build;/);
+  assert.deepEqual(restrict({ run }, spec).run?.entitlements, run.entitlements);
+  assert.throws(() => restrict({ run: { entitlements: ["network.metadata", "network.host"] } }, spec), /admin role/);
+});
+
 test("pushing an image or a cache, and building despite --exclude-managers, need a build grant", () => {
   for (const [options, spec] of [
     [{ output: { kind: "image", tags: ["shop-web:1"], pushes: true } }, {}],
