@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { resourceProblem, resourcesOf } from "../../../../../manager/routing/resources.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
-import { UpdateClusterRequest } from "../../../../../proto/gen/control.ts";
+import { UpdateClusterRequest, UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import { RouterConfig } from "../../../../../proto/gen/route-specs.ts";
 import { parseDashboardRoute } from "../../../../../proto/model/routes/text.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
@@ -80,6 +80,24 @@ test("an automatic rollback keeps the password, and says so", async () => {
   assert.match(cluster.service("admin").updateStatus?.message ?? "", /stay in effect for a\.test/);
   cluster.until(() => isCompleted(cluster.service("admin").updateStatus));
   assert.deepEqual(cluster.routes("admin"), [LOCKED]);
+});
+
+test("aborting a canary keeps the password, and so does the undo of a failed update", async () => {
+  const cluster = await withSecrets();
+  for (const name of ["a", "b"])
+    await cluster.accepts(`service create --name ${name} --replicas 2 --route ${name}.test:80,tls=none web:1`);
+  cluster.until(() => cluster.running()["b"]?.length === 2);
+  cluster.fake.nowMs += 60_000;
+  await cluster.accepts(`service update --image web:2 --canary 1 --route-add ${LOCKED} a`);
+  await cluster.accepts("service rollback -d a");
+  await cluster.accepts(`service update --image stuck:1 --route-add b${LOCKED.slice(1)} b`);
+  const { id, meta } = cluster.service("b");
+  const undo = UpdateServiceRequest.create({ id, version: meta.version, undo: {} });
+  assert.match((await cluster.control.updateService(undo, LOCAL)).warnings.join(), /stay in effect for b\.test/);
+  for (const name of ["a", "b"]) {
+    assert.match(cluster.service(name).spec.task.container.image, /web:1/);
+    assert.deepEqual(cluster.routes(name), [name + LOCKED.slice(1)]);
+  }
 });
 
 test("an update that omits protection needs --yes, unlike another value or a removal", async () => {
