@@ -5,7 +5,7 @@ import { readFile } from "node:fs/promises";
 import { availableParallelism, release } from "node:os";
 import { SwarmError } from "../proto/base/errors.ts";
 import { HOST_ARCHITECTURE } from "../proto/base/host-architecture.ts";
-import type { DataPath, NodeDescription, VolumeSupport } from "../proto/gen/objects.ts";
+import type { DataPath, NodeDescription, NodeFirewall, VolumeSupport } from "../proto/gen/objects.ts";
 import type { GenericResource } from "../proto/gen/specs.ts";
 import type { TunnelSupport } from "../proto/gen/tunnel.ts";
 
@@ -19,6 +19,7 @@ export interface DescribeOptions {
   readonly dataPath: DataPath | undefined;
   /** Undefined if this node is not in a cluster. */
   readonly tunnel?: TunnelSupport | undefined;
+  readonly firewall?: NodeFirewall | undefined;
   readonly diskNearlyFull: boolean;
   readonly volumeSupport: VolumeSupport;
   readonly userNamespaces: boolean;
@@ -41,6 +42,7 @@ export async function describeNode(options: DescribeOptions): Promise<NodeDescri
     dataPath: options.dataPath,
     tunnel: options.tunnel,
     diskNearlyFull: options.diskNearlyFull,
+    firewall: options.firewall,
     shuttingDown: false,
     volumeSupport: options.volumeSupport,
     userNamespaces: options.userNamespaces,

@@ -17,6 +17,7 @@ interface Table extends Pick<RoutingTable, "sequence" | "endpoints"> {
 
 export class RouterLink {
   readonly #open: (send: SendReport) => Router;
+  readonly #openPorts: (ports: readonly number[]) => void;
   #router: Router | undefined;
   #send: SendReport | undefined;
   #last: RoutingTable | undefined;
@@ -26,8 +27,9 @@ export class RouterLink {
    */
   #offset = 0;
 
-  /** `open` is called once for each cluster that the node joins. */
-  constructor(open: (send: SendReport) => Router) {
+  /** `open` is called once for each cluster that the node joins. `openPorts` opens ports in the host's firewall. */
+  constructor(open: (send: SendReport) => Router, openPorts: (ports: readonly number[]) => void = () => undefined) {
+    this.#openPorts = openPorts;
     this.#open = open;
   }
 
@@ -40,6 +42,8 @@ export class RouterLink {
   /** `table` must come from the leader, because a saved one has no routes. */
   take(table: Table): void {
     const [router] = table.routing.router.values();
+    const config = router?.opensFirewall === true ? router.config : undefined;
+    this.#openPorts(config === undefined ? [] : [config.httpPort, config.httpsPort]);
     if (router === undefined && this.#last !== undefined && this.#last.router === undefined) return;
     const endpoints =
       router === undefined ? [] : table.endpoints.entries().filter(([, { http }]) => http !== undefined);
@@ -69,6 +73,7 @@ export class RouterLink {
   async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
     // An earlier daemon may have left HAProxy running.
     const router = options.remove ? this.#opened() : this.#router;
+    if (options.remove) this.#openPorts([]);
     this.#router = undefined;
     this.#last = undefined;
     await router?.stop(options, signal);

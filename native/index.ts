@@ -65,6 +65,9 @@ export { findHaproxy, isHaproxyTooOld, locateHaproxy } from "./haproxy.ts";
 export { deviceNumbers } from "./device-numbers.ts";
 export { type FileLock, lockFile } from "./file-lock.ts";
 export { NO_EGRESS_HOOK, lacksEgressHook } from "./network/egress-hook.ts";
+export type { InputRules } from "./firewall/input-rules.ts";
+export type { AllowedPorts } from "./firewall/rule-matches.ts";
+export { loadInputRules } from "./firewall/load.ts";
 export { firewallProblem, ownedFirewallMessage } from "./firewall/checks.ts";
 export {
   FIREWALLD_NAME,

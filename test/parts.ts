@@ -164,6 +164,7 @@ export const PARTS: readonly Part[] = [
     core: {
       "network/topology-nat.test.ts": "nodes behind NAT",
       "network/firewalld.test.ts": "our zone in a real firewalld",
+      "network/port-gate.test.ts": "published ports behind ufw and firewalld",
     },
   }),
   suite("faults", {

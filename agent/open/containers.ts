@@ -73,6 +73,7 @@ export function createContainers(options: SubsystemOptions, resources: Resources
       genericResources: options.genericResources,
       dataPath: await clusterNetworks.dataPath(),
       tunnel: await clusterNetworks.tunnelSupport(),
+      firewall: bridge.gate.firewall,
       diskNearlyFull: await isDiskNearlyFull(),
       userNamespaces: userns.obstacle === undefined,
       missingLimits: missingLimits(),

@@ -52,15 +52,17 @@ export function createNetworks(options: SubsystemOptions): NetworkComponents {
   const { clock, logger, random, runDir, stateDir } = options;
   const traffic = new TrafficMeter(clock);
   const routerOptions = { clock, logger: logger.child("router") };
-  const router = new RouterLink((report) =>
-    openRouter({
-      ...routerOptions,
-      report,
-      reaches: (addr, until) => mayBeReachable(addr, clock, until),
-      disconnect: (addrs) => abortConnections(bridge.worker, addrs),
-      process: openHaproxyProcess({ ...routerOptions, runDir, haproxyPath: options.haproxyPath }),
-      onTraffic: (samples, serviceNames) => traffic.add(samples, serviceNames),
-    }),
+  const router = new RouterLink(
+    (report) =>
+      openRouter({
+        ...routerOptions,
+        report,
+        reaches: (addr, until) => mayBeReachable(addr, clock, until),
+        disconnect: (addrs) => abortConnections(bridge.worker, addrs),
+        process: openHaproxyProcess({ ...routerOptions, runDir, haproxyPath: options.haproxyPath }),
+        onTraffic: (samples, serviceNames) => traffic.add(samples, serviceNames),
+      }),
+    (ports) => bridge.gate.openForRouter(ports),
   );
   const networkOptions = { dir: join(stateDir, "network"), clock, logger: logger.child("network") };
   const bridge = new DefaultBridge({
@@ -99,6 +101,7 @@ export function createNetworks(options: SubsystemOptions): NetworkComponents {
           nodeId: id,
           dataPath,
           counters: bridge.counters,
+          gate: bridge.gate,
           shared: bridge.shared,
           ownPorts: ownPorts(),
         }),

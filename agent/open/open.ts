@@ -110,6 +110,7 @@ export async function openAgentComponents(
   await containers.guard.open([join(stateDir, "containers"), join(stateDir, "engine")], signal);
   await localNetworks.open(signal);
   await networks.bridge.firewalld.start(signal);
+  await networks.bridge.gate.start(() => networks.clusterNetworks.descriptionChanged?.raise(), signal);
   await logs.recover([join(stateDir, "containers"), join(stateDir, "engine")]);
   await engine.open();
   await shipper.open();

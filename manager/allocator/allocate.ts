@@ -18,7 +18,7 @@ import { allocateAttachment } from "./attachments.ts";
 import { missingNetworks } from "./predefined-networks.ts";
 import { Leftovers } from "./leftovers.ts";
 import { PortBook } from "./ports.ts";
-import { liveTasks, portsOfNewTask, withChangedPorts } from "./task-ports.ts";
+import { liveTasks, portsOfNewTask, withChangedPorts, withFirewall } from "./task-ports.ts";
 import { WaitList } from "./waiting.ts";
 
 /** Wait keys: a published port that is in use, a missing ingress network, and a held restore. */
@@ -189,7 +189,7 @@ export class AllocatePass implements Pass {
     const ports = this.#ports.portsFor(tx, service, tasks);
     const endpoint = {
       virtualAddresses: virtual.kind === "found" ? [...virtual.value, ...kept] : before.virtualAddresses,
-      ports: ports.kind === "found" ? ports.ports : before.ports,
+      ports: ports.kind === "found" ? withFirewall(tx, service, ports.ports) : before.ports,
     };
     if (ports.kind === "waits") return { endpoint, trouble: { error: ports.error, waitsFor: PORTS } };
     if (virtual.kind === "waits") return { endpoint, trouble: { error: virtual.error, waitsFor: virtual.waitsFor } };
@@ -205,7 +205,7 @@ export class AllocatePass implements Pass {
     if (trouble !== undefined) return this.#hold(tx, task, { ...trouble, waitsFor: service.id, limit: run.limit });
     const held = run.gate?.reasonFor(task, service);
     if (held !== undefined) return this.#hold(tx, task, { error: held, waitsFor: RESTORE, limit: run.limit });
-    const ports = portsOfNewTask(tx, task, service);
+    const ports = withFirewall(tx, service, portsOfNewTask(tx, task, service));
     // Routers reach a task at its ingress address.
     const needsIngress = ports.some(isIngressPort) || task.routeTargets !== undefined;
     const ingress = needsIngress ? this.#ingress(tx) : undefined;

@@ -3,6 +3,8 @@
 
 import type { PortConfig } from "../../proto/gen/specs.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { isMigrated } from "../../proto/model/migrated.ts";
+import { obeysFirewall } from "../../proto/model/network/firewall.ts";
 import { isIngressPort, printPort } from "../../proto/model/network/port.ts";
 import { TaskState } from "../../proto/model/task/state.ts";
 import { isCurrentVersion } from "../../proto/model/task/version.ts";
@@ -13,6 +15,16 @@ import { holdsAddresses } from "./address-book.ts";
 /** Returns the tasks that use the service's ports and networks, or are about to. */
 export function liveTasks(tx: ReadTx, serviceId: string): readonly NormalizedTask[] {
   return tx.tasks.byService(serviceId).filter((task) => task.kept === undefined && holdsAddresses(task));
+}
+
+/** Tells nodes which ports their firewalls apply to. Until the state is migrated, they apply to none. */
+export function withFirewall(
+  tx: ReadTx,
+  { spec }: NormalizedService,
+  ports: readonly PortConfig[],
+): readonly PortConfig[] {
+  if (ports.every(({ behindFirewall }) => behindFirewall !== undefined) || !isMigrated(tx, 5)) return ports;
+  return ports.map((port) => ({ ...port, behindFirewall: port.behindFirewall ?? obeysFirewall(port, spec.endpoint) }));
 }
 
 export function portsOfNewTask(tx: ReadTx, task: NormalizedTask, service: NormalizedService): readonly PortConfig[] {
@@ -85,8 +97,9 @@ function claimedPorts(tx: ReadTx, serviceId: string): ReadonlySet<string> {
 function isSame(a: readonly PortConfig[], b: readonly PortConfig[]): boolean {
   return (
     a.length === b.length &&
-    a.every(({ protocol, publishedPort, targetPort }, index) => {
+    a.every(({ behindFirewall, protocol, publishedPort, targetPort }, index) => {
       const other = b[index];
+      if (other?.behindFirewall !== behindFirewall) return false;
       return other?.protocol === protocol && other.publishedPort === publishedPort && other.targetPort === targetPort;
     })
   );

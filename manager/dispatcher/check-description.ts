@@ -45,6 +45,8 @@ export function checkDescription(description: NodeDescription | undefined): Node
   if (driver !== undefined) throw wrong("volume driver", driver);
   const limit = description.limitSupport?.missing.find((kind) => !TEXT.test(kind));
   if (limit !== undefined) throw wrong("kind of limit", limit);
+  const { firewall } = description;
+  if (firewall !== undefined && !["ufw", "firewalld"].includes(firewall.name)) throw wrong("firewall", firewall.name);
   return description;
 }
 

@@ -6,6 +6,7 @@ import { BOUND_FILES } from "./bound-files.ts";
 import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
 import type { Migration } from "./migration.ts";
 import { METADATA_ACCESS } from "./metadata-access.ts";
+import { CLOSED_ROUTERS, OPEN_HOST_PORTS, OPEN_PORTS } from "./open-ports.ts";
 import { OPTIONAL_LIMITS } from "./optional-limits.ts";
 import { SHARED_CREDENTIALS } from "./shared-credentials.ts";
 import { STATUS_REASONS } from "./status-reasons.ts";
@@ -24,6 +25,9 @@ export const MIGRATIONS: readonly Migration[] = [
   PLAIN_VOLUMES,
   BOUND_FILES,
   OPTIONAL_LIMITS,
+  OPEN_PORTS,
+  OPEN_HOST_PORTS,
+  CLOSED_ROUTERS,
   PLAIN_LOGINS,
   METADATA_ACCESS,
   SHARED_CREDENTIALS,

@@ -5,6 +5,7 @@ import type { HttpEndpoint } from "../../proto/gen/networks.ts";
 import { type RouteTarget, RouterConfig } from "../../proto/gen/route-specs.ts";
 import type { CertificateEntry, RouteEntry, RouterEntry } from "../../proto/gen/routes.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import { isMigrated } from "../../proto/model/migrated.ts";
 import { restoreHoldOf } from "../../proto/model/restore.ts";
 import { canaryShare, isCanaryTask } from "../../proto/model/routes/canary.ts";
 import type { NormalizedCertificate } from "../../proto/model/routes/certificates.ts";
@@ -27,7 +28,17 @@ export function routerConfigOf(view: Pick<ReadTx, "clusters">): RouterConfig {
 }
 
 export function routerEntry(view: ReadTx, config: RouterConfig, draining: boolean): RouterEntry {
-  return { id: ROUTER_ID, config, draining, ...(restoreHoldOf(view) && { restoreHeld: true }) };
+  return {
+    id: ROUTER_ID,
+    config,
+    draining,
+    ...(restoreHoldOf(view) && { restoreHeld: true }),
+    ...(opensFirewall(view, config) && { opensFirewall: true }),
+  };
+}
+
+export function opensFirewall(view: ReadTx, { behindFirewall }: RouterConfig): boolean {
+  return behindFirewall !== true && isMigrated(view, 5);
 }
 
 export function routeEntries(service: NormalizedService): readonly RouteEntry[] {

@@ -54,6 +54,15 @@ export function tablesOf(messages: readonly ReceivedMessage[]): readonly KnownTa
   });
 }
 
+/** Requests a number that changes with every transaction in the network namespace. */
+export function getGeneration(): NetlinkMessage {
+  return { ...message("GETGEN", FAMILY.UNSPEC, []), flags: FLAGS.ACK };
+}
+
+export function generationOf(messages: readonly ReceivedMessage[]): number {
+  return decode(NFTA.GEN, repliesOf(messages, "NEWGEN")[0]?.bytes).ID?.readUInt32BE() ?? 0;
+}
+
 export function deleteTable({ family, table }: TableName): NetlinkMessage {
   return message("DELTABLE", family, encode(NFTA.TABLE, { NAME: table }));
 }

@@ -106,6 +106,14 @@ const ENDPOINT_ROWS = {
     compose: "deploy.endpoint_mode",
     pretty: "custom",
   },
+  bypassFirewall: {
+    type: "boolean",
+    flag: "--bypass-firewall",
+    help: "Open the published ports to everyone, whatever ufw or firewalld allows",
+    docker: "BypassFirewall",
+    compose: "x-tsswarm.bypass_firewall",
+    pretty: "Bypass firewall",
+  },
   ports: { flag: "custom", docker: "custom", compose: "custom", pretty: "custom" },
 } as const;
 

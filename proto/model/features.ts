@@ -105,6 +105,32 @@ export const FEATURES: readonly Feature[] = [
   },
   { level: 5, what: "inherited registry credentials", fields: ["RegistryCredential.inherited"], otherwise: "refuse" },
   { level: 5, what: "logins over plain HTTP", fields: ["Service.plainLogins?"], otherwise: "refuse" },
+  {
+    level: 5,
+    what: "ports that bypass the firewall",
+    fields: ["ServiceSpec.endpoint.bypassFirewall?", "ServiceSpec.endpoint.ports.keptOpen?"],
+    otherwise: "refuse",
+  },
+  {
+    level: 5,
+    what: "--router-behind-firewall",
+    fields: ["Cluster.spec.router.behindFirewall?"],
+    otherwise: "refuse",
+  },
+  // Ports have these only once the state is migrated, and a node reports its firewall again in its next session.
+  {
+    level: 5,
+    what: "applying the nodes' firewalls to published ports",
+    fields: [
+      "Node.description.firewall?",
+      "ServiceSpec.endpoint.ports.behindFirewall?",
+      ...["Service.endpoint", "Task", "Task.status", "Task.kept.service"].flatMap((owner) => [
+        `${owner}.ports.keptOpen?`,
+        `${owner}.ports.behindFirewall?`,
+      ]),
+    ],
+    otherwise: "store",
+  },
   { level: 5, what: "limits that nodes may ignore", fields: ["Service.optionalLimits?"], otherwise: "refuse" },
   {
     level: 5,

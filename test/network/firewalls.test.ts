@@ -5,12 +5,12 @@ import assert from "node:assert/strict";
 import { symlinkSync } from "node:fs";
 import { test } from "node:test";
 import { labDir } from "../../deploy/lab/lab.ts";
-import { NetworkProbes } from "../cluster/support/network-probes.ts";
+import { DEMO, NetworkProbes, urlOf } from "../cluster/support/network-probes.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { cachePath } from "../support/setup-cache.ts";
 import { HostPrograms } from "./support/host-programs.ts";
-import { publishPorts, restrictions, shareImage, untilOpenTo } from "./support/restricted-ports.ts";
+import { TRUSTED, publishPorts, restrictions, shareImage, untilOpenTo } from "./support/restricted-ports.ts";
 
 /** Becomes a link to the system bus of m1. */
 const BUS = `${labDir(`t${process.pid}-walls`)}/bus`;
@@ -31,6 +31,38 @@ async function withPrograms(body: (m1: HostPrograms) => Promise<void>): Promise<
   } finally {
     await m1.close();
     await lab.on("m1", ["sh", "-c", RESET]);
+  }
+}
+
+const each = (items: readonly string[], line: (item: string) => string): string => items.map(line).join("\n");
+
+/** A new port is closed until the user runs the command that was printed. One that bypasses the firewall is open. */
+async function checkAdvice(m1: HostPrograms, firewall: string): Promise<void> {
+  const first = firewall === "ufw" ? 8090 : 8190;
+  const answers = async (port: number): Promise<boolean> =>
+    (await lab.on("w1", ["curl", "-sf", "--noproxy", "*", "-m", "2", urlOf(lab.address("m1"), port)])).code === 0;
+  const untilOpen = (port: number): Promise<true> =>
+    eventually(
+      async () => (await answers(port)) || undefined,
+      () => `port ${port} opens`,
+    );
+  await eventually(
+    async () =>
+      (await lab.tsswarm("m1", ["run", "--rm", "-p", "8300:80", DEMO, "true"])).stderr.includes(firewall) || undefined,
+    () => `the node notices ${firewall}`,
+  );
+  for (const [at, command] of [
+    ["run", "-d"],
+    ["service", "create", "-q", "--constraint=node.hostname==m1"],
+  ].entries()) {
+    const [closed, open] = [first + at * 2, first + at * 2 + 1];
+    const bypassing = await lab.tsswarm("m1", [...command, "--bypass-firewall", "-p", `${open}:80`, DEMO]);
+    assert.doesNotMatch(bypassing.stderr, /blocks/);
+    await untilOpen(open);
+    const { stderr } = await lab.tsswarm("m1", [...command, "-p", `${closed}:80`, DEMO]);
+    assert.equal(await answers(closed), false);
+    await m1.sh(/run there: (.*)/.exec(stderr)?.[1] ?? assert.fail(stderr));
+    await untilOpen(closed);
   }
 }
 
@@ -63,6 +95,10 @@ test("ufw", () =>
     await m1.sh(`ufw allow from 10.77.0.0/24 to any port 2377,7946,7947 proto tcp
       ufw allow from 10.77.0.0/24 to any port 4789 proto udp; ufw --force enable`);
     assert.match(await m1.sh("ufw status verbose"), /deny \(incoming\), allow \(outgoing\), deny \(routed\)/);
+    await m1.sh(each(Object.values(TRUSTED), (address) => `ufw allow from ${address} to any port 8080:8082 proto tcp`));
+    await untilOpenTo(lab, "trusted");
+    await checkAdvice(m1, "ufw");
+    await m1.sh("ufw allow 8080:8082/tcp");
     await checkCluster("ufw");
     for (const [family, file] of [
       ["v4", "after.rules"],
@@ -84,6 +120,8 @@ test("firewalld", () =>
     await m1.start("firewalld --nofork --nopid", { ready: "test -s /etc/firewalld/services/tsswarm.xml" });
     const rule = "rule family=ipv4 source address=10.77.0.0/24 service name=tsswarm accept";
     await m1.sh(`firewall-cmd --permanent --add-rich-rule '${rule}'; firewall-cmd --reload`);
+    await checkAdvice(m1, "firewalld");
+    await m1.sh("firewall-cmd --permanent --add-port 8080-8082/tcp; firewall-cmd --reload");
     await checkCluster("firewalld");
     for (const family of ["v4", "v6"] as const) {
       const direct = (option: string, rest: string): Promise<string> =>

@@ -13,6 +13,7 @@ import { printPort } from "../../../proto/model/network/port.ts";
 import { PortCounters, countedPort } from "../counters/port-counters.ts";
 import { redirectFlows } from "../flows/flow-table.ts";
 import type { ContainerPort } from "../flows/port-flows.ts";
+import { PortGate } from "../gate/port-gate.ts";
 import { FirewalldWatch } from "../host/firewalld-watch.ts";
 import { withOwnInterfaces } from "../host/forward-rules.ts";
 import { HostForwarding, type HostForwardingOptions } from "../host/forwarding.ts";
@@ -67,6 +68,7 @@ export class DefaultBridge {
   });
   readonly shared: SharedPorts;
   readonly counters: PortCounters;
+  readonly gate: PortGate;
   /** Starts with the daemon, because its service is needed before the node joins a cluster. */
   readonly firewalld: FirewalldWatch;
   /** The bridge starts before every other network and stops after them, so it maintains forwarding for all. */
@@ -101,6 +103,7 @@ export class DefaultBridge {
     this.#forwarding = new HostForwarding({ ...options, worker: this.worker, bridges });
     const interfaces = (): readonly string[] => withOwnInterfaces(bridges());
     this.firewalld = new FirewalldWatch({ ...options, worker: this.worker, interfaces });
+    this.gate = new PortGate({ ...options, worker: this.worker, interfaces });
     this.#relay = new LoopbackRelay(options);
   }
 
@@ -213,6 +216,7 @@ export class DefaultBridge {
       this.#reserved.set(taskId, { address: reserved.address, ports: reserved.ports });
       await this.#save();
     }
+    await this.#guardPorts();
     this.#attached.add(taskId);
     await this.#kernel.publish(this.#elementsOf(taskId));
     await this.redirectFlows(this.#portsOf(taskId));
@@ -237,7 +241,15 @@ export class DefaultBridge {
     await this.#kernel.unbind(this.#addressOf(reserved));
     for (const port of reserved.ports) await this.claims.release(port, taskId);
     this.#reserved.delete(taskId);
+    await this.#guardPorts();
     await this.#saveUnlessFull();
+  }
+
+  #guardPorts(): Promise<void> {
+    return this.gate.guard(
+      "host",
+      [...this.#reserved.values()].flatMap(({ ports }) => ports),
+    );
   }
 
   /** A full disk must not prevent a start or a removal. The next save, or the next daemon, catches up. */
@@ -380,6 +392,7 @@ export class DefaultBridge {
   }
 
   async #build(subnet: IpRange): Promise<void> {
+    await this.#guardPorts();
     await this.#kernel.build(() => this.#wanted(subnet));
     await this.redirectFlows([...this.#attached].flatMap((taskId) => this.#portsOf(taskId)));
   }

@@ -3,9 +3,10 @@
 import { nftables, nftablesSets } from "../../../native/index.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import type { NetworkEntry } from "../../../proto/gen/networks.ts";
+import type { DefaultBridge } from "../bridge/default-bridge.ts";
 import { elementText } from "../bridge/kernel.ts";
 import type { Family } from "../bridge/rules.ts";
-import { type PortCounters, countedPort } from "../counters/port-counters.ts";
+import { countedPort } from "../counters/port-counters.ts";
 import { isFamilySupported } from "../device/container-interface.ts";
 import type { ContainerPort } from "../flows/port-flows.ts";
 import type { NamespaceClient } from "../mesh/namespace-client.ts";
@@ -22,40 +23,46 @@ export interface Published {
   readonly addresses: readonly string[];
 }
 
-type RedirectFlows = (ports: readonly ContainerPort[]) => Promise<void>;
+type Host = Pick<DefaultBridge, "counters" | "gate" | "redirectFlows">;
 
 /**
  * Invariant: messages are sent in the same tick in which they are computed, so the kernel receives changes in order.
  */
 export class Firewall {
   readonly #space: NamespaceClient;
-  readonly #counters: PortCounters;
-  readonly #redirectFlows: RedirectFlows;
+  readonly #host: Host;
   /** Keyed by container ID. */
   readonly #published = new Map<string, Published>();
+  /** The ports that are published or about to be. */
+  readonly #guarded = new Map<string, readonly BoundPort[]>();
   #networks: readonly NetworkEntry[] = [];
 
-  constructor(space: NamespaceClient, counters: PortCounters, redirectFlows: RedirectFlows) {
-    this.#redirectFlows = redirectFlows;
-    this.#counters = counters;
+  constructor(space: NamespaceClient, host: Host) {
+    this.#host = host;
     this.#space = space;
   }
 
   /** Adopts ports published by a previous daemon, so that `write` keeps them. */
   adopt(containerId: string, published: Published): void {
     this.#published.set(containerId, published);
+    this.#guarded.set(containerId, published.ports);
   }
 
   async write(networks: readonly NetworkEntry[]): Promise<void> {
     this.#networks = networks;
-    const tables = FAMILIES.flatMap((family) => localTable(family, networks));
+    await this.#guard();
+    const tables = FAMILIES.flatMap((family) => localTable(family, this.#networks));
     await this.#space.nft("host", [...tables, ...portMessages(LOCAL_TABLES, "add", this.#mappings())]);
-    await this.#counters.repair();
+    await this.#host.counters.repair();
     await this.#count();
-    await this.#redirectFlows([...this.#published.values()].flatMap(containerPorts));
+    await this.#host.redirectFlows([...this.#published.values()].flatMap(containerPorts));
   }
 
   async publish(containerId: string, { addresses, ports }: Published): Promise<void> {
+    if (addresses.length > 0 && ports.length > 0) {
+      this.#guarded.set(containerId, ports);
+      await this.#guard();
+    }
     const before = this.#published.get(containerId)?.addresses ?? [];
     if (addresses.length === 0) this.#published.delete(containerId);
     else this.#published.set(containerId, { addresses, ports });
@@ -69,7 +76,8 @@ export class Firewall {
       await this.write(this.#networks);
     }
     if (ports.length > 0) await this.#count();
-    await this.#redirectFlows(containerPorts({ addresses, ports }));
+    if (!this.#published.has(containerId) && this.#guarded.delete(containerId)) await this.#guard();
+    await this.#host.redirectFlows(containerPorts({ addresses, ports }));
   }
 
   async isIntact(): Promise<boolean> {
@@ -88,8 +96,15 @@ export class Firewall {
     return true;
   }
 
+  #guard(): Promise<void> {
+    return this.#host.gate.guard(
+      "machine",
+      [...this.#guarded.values()].flat().map(({ port }) => port),
+    );
+  }
+
   #count(): Promise<void> {
-    return this.#counters.count(
+    return this.#host.counters.count(
       "machine",
       [...this.#published].flatMap(([containerId, { ports }]) =>
         ports.map(({ port }) => countedPort(port, { containerId })),

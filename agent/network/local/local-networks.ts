@@ -69,9 +69,9 @@ export class LocalNetworks {
 
   constructor(options: LocalNetworksOptions) {
     this.#options = options;
-    const { claims, counters, worker } = options.bridge;
+    const { claims, worker } = options.bridge;
     const space = new NamespaceClient({ worker, path: "" });
-    this.#firewall = new Firewall(space, counters, (ports) => options.bridge.redirectFlows(ports));
+    this.#firewall = new Firewall(space, options.bridge);
     const deps = { ...options, members: this.#members, firewall: this.#firewall, veths: new Veths(space) };
     this.#catalog = new Catalog({ ...deps, others: () => options.node.networks.values() });
     this.#cluster = new ClusterAttachments(options);

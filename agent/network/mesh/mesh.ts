@@ -29,6 +29,7 @@ import {
 } from "../component.ts";
 import type { LocalDataPath } from "../path/source-address.ts";
 import { type PortConflicts, blocksRemoteClients, findPortConflicts, withoutPortConflicts } from "./port-conflicts.ts";
+import type { PortGate } from "../gate/port-gate.ts";
 import { PortClaims } from "../bridge/port-claims.ts";
 import type { SharedPorts } from "../bridge/shared-ports.ts";
 import { NO_SCTP, supportsSctpNat } from "../bridge/sctp.ts";
@@ -45,6 +46,7 @@ export interface MeshOptions {
   readonly ownPorts: readonly Pick<ReservedPort, "port" | "protocol" | "yields">[];
   /** If absent, traffic is not counted. */
   readonly counters?: PortCounters;
+  readonly gate?: PortGate;
   readonly shared?: SharedPorts;
   /** The default bridge. Defaults to tsswarm0. */
   readonly bridge?: string;
@@ -72,6 +74,7 @@ export class Mesh implements NetworkComponent {
   readonly #claimed: Map<string, PortConfig> = new Map();
   /** Claimed ports that a host process has bound. */
   readonly #taken: Map<string, MeshPort> = new Map();
+  #guarded: readonly PortConfig[] = [];
   #programs: PortConflicts = new Map();
   /** The task ID of each attached container. */
   readonly #tasks: Map<string, string> = new Map();
@@ -185,6 +188,7 @@ export class Mesh implements NetworkComponent {
     await this.#options.counters?.count("ingress", []);
     await this.#firewall.withdraw();
     await this.#kernel.remove();
+    await this.#options.gate?.guard("ingress", []);
   }
 
   #plan(table: NetworkTable): MeshPlan | undefined {
@@ -230,9 +234,14 @@ export class Mesh implements NetworkComponent {
       return;
     }
     const wasBuilt = this.#kernel.isBuilt;
+    // A port that is going away stays guarded until its rules are gone.
+    const ports = meshPortsOf(table);
+    await this.#options.gate?.guard("ingress", [...this.#guarded, ...ports]);
     await this.#claim(this.#exclusive(plan.ports));
     const routed = this.#withoutConflicts(plan);
     await this.#kernel.follow(routed);
+    this.#guarded = ports;
+    await this.#options.gate?.guard("ingress", ports);
     if (!wasBuilt) await this.#firewall.pass();
     await this.#relay.serve(this.#exclusive(routed.ports));
   }
@@ -291,6 +300,15 @@ export class Mesh implements NetworkComponent {
     const taken = [...this.#taken.values()];
     this.#programs = taken.length === 0 ? new Map() : await findPortConflicts(this.#options.worker, taken);
   }
+}
+
+/** Includes the ports that only tasks of earlier versions have. A service's own entry takes precedence. */
+function meshPortsOf({ endpoints, services }: NetworkTable): readonly PortConfig[] {
+  const ports = new Map<number, PortConfig>();
+  for (const owner of [...endpoints.values().map(({ routes }) => routes), ...services.values()])
+    for (const port of owner?.ports ?? [])
+      if (isMeshPort(port)) ports.set(port.publishedPort * 4 + port.protocol, port);
+  return [...ports.values()];
 }
 
 /** Interface names are limited to 15 characters. Task IDs are random, so a prefix is unique enough. */

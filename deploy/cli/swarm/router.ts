@@ -28,6 +28,7 @@ export interface RouterOptions {
   readonly routerTrustedProxyRm?: readonly string[];
   readonly routerProxyProtocol?: boolean;
   readonly routerAccessLog?: boolean;
+  readonly routerBehindFirewall?: boolean;
   readonly routerDrainDelay?: string;
   readonly routerRedirectAdd?: readonly string[];
   readonly routerRedirectRm?: readonly string[];
@@ -36,6 +37,7 @@ export interface RouterOptions {
 
 export function addRouterFlags(command: Command): Command {
   addSwitch(command, { flag: "--router-access-log", help: "Log every routed request" });
+  addSwitch(command, { flag: "--router-behind-firewall", help: "Do not open the routers' ports in ufw or firewalld" });
   addSwitch(command, {
     flag: "--router-proxy-protocol",
     help: "Expect the PROXY protocol on connections from trusted proxies",
@@ -108,6 +110,7 @@ export function changedRouter(stored: RouterConfig | undefined, options: RouterO
     redirects: changedRedirects(before, options),
     proxyProtocol: options.routerProxyProtocol ?? before.proxyProtocol,
     accessLog: options.routerAccessLog ?? before.accessLog,
+    behindFirewall: options.routerBehindFirewall ?? before.behindFirewall,
     drainDelayMs: routerDrainDelay === undefined ? before.drainDelayMs : parseDuration(routerDrainDelay),
   };
   return equalValues(after, before) ? stored : after;

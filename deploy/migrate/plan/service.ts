@@ -4,6 +4,7 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { asWarning } from "../../../proto/base/warning.ts";
 import { type PortConfig, VolumePolicy } from "../../../proto/gen/specs.ts";
 import { HOST_DRIVER } from "../../../proto/model/network/driver.ts";
+import { keptOpen } from "../../../proto/model/network/firewall.ts";
 import { isIngressPort, protocolName } from "../../../proto/model/network/port.ts";
 import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../proto/model/objects.ts";
 import { isGlobal, isJob, replicasOf, withReplicas } from "../../../proto/model/service/mode.ts";
@@ -88,7 +89,7 @@ function withOurNames(
   return normalizeServiceSpec({
     ...spec,
     labels: { ...spec.labels, ...stack },
-    endpoint: { ...spec.endpoint, ports: spec.endpoint.ports.map(chosen) },
+    endpoint: { ...spec.endpoint, ports: keptOpen(spec.endpoint.ports.map(chosen)) },
     task: {
       ...spec.task,
       container: {

@@ -28,6 +28,7 @@ import { checkVolumeSizes } from "../validate/volume-sizes.ts";
 import { checkNoWriterAdded } from "./added-writers.ts";
 import { allowListWarnings } from "./allow-warnings.ts";
 import { autoscaleWarnings } from "./autoscale.ts";
+import { firewallWarnings, withKeptOpenPorts } from "./firewall.ts";
 import { withEffectiveDigest } from "./image.ts";
 import { logWarnings } from "./log-warnings.ts";
 import { withEarlierImages, withEarlierSeeds, withEffectiveMounts } from "./mounts.ts";
@@ -65,7 +66,7 @@ export function preparedSpec(
   validateServiceSpec({ ...kept, autoscale: request.spec.autoscale });
   checkImageVolumes(request.imageVolumes);
   const spec = checkedBackups(view, withEffectiveMounts(withEarlierSeeds(view, kept, before), before), before);
-  return withEffectiveDigest(withKeptVolumesOf(spec, before), { before, isResolved });
+  return withEffectiveDigest(withKeptVolumesOf(withKeptOpenPorts(spec, before), before), { before, isResolved });
 }
 
 /** Throws if the spec, whose references are resolved, conflicts with other services, the hosts or its volumes. */
@@ -93,6 +94,7 @@ export function warningsOf(view: ReadTx, spec: NormalizedServiceSpec, imageVolum
   return [
     ...noEffectWarnings(view, spec),
     ...hostPortWarnings(spec),
+    ...firewallWarnings(view, spec),
     ...autoscaleWarnings(spec),
     ...networkWarnings(view, spec),
     ...routeWarnings(view, spec),

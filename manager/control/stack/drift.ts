@@ -110,6 +110,7 @@ function comparable(view: ReadTx, stored: NormalizedServiceSpec): NormalizedServ
   return {
     ...(spec.autoscale === undefined ? spec : withReplicaCount(spec, spec.autoscale.min)),
     task,
+    endpoint: { ...spec.endpoint, ports: spec.endpoint.ports.map((port) => ({ ...port, keptOpen: undefined })) },
     dockerForm: undefined,
   };
 }

@@ -18,6 +18,7 @@ import {
   OVERLAY_DRIVER,
 } from "../../../proto/model/network/driver.ts";
 import { printPools } from "../../../proto/model/network/pools.ts";
+import { isLoopbackPort, obeysFirewall, reachKey } from "../../../proto/model/network/firewall.ts";
 import { isIngressPort, protocolName } from "../../../proto/model/network/port.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { DEFAULT_BRIDGE, isOnNetwork } from "../../../proto/model/task/networks.ts";
@@ -127,7 +128,17 @@ const PORT_RULES: Rules<PortConfig> = {
   protocol: "any",
   publishedPort: "any",
   publishMode: "any",
+  // `checkPort` checks the first with the endpoint's `bypassFirewall`, and managers ignore the second in a spec.
+  keptOpen: "any",
+  behindFirewall: "any",
 };
+
+/** The grant for a port does not override the firewall, with which admins limit who reaches it. */
+function startsBypassing(port: PortConfig, { before, spec }: ServiceScope): boolean {
+  if (isLoopbackPort(port) || obeysFirewall(port, spec.endpoint)) return false;
+  const isOpen = (old: PortConfig): boolean => old.keptOpen === true && reachKey(old) === reachKey(port);
+  return before?.endpoint.ports.some(isOpen) !== true;
+}
 
 export function checkPort(port: PortConfig, scope: ServiceScope): void {
   applyRules(PORT_RULES, port, scope);
@@ -136,6 +147,11 @@ export function checkPort(port: PortConfig, scope: ServiceScope): void {
   const fixed = `${port.publishedPort}${suffix}`;
   // In host mode, the node chooses from its own ephemeral range.
   const dynamic = isIngressPort(port) ? `${DYNAMIC.first}-${DYNAMIC.last}${suffix}` : "*";
+  if (startsBypassing(port, scope))
+    scope.review.requireGrant(`letting port ${port.targetPort} bypass the firewall`, {
+      kind: "bypass-firewall",
+      value: port.publishedPort === 0 ? dynamic : fixed,
+    });
   if (port.publishedPort !== 0) scope.review.requireGrant(`publishing port ${fixed}`, { kind: "port", value: fixed });
   else
     scope.review.requireGrant(`publishing port ${port.targetPort} on any free port`, { kind: "port", value: dynamic });

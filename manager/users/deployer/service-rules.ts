@@ -96,7 +96,7 @@ export const SERVICE_RULES: Rules<ServiceSpec> = {
   labels: "any",
   task: fields(TASK_RULES),
   mode: checkMode,
-  endpoint: fields<EndpointSpec>({ ports: each(checkPort), mode: "any" }),
+  endpoint: fields<EndpointSpec>({ ports: each(checkPort), mode: "any", bypassFirewall: "any" }),
   update: updateConfig,
   rollback: updateConfig,
   onDisconnect: fields<DisconnectPolicy>({ action: "any", replaceAfterMs: "any" }),

@@ -15,7 +15,7 @@ import type {
   VolumeRetirement,
 } from "../../../proto/gen/volumes.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
-import { type Mask, maskOf, omitted } from "./mask.ts";
+import { type Mask, each, maskOf, omitted } from "./mask.ts";
 import { clusterSpec, fileSpec, ipam, networkSpec, nodeSpec, platform, resources, serviceSpec } from "./specs.ts";
 import { progressText, reasonMask } from "./text.ts";
 import { withoutCause } from "../../../proto/model/users/hidden.ts";
@@ -81,6 +81,9 @@ export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.Nod
   {
     platform,
     resources,
+    firewall: maskOf<Objects.NodeFirewall>()(["name"], {
+      allowed: each(maskOf<Objects.AllowedPorts>()(["protocol", "first", "last"], {})),
+    }),
     limitSupport: maskOf<Objects.LimitSupport>()(["missing"], {}),
     dataPath: maskOf<Objects.DataPath>()(["addr", "mtu", "segmentsTunnels", "subnets"], {}),
     volumeSupport: maskOf<Objects.VolumeSupport>()(["rsync", "restic", "btrfs", "drivers"], {}),

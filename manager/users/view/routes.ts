@@ -34,7 +34,16 @@ export const closedPorts: Mask<Specs.ClosedPorts> = maskOf<Specs.ClosedPorts>()(
 });
 
 export const routerConfig: Mask<Specs.RouterConfig> = maskOf<Specs.RouterConfig>()(
-  ["constraints", "httpPort", "httpsPort", "trustedProxies", "proxyProtocol", "accessLog", "drainDelayMs"],
+  [
+    "constraints",
+    "httpPort",
+    "httpsPort",
+    "trustedProxies",
+    "proxyProtocol",
+    "accessLog",
+    "behindFirewall",
+    "drainDelayMs",
+  ],
   { dashboard: routeConfig, redirects: maskOf<Specs.RouteList>()([], { routes: each(routeConfig) }) },
 );
 

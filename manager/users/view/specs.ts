@@ -18,7 +18,10 @@ import { acmeConfig, autoscalePolicy, routeConfig, routerConfig } from "./routes
 export const platform: Mask<Specs.Platform> = maskOf<Specs.Platform>()(["architecture", "os"], {});
 
 export const ports: Mask<readonly Specs.PortConfig[]> = each(
-  maskOf<Specs.PortConfig>()(["name", "protocol", "targetPort", "publishedPort", "publishMode", "hostIp"], {}),
+  maskOf<Specs.PortConfig>()(
+    ["name", "protocol", "targetPort", "publishedPort", "publishMode", "hostIp", "keptOpen", "behindFirewall"],
+    {},
+  ),
 );
 
 export const genericResources: Mask<readonly Specs.GenericResource[]> = each(
@@ -91,7 +94,7 @@ export const serviceSpec: Mask<Specs.ServiceSpec> = maskOf<Specs.ServiceSpec>()(
   {
     task: taskSpec,
     mode,
-    endpoint: maskOf<Specs.EndpointSpec>()(["mode"], { ports }),
+    endpoint: maskOf<Specs.EndpointSpec>()(["mode", "bypassFirewall"], { ports }),
     update: updateConfig,
     rollback: updateConfig,
     onDisconnect: maskOf<Specs.DisconnectPolicy>()(["action", "replaceAfterMs"], {}),

@@ -15,7 +15,11 @@ export function withKeptNetworking(
   return {
     ...requested,
     task: { ...task, discovery: task.discovery ?? before.task.discovery },
-    endpoint: { ...endpoint, ports: withKeptAddresses(endpoint.ports, before) },
+    endpoint: {
+      ...endpoint,
+      ports: withKeptAddresses(endpoint.ports, before),
+      bypassFirewall: endpoint.bypassFirewall ?? before.endpoint.bypassFirewall,
+    },
   };
 }
 

@@ -29,6 +29,10 @@ export function storedRouter(
 ): RouterConfig | undefined {
   if (requested === undefined) return before;
   const redirects = requested.redirects ?? before?.redirects;
-  const router = { ...requested, redirects: redirects?.routes.length === 0 ? undefined : redirects };
+  const router = {
+    ...requested,
+    redirects: redirects?.routes.length === 0 ? undefined : redirects,
+    behindFirewall: (requested.behindFirewall ?? before?.behindFirewall) || undefined,
+  };
   return equalValues(router, RouterConfig.create()) ? undefined : router;
 }

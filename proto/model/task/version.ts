@@ -5,6 +5,7 @@ import { equalValues } from "../../base/equal.ts";
 import type { PortConfig } from "../../gen/specs.ts";
 import type { NormalizedService, NormalizedTask, NormalizedTaskSpec } from "../objects.ts";
 import { pulledAnother } from "../image/first-pull.ts";
+import { obeysFirewall } from "../network/firewall.ts";
 import { isIngressPort } from "../network/port.ts";
 import { hasRouteTargets } from "../routes/targets.ts";
 import { clusterAttachments } from "./networks.ts";
@@ -28,7 +29,14 @@ function canHavePorts(task: NormalizedTask, service: NormalizedService): boolean
   if (task.status.state === TaskState.NEW && task.ports.length === 0) return true;
   const { ports } = service.spec.endpoint;
   if (ports.some(isIngressPort) && !isOnIngress(task)) return false;
-  return equalValues(task.ports.filter(isHostPort), ports.filter(isHostPort));
+  const [own, wanted] = [task.ports.filter(isHostPort), ports.filter(isHostPort)];
+  if (!equalValues(own.map(withoutFirewall), wanted.map(withoutFirewall))) return false;
+  // A task does not say whether it is behind the firewall until the state is migrated.
+  return wanted.every((port, at) => own[at]?.behindFirewall !== !obeysFirewall(port, service.spec.endpoint));
+}
+
+function withoutFirewall(port: PortConfig): PortConfig {
+  return { ...port, keptOpen: undefined, behindFirewall: undefined };
 }
 
 /** The ingress network is the only one that a task can be on without its spec naming it. */

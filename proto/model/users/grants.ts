@@ -7,6 +7,7 @@ import type { NormalizedUser } from "./user.ts";
 
 export const GRANT_KINDS = [
   "port",
+  "bypass-firewall",
   "host",
   "network",
   "volume",
@@ -35,7 +36,7 @@ export function isGranted({ spec }: NormalizedUser, { kind, value }: Grant): boo
     if (!text.startsWith(`${kind}=`)) return false;
     const pattern = text.slice(kind.length + 1);
     if (pattern === "*") return true;
-    if (kind === "port") return isInPortRange(value, pattern);
+    if (kind === "port" || kind === "bypass-firewall") return isInPortRange(value, pattern);
     if (kind === "host") return isInSite(value, pattern);
     // "shop-*" must not name every registry whose host begins that way.
     if ((kind === "image" || kind === "build") && value.includes("/") && !pattern.includes("/")) return false;

@@ -22,8 +22,11 @@ const REPOSITORY: Form = {
     "a repository without a tag, such as nginx or registry.example.com/shop/*; omit docker.io/ before a wildcard",
 };
 
+const PORT: Form = { normalize: ports, expected: "a port or range from 1 to 65535, such as 80, 8000-8099 or 53/udp" };
+
 const FORMS: Readonly<Partial<Record<GrantKind, Form>>> = {
-  port: { normalize: ports, expected: "a port or range from 1 to 65535, such as 80, 8000-8099 or 53/udp" },
+  port: PORT,
+  "bypass-firewall": PORT,
   host: {
     normalize: site,
     expected: "a host name with an optional path, such as shop.example.com, *.example.com or example.com/shop",

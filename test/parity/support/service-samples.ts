@@ -382,6 +382,7 @@ export const SAMPLES: Readonly<Record<string, Sample>> = {
   ...updateSamples("rollback", "RollbackConfig"),
 
   "endpoint.mode": sample("--endpoint-mode EndpointSpec.Mode deploy.endpoint_mode", "dnsrr", "lvs"),
+  "endpoint.bypassFirewall": sample("--bypass-firewall EndpointSpec.BypassFirewall x-tsswarm.bypass_firewall", true),
   "endpoint.ports": sample(
     "--publish EndpointSpec.Ports ports",
     { cli: "8080:80/udp", api: [{ PublishedPort: 8_080, TargetPort: 80, Protocol: "udp" }], stack: ["8080:80/udp"] },

@@ -33,6 +33,7 @@ export const SERVICES: WarningTable = {
   },
   requested: {
     "unavailable-ignored": "`--ignore unavailable` deploys beside a service that was unavailable before.",
+    "port-closed": "The node's firewall decides who reaches a published port, and a port may be meant to stay private.",
     "autoscale-limit": "The service scales exactly as its policy and replica count say.",
     "canary-ends": "A newer update supersedes the one on trial.",
     "internal-network": "The user put the service on internal networks, whose purpose is to have no external access.",

@@ -44,6 +44,8 @@ export async function joinAndDeploy(lab: TestLab, machine: Machine): Promise<voi
       ...flags,
       DEMO,
     );
+  const opened = "--add-port 8080-8083/tcp";
+  await machine.must(`! firewall-cmd -q --state || { firewall-cmd ${opened} && firewall-cmd --permanent ${opened}; }`);
   await create("far", "--constraint=node.role==manager", "--publish=8083:80");
   const ports = ["--publish=8080:80", "--publish=published=8081,target=80,mode=host"];
   await create("near", "--constraint=node.role==worker", ...ports);

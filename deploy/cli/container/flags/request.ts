@@ -13,12 +13,14 @@ import { type DeviceFlags, addDeviceFlags, deviceFields } from "./devices.ts";
 import { addFieldFlags, collectIf, fieldsOf } from "./field.ts";
 import { volumes } from "./mounts.ts";
 import { type NetworkFlags, address, endpointOf, networks } from "./networks.ts";
+import { BYPASS_FIREWALL_LABEL } from "../../../../proto/model/network/firewall.ts";
 import { ABSENT_FLAGS, CONFIG_FLAGS, HEALTH_FLAGS, HOST_FLAGS, LOG_FLAGS } from "./plain.ts";
 import { type PortFlags, bindingsOf, exposedBy, ports } from "./ports.ts";
 import { METADATA_LABEL } from "../../../../proto/model/network/metadata.ts";
 
 export interface CreateFlags extends DeviceFlags, NetworkFlags, PortFlags, TransferOptions {
   readonly attach?: readonly string[];
+  readonly bypassFirewall?: boolean;
   readonly cidfile?: string;
   readonly detach?: boolean;
   readonly env?: readonly string[];
@@ -51,6 +53,7 @@ export function addCreateFlags(command: Command): Command {
     .argument("[command...]")
     .option("--allow-metadata", "Let the container reach the cloud's metadata service and its credentials")
     .option("-a, --attach <list>", "Attach to STDIN, STDOUT or STDERR", collectIf(streamName))
+    .option("--bypass-firewall", "Open the published ports to everyone, whatever ufw or firewalld allows")
     .option("-e, --env <list>", "Set environment variables", collect)
     .option("--env-file <list>", "Read in a file of environment variables", collect)
     .option("--expose <list>", "Expose a port or a range of ports", collectIf(exposedBy))
@@ -95,6 +98,7 @@ export function createRequest(context: Context, { image, words, flags }: CreateA
       ...(flags.labelFile ?? []).flatMap(labelFile),
       ...(flags.label ?? []),
       ...(flags.allowMetadata === true ? [`${METADATA_LABEL}=true`] : []),
+      ...(flags.bypassFirewall === true ? [`${BYPASS_FIREWALL_LABEL}=true`] : []),
     ]),
     Healthcheck: healthOf(flags),
     ExposedPorts: exposed,

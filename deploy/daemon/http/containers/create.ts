@@ -21,6 +21,7 @@ import { json } from "../server/response.ts";
 import type { ApiRequest } from "../server/request.ts";
 import type { CheckedRoute, RouteResponse } from "../route.ts";
 import { checkNotElsewhere } from "./absent-volumes.ts";
+import { behindFirewall } from "./firewall.ts";
 import { checkProtectedPaths } from "./protected-paths.ts";
 
 /** Clients treat 404 as a missing image and try to pull it, so any other missing object is a bad request. */
@@ -49,6 +50,8 @@ async function createContainer(
         `Published ports are discarded when using ${network.networkMode} network mode`,
       ),
     );
+  const { ports, closed } = behindFirewall(network.ports, container.labels, components);
+  warnings.push(...closed);
   const hosts = await withGateway(container.hosts, components);
   warnings.push(...mountWarnings(container));
   const ipc = options.ipc || (request.version < 40 ? "shareable" : "");
@@ -57,6 +60,7 @@ async function createContainer(
   const config = {
     ...creation.config,
     ...network,
+    ports,
     container: { ...container, args, hosts },
     options: { ...options, ipc },
   };

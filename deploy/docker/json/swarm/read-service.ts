@@ -77,5 +77,7 @@ function readPort(port: Fields): PortConfig {
     publishedPort: port.integer("PublishedPort", UINT32),
     publishMode: port.choice("PublishMode", { "": INGRESS, ingress: INGRESS, host: HOST }, { ignoreCase: true }),
     hostIp: undefined,
+    keptOpen: undefined,
+    behindFirewall: undefined,
   };
 }

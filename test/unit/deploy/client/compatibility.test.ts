@@ -57,6 +57,8 @@ const REQUESTS: Record<string, Call[]> = {
   "--allow-metadata": container({ allowMetadata: true }),
   "--anonymous-volumes": service({ anonymousVolumes: "keep" }),
   "a volume for a project's writable file": mount({ volumeLabels: { "tsswarm-file": "./a" } }),
+  "ports that bypass the firewall": service({ endpoint: { bypassFirewall: true } }),
+  "applying the nodes' firewalls to published ports": service({ endpoint: { ports: [{ behindFirewall: true }] } }),
   "converting a plain volume": mount({ volumeStaysPlain: true }),
   "the mount option shared-storage": mount({ sharedStorage: true }),
   "pinning an image to its first pull": container({ pinsLater: true }),
@@ -66,10 +68,12 @@ const REQUESTS: Record<string, Call[]> = {
 
 /** No client's request asks for these: a manager or an agent that supports them chooses to store them. */
 const NOT_REQUESTED = [MIGRATED_LEVEL.what, "limits that nodes may ignore", "blocking metadata services"];
+/** The preceding release always behaves as these ask, so it may drop them. */
+const OLD_BEHAVIOR = ["--router-behind-firewall"];
 
 for (const { fields, level, otherwise, what } of FEATURES) {
   const isInSpec = fields.some((field) => /^(ServiceSpec|TaskSpec|\w+\.spec)\./.test(field));
-  if (NOT_REQUESTED.includes(what) || (otherwise !== "refuse" && !isInSpec)) continue;
+  if ([...NOT_REQUESTED, ...OLD_BEHAVIOR].includes(what) || (otherwise !== "refuse" && !isInSpec)) continue;
   test(`${what} is ${otherwise === "refuse" ? "rejected" : "optional"} with an older daemon`, async () => {
     // A comparison also finds the row under `mutants:reword`.
     const row = Object.keys(REQUESTS).find((key) => key === what) ?? "";

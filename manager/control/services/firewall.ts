@@ -1,0 +1,54 @@
+// What creating or updating a service has to do with the nodes' firewalls.
+
+import type { WarningText } from "../../../proto/base/warning.ts";
+import { PortConfig } from "../../../proto/gen/specs.ts";
+import { isMigrated } from "../../../proto/model/migrated.ts";
+import { closedPortWarnings } from "../../../proto/model/network/firewall-commands.ts";
+import { obeysFirewall, reachKey } from "../../../proto/model/network/firewall.ts";
+import { isIngressPort } from "../../../proto/model/network/port.ts";
+import { isDown } from "../../../proto/model/node.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
+import { meetsPlacement } from "../../../proto/model/service/placement.ts";
+import { routesOf } from "../../../proto/model/routes/routes.ts";
+import { opensFirewall, routerConfigOf } from "../../routing/entries.ts";
+import { isRouter } from "../../routing/stored-routes.ts";
+import { liveServiceNamed } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
+
+/** No file or Docker client knows that a port was kept open, so it stays open until `bypassFirewall` is set either way. */
+export function withKeptOpenPorts(
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): NormalizedServiceSpec {
+  const { endpoint } = spec;
+  const open = new Set(before?.endpoint.ports.filter(({ keptOpen }) => keptOpen === true).map(reachKey));
+  const ports = endpoint.ports.map((port) => {
+    const isKept = endpoint.bypassFirewall === undefined && (port.keptOpen === true || open.has(reachKey(port)));
+    return { ...port, keptOpen: isKept || undefined, behindFirewall: undefined };
+  });
+  return { ...spec, endpoint: { ...endpoint, ports } };
+}
+
+export function firewallWarnings(view: ReadTx, spec: NormalizedServiceSpec): WarningText[] {
+  const requested = isMigrated(view, 5) ? spec.endpoint.ports.filter((port) => obeysFirewall(port, spec.endpoint)) : [];
+  const router = routerConfigOf(view);
+  const routed = routesOf(spec).length > 0 && !opensFirewall(view, router) ? [router.httpPort, router.httpsPort] : [];
+  if (requested.length + routed.length === 0) return [];
+  const allocated = liveServiceNamed(view, spec.name)?.endpoint?.ports ?? [];
+  const chosen = new Map(allocated.map((port) => [reachKey({ ...port, publishedPort: 0 }), port]));
+  const ports = requested.map((port) => chosen.get(reachKey(port)) ?? port);
+  const nodes = view.nodes.all().filter((node) => node.description.firewall !== undefined && !isDown(node));
+  return closedPortWarnings(
+    `service ${spec.name}`,
+    nodes.map((node) => ({
+      name: node.description.hostname,
+      firewall: node.description.firewall,
+      ports: [
+        ...(meetsPlacement(node, spec.task.placement) ? ports : ports.filter(isIngressPort)),
+        ...(isRouter(node, router.constraints) ? routed : []).map((publishedPort) =>
+          PortConfig.create({ publishedPort }),
+        ),
+      ],
+    })),
+  );
+}
