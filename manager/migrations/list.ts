@@ -3,7 +3,7 @@
 
 import { BACKUP_SCHEDULES } from "./backup-states.ts";
 import { BOUND_FILES } from "./bound-files.ts";
-import { ADDRESS_POOLS, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
+import { ADDRESS_POOLS, ENCRYPTION_OFF, ISOLATION_OFF, WAIT_FOR_VOLUMES } from "./cluster-settings.ts";
 import type { Migration } from "./migration.ts";
 import { METADATA_ACCESS } from "./metadata-access.ts";
 import { CLOSED_ROUTERS, OPEN_HOST_PORTS, OPEN_PORTS } from "./open-ports.ts";
@@ -18,6 +18,7 @@ export const MIGRATIONS: readonly Migration[] = [
   // Level 5
   WAIT_FOR_VOLUMES,
   ISOLATION_OFF,
+  ENCRYPTION_OFF,
   ADDRESS_POOLS,
   STATUS_REASONS,
   BACKUP_SCHEDULES,

@@ -67,6 +67,7 @@ for (const { commit: release, level } of RELEASES) {
     assert.deepEqual([spec.onVolumeUnavailable, spec.networkIsolation], [VolumePolicy.WAIT, level >= 3]);
     assert.equal(spec.addressPools[0]?.base === "10.0.0.0/8", level < 3);
     const risks = [...oldBehaviorRisks(store.view())].map(({ id }) => id);
+    assert.equal(risks.includes("data-path-unencrypted"), level < 5);
     assert.equal(risks.includes("network-isolation-off"), level < 3);
     const files = risks.filter((id) => id.startsWith("file-not-kept/"));
     assert.deepEqual(files, level === 4 ? ["file-not-kept/blog_app"] : []);

@@ -19,7 +19,7 @@ export async function openWorld(overrides: Partial<CheckDeps> = {}) {
   const clock = new ManualClock();
   const store = memoryStore(clock);
   const hosts = new Map<string, readonly FailedHostCheck[] | "silent">();
-  await addCluster(store);
+  await addCluster(store, { encryptDataPath: true });
   for (const id of ["a", "b"]) await addNode(store, id);
   const deps: CheckDeps = {
     store,
