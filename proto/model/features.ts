@@ -5,6 +5,7 @@ import { Mount_Type } from "../gen/specs.ts";
 import { type Feature, FeatureFinder } from "./feature-finder.ts";
 import { LEVEL } from "./levels.ts";
 import { MIGRATED_LEVEL } from "./migrated.ts";
+import { LIMITED_VIEWERS } from "./users/stacks.ts";
 
 const SHARED_STORAGE: Feature = {
   level: 5,
@@ -64,6 +65,7 @@ export const FEATURES: readonly Feature[] = [
   PER_NODE,
   BIND_SHARING,
   VOLUME_CONVERSION,
+  LIMITED_VIEWERS,
   // If an older manager drops it, scaling up again only needs the mount option per-node.
   {
     level: 5,

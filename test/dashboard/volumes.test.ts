@@ -100,7 +100,7 @@ test("a deployer brings back their removed volume, and sees no others, on which 
     "file",
   );
   await deployer.goto("/volumes/rows");
-  await deployer.getByText("Not found").waitFor();
+  await deployer.getByText("No node has this volume").waitFor();
   await deployer.close();
   const viewer = await openViewer(browser, lab);
   await viewer.goto("/volumes/rows");

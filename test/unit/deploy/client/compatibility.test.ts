@@ -70,10 +70,13 @@ const REQUESTS: Record<string, Call[]> = {
 const NOT_REQUESTED = [MIGRATED_LEVEL.what, "limits that nodes may ignore", "blocking metadata services"];
 /** The preceding release always behaves as these ask, so it may drop them. */
 const OLD_BEHAVIOR = ["--router-behind-firewall"];
+/** The preceding release rejects these requests itself. */
+const OLD_REFUSAL = ["limiting a viewer to stacks"];
 
 for (const { fields, level, otherwise, what } of FEATURES) {
   const isInSpec = fields.some((field) => /^(ServiceSpec|TaskSpec|\w+\.spec)\./.test(field));
-  if ([...NOT_REQUESTED, ...OLD_BEHAVIOR].includes(what) || (otherwise !== "refuse" && !isInSpec)) continue;
+  if ([...NOT_REQUESTED, ...OLD_BEHAVIOR, ...OLD_REFUSAL].includes(what) || (otherwise !== "refuse" && !isInSpec))
+    continue;
   test(`${what} is ${otherwise === "refuse" ? "rejected" : "optional"} with an older daemon`, async () => {
     // A comparison also finds the row under `mutants:reword`.
     const row = Object.keys(REQUESTS).find((key) => key === what) ?? "";
