@@ -24,6 +24,8 @@ export interface DescribeOptions {
   readonly volumeSupport: VolumeSupport;
   readonly userNamespaces: boolean;
   readonly missingLimits: readonly string[];
+  /** The process limit of containers that set none. */
+  readonly defaultPids?: number;
 }
 
 export async function describeNode(options: DescribeOptions): Promise<NodeDescription> {
@@ -33,7 +35,7 @@ export async function describeNode(options: DescribeOptions): Promise<NodeDescri
     resources: {
       nanoCpus: availableParallelism() * 1_000_000_000,
       memoryBytes: memoryBytes(await readFile("/proc/meminfo", "utf8")),
-      pids: 0,
+      pids: options.defaultPids ?? 0,
       generic: options.genericResources,
     },
     engineVersion: options.engineVersion,

@@ -28,6 +28,7 @@ import {
 } from "../proto/model/task/status.ts";
 import { closedPortsText } from "../proto/model/routes/closed-ports.ts";
 import type { Controller, Executor } from "./exec/executor.ts";
+import { withPidsLimit } from "./exec/exit-error.ts";
 import { step } from "./exec/step.ts";
 import { isKeptCopy } from "../proto/model/volume/bound-file.ts";
 import { isKeepableCopy } from "../proto/model/volume/kept-copies.ts";
@@ -278,8 +279,9 @@ export class TaskManager {
   }
 
   #reportPorts(closedPorts: ClosedPorts | undefined): void {
-    const error = closedPorts === undefined ? "" : closedPortsText(closedPorts);
-    const status = withTaskError(this.#task.status, error, because("closed-ports"));
+    const closed = closedPorts === undefined ? "" : closedPortsText(closedPorts);
+    const error = withPidsLimit(closed, this.#controller?.reachedPidsLimit?.());
+    const status = withTaskError(this.#task.status, error, because(closed === "" ? "other" : "closed-ports"));
     this.#advance({ ...status, ...this.#controller?.status(), closedPorts });
   }
 

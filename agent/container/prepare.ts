@@ -71,7 +71,7 @@ export function createPreparer(options: PrepareOptions): (request: PrepareReques
     for (const mount of container.mounts) await checkBindSource(mount);
     if (neighbour === undefined) await writeEtcFiles(input, options);
     const env = withVariables(spec.process.env, request.variables);
-    const linux = { ...spec.linux, resources: withDefaultPids(spec.linux.resources ?? {}) };
+    const linux = { ...spec.linux, resources: withDefaultPids(spec.linux.resources ?? {}, request.limits) };
     const apparmorProfile = await options.apparmor?.select({ ...container, privileged: request.options.privileged });
     const process = { ...spec.process, env, ...(apparmorProfile !== undefined && { apparmorProfile }) };
     const composed = withCdiEdits({ ...spec, linux, process }, edits);

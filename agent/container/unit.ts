@@ -4,7 +4,7 @@
 
 import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { type ExitRecord, removeStored } from "../../native/index.ts";
+import { type ExitRecord, readPidsOnly, removeStored } from "../../native/index.ts";
 import { abortable, withDeadline } from "../../proto/base/abort.ts";
 import { SwarmError, errorText, isSwarmError } from "../../proto/base/errors.ts";
 import type { Semaphore } from "../../proto/base/semaphore.ts";
@@ -47,6 +47,7 @@ export class ContainerUnit {
   readonly dir: string;
   readonly #options: UnitOptions;
   #existing: ContainerPhase;
+  #reachedPidsLimit: number | undefined;
   #record: ContainerRecord | undefined;
   /** Set while the container is being created. */
   #imageIds: readonly string[] = [];
@@ -147,6 +148,7 @@ export class ContainerUnit {
       throw new SwarmError("Unavailable", LOST_CONTAINER, { cause: error, reason: because("container-lost") });
     }
     const { deps, title } = this.#options;
+    this.reachedPidsLimit();
     try {
       deps.onExit?.(this.id);
     } catch (error) {
@@ -156,6 +158,20 @@ export class ContainerUnit {
       });
     }
     await this.release({ kind: "ended", exit });
+  }
+
+  /** The process limit, if the container has hit it. It stays known after the exit. */
+  reachedPidsLimit(): number | undefined {
+    const existing = this.#existing;
+    if (this.#reachedPidsLimit !== undefined || existing.kind !== "running") return this.#reachedPidsLimit;
+    try {
+      const { limit, wasHit } = existing.container.usage(readPidsOnly).pids;
+      if (wasHit && limit > 0) this.#reachedPidsLimit = limit;
+    } catch (error) {
+      // An adopted container may have lost its cgroup.
+      if (!isSwarmError(error)) throw error;
+    }
+    return this.#reachedPidsLimit;
   }
 
   /** Tells the next daemon why a running container stops. */

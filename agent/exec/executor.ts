@@ -62,6 +62,8 @@ export interface Controller {
   remove(signal: AbortSignal): Promise<void>;
   /** The last known status, including the exit code and signal after an exit. */
   status(): { readonly container: ContainerStatus | undefined; readonly ports: readonly PortConfig[] };
+  /** The process limit, if the container has hit it. `wait` then calls its `report`. */
+  reachedPidsLimit?(): number | undefined;
   /** Serves one exec, logs or attach stream. The last output frame is `exit` or `error`. */
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame>;
   /** Releases the controller. A running container keeps running. */

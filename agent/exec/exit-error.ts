@@ -16,6 +16,13 @@ export function exitError(container: ContainerStatus | undefined, limits: Resour
   return text;
 }
 
+/** Adds to a task's error, which may be empty, that it hit its process limit. */
+export function withPidsLimit(error: string, limit: number | undefined): string {
+  if (limit === undefined) return error;
+  const text = `it reached its limit of ${limit} processes and threads: raise it with --limit-pids, or deploy.resources.limits.pids in a stack file`;
+  return error === "" ? text : `${error}; ${text}`;
+}
+
 function limitText(memoryBytes: number): string {
   return memoryBytes === 0 ? "" : ` (its limit is ${Math.floor(memoryBytes / 1_048_576)} MiB)`;
 }

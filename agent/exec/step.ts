@@ -11,7 +11,7 @@ import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { type ReportProgress, withTaskMessage, progressOfTask } from "../../proto/model/task/status.ts";
 import type { Controller, ReportPorts, ReportSlowStart } from "./executor.ts";
-import { exitError } from "./exit-error.ts";
+import { exitError, withPidsLimit } from "./exit-error.ts";
 
 /** Limits the error text in a status, which is sent to the managers and stored there. */
 const ERROR_LENGTH_MAX = 1024;
@@ -156,8 +156,10 @@ function failed(options: StepOptions, error: unknown): Outcome {
 
 function withStatus(options: StepOptions, change: Target & Pick<TaskStatus, "error" | "why">): Outcome {
   const info = options.controller.status();
+  const limit = change.state === TaskState.FAILED ? options.controller.reachedPidsLimit?.() : undefined;
+  const error = withPidsLimit(change.error, limit);
   return {
     kind: "status",
-    status: { ...change, atMs: options.clock.now(), container: info.container, ports: info.ports },
+    status: { ...change, error, atMs: options.clock.now(), container: info.container, ports: info.ports },
   };
 }

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import {
   AppArmor,
   NO_MEMORY_CONTROLLER,
+  defaultPidsLimit,
   missingLimits,
   type SizeLimits,
   openCgroups,
@@ -77,6 +78,7 @@ export function createContainers(options: SubsystemOptions, resources: Resources
       diskNearlyFull: await isDiskNearlyFull(),
       userNamespaces: userns.obstacle === undefined,
       missingLimits: missingLimits(),
+      defaultPids: defaultPidsLimit(),
       volumeSupport: { ...volumeEngines(), drivers: await resources.volumePlugins.drivers() },
     });
   const endedRuns = new ExitedRuns(clock);

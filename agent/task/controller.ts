@@ -41,6 +41,8 @@ import { IMAGE_VOLUMES_MAX } from "../../proto/model/image/volumes.ts";
 import { changedCopiesOf, keepPrivateCopies, startKeepingCopies } from "./private-copies.ts";
 import { anonymousPathsOf, keepAnonymousVolumes, startKeeping } from "./anonymous-volumes.ts";
 
+const PIDS_CHECK_MS = 10_000;
+
 export class ContainerController implements Controller {
   readonly #deps: TaskDeps;
   readonly #unit: ContainerUnit;
@@ -202,6 +204,10 @@ export class ContainerController implements Controller {
     return statusOf(this.#unit, this.#health.now, paths.slice(0, IMAGE_VOLUMES_MAX), this.#creator.pulledDigest);
   }
 
+  reachedPidsLimit(): number | undefined {
+    return this.#unit.reachedPidsLimit();
+  }
+
   stream(open: StreamOpen, input: AsyncIterable<StreamFrame>, signal: AbortSignal): AsyncIterable<StreamFrame> {
     if (open.kind?.$case === "run" && this.#oneOff) return this.#oneOff.serve(open.kind.value, input, signal);
     const { existing } = this.#unit;
@@ -275,8 +281,16 @@ export class ContainerController implements Controller {
 
   async #wait(report: ReportPorts, signal: AbortSignal): Promise<void> {
     if (this.#unit.existing.kind === "running")
-      await this.#health.watch((soon) => this.#ports?.run(report, soon), signal);
+      await this.#health.watch((soon) => this.#ports?.run(report, soon) ?? this.#watchPids(report, soon), signal);
     else await this.#unit.ended(signal);
+  }
+
+  /** Reports for a task without routed ports, whose watch would do it. */
+  async #watchPids(report: ReportPorts, signal: AbortSignal): Promise<never> {
+    for (;;) {
+      await this.#deps.clock.sleep(PIDS_CHECK_MS, signal);
+      if (this.reachedPidsLimit() !== undefined) report(undefined);
+    }
   }
 
   async #shutdown(signal: AbortSignal): Promise<void> {

@@ -115,7 +115,7 @@ export class TaskCreator {
     const create = (): Promise<HealthCheck | undefined> =>
       this.#options.files.provide(
         task,
-        { make: (request) => this.#unit.make({ ...request, isTrial, joins }, image, signal), report },
+        { make: (request) => this.#unit.make({ ...request, isTrial, joins }, image, signal), report, image },
         signal,
       );
     this.#options.health.created(await (isTrial ? create() : this.#options.sidecars.create(task.id, create, signal)));

@@ -16,6 +16,7 @@ const SKIPPED_FILES: ReadonlySet<string> = new Set([
   "memory.peak",
   "memory.events",
   "pids.max",
+  "pids.events",
 ]);
 /** The v1 and v2 keys that are needed out of about fifty in memory.stat. */
 const MEMORY_LINES = /^(?:total_rss|total_cache|total_inactive_file|anon|file|inactive_file) .*/gm;
@@ -28,6 +29,10 @@ function essentialOnly(read: ControlReader): ControlReader {
     return file === "memory.stat" ? text?.match(MEMORY_LINES)?.join("\n") : text;
   };
 }
+
+/** Reads only the process limit and its counters. */
+export const readPidsOnly: ControlReader = (dir, file) =>
+  file.startsWith("pids.") ? readControl(dir, file) : undefined;
 
 export const readEssentialStats: ControlReader = essentialOnly(readControl);
 

@@ -25,8 +25,8 @@ export interface CgroupUsage {
     readonly details: Readonly<Record<string, number>>;
   };
   readonly disks: readonly BlockUsage[];
-  /** A limit of 0 means unlimited. */
-  readonly pids: { readonly current: number; readonly limit: number };
+  /** A limit of 0 means unlimited. `wasHit` is set once a new process or thread has been denied. */
+  readonly pids: { readonly current: number; readonly limit: number; readonly wasHit?: true };
 }
 
 export interface BlockUsage {
@@ -126,7 +126,8 @@ function deviceOf(text: string): Pick<BlockUsage, "major" | "minor"> {
 function pidsOf(dir: string | undefined, read: ControlReader): CgroupUsage["pids"] {
   if (dir === undefined) return { current: 0, limit: 0 };
   const current = Number(read(dir, "pids.current") ?? processesIn(dir).length);
-  return { current, limit: Number(read(dir, "pids.max")) || 0 };
+  const wasHit = /^max [1-9]/.test(read(dir, "pids.events") ?? "");
+  return { current, limit: Number(read(dir, "pids.max")) || 0, ...(wasHit && { wasHit }) };
 }
 
 /** Parses lines that end in a number, keyed by the text before it. */

@@ -25,7 +25,7 @@ const LIMITS_ROWS = {
   },
   pids: {
     type: "integer",
-    range: [0, 4_194_304],
+    range: [-1, 4_194_304],
     flag: "custom",
     docker: "custom",
     compose: "custom",

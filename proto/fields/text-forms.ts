@@ -76,7 +76,7 @@ export function parseReplicas(text: string): number {
   return parseInteger(text, "--replicas", { min: 0, max: UINT32_MAX });
 }
 
-/** Both -1 and 0 mean unlimited. */
+/** 0 means the node's default, and -1 unlimited. */
 export function parsePidsLimit(text: string): number {
-  return Math.max(0, parseInteger(text, "--limit-pids", { min: -1, max: UINT32_MAX }));
+  return parseInteger(text, "--limit-pids", { min: -1, max: UINT32_MAX });
 }

@@ -140,6 +140,19 @@ export const FEATURES: readonly Feature[] = [
     fields: ["TaskSpec.container.pinsLater?", "Task.status.container.pulledDigest?", "Service.firstPull?"],
     otherwise: "leave out",
   },
+  {
+    level: 5,
+    what: "private secret files",
+    fields: ["TaskSpec.container.secrets.access?", "TaskSpec.container.configs.access?"],
+    otherwise: "leave out",
+  },
+  {
+    level: 5,
+    what: "a process limit of -1",
+    fields: [],
+    isUsedBy: ({ task }) => task?.limits?.pids === -1,
+    otherwise: "refuse",
+  },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

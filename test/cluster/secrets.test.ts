@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { labDir, labNodePaths } from "../../deploy/lab/lab.ts";
 import { mountPrivateTmpfs } from "../../native/index.ts";
@@ -170,6 +170,51 @@ test("a variable reaches the program, exec and health checks, and is redacted in
   for (const line of [`inspect ${id}`, "image inspect committed", "events --since 10m --until 0s"])
     assert.doesNotMatch(await onW1(...line.split(" ")), /hush-/);
   assert.doesNotMatch(await lab.run("service", "inspect", "env_vars"), /hush/);
+});
+
+test("a private file stays private and its service's user reads it, and common values stay readable", async () => {
+  const key = file("key", "key");
+  chmodSync(key, 0o600);
+  const line = '{"dir":"/var/lib/postgresql","ready":true}';
+  const base = { image: DEMO, stop_grace_period: "0s", deploy: { update_config: { monitor: "100ms" } } };
+  const services = {
+    root: { ...base, secrets: ["key"] },
+    named: {
+      ...base,
+      user: "nobody",
+      command: ["sh", "-c", `echo '${line}'; exec sleep 1000`],
+      secrets: ["key", { source: "user", mode: 0o400 }],
+      "x-tsswarm": { secret_env: { DB_USER: "user", SIGNUP: "flag" } },
+    },
+  };
+  const secrets = {
+    key: { file: key },
+    user: { file: file("user", "postgres") },
+    flag: { file: file("flag", "true") },
+  };
+  await lab.run("up", "-p", "own", "-f", file("own.yml", JSON.stringify({ services, secrets })));
+  const shown = (task: string) => lab.run("exec", task, "sh", "-c", "stat -c %u:%a /run/secrets/*; cat /run/secrets/*");
+  assert.equal(await shown("own_root.1"), "0:600\nkey");
+  assert.equal(await shown("own_named.1"), "65534:600\n65534:400\nkeypostgres");
+  assert.equal(await lab.run("service", "logs", "--raw", "own_named"), `${line}\n`);
+  await lab.run("stack", "rm", "own");
+});
+
+test("`why` names the process limit that a failed or a running task has hit", async () => {
+  const forks = "for i in 1 2 3 4 5 6 7 8 9; do sleep 1 & done; wait";
+  const scripts = { fails: forks, survives: `(${forks}); exec sleep 1000` };
+  const flags = ["-d", "--limit-pids", "5", "--restart-condition", "none", "--stop-grace-period", "0s"];
+  for (const [name, script] of Object.entries(scripts))
+    await lab.run("service", "create", "--name", name, ...flags, DEMO, "sh", "-c", script);
+  for (const name of Object.keys(scripts)) {
+    const why = async (): Promise<string> => (await lab.tsswarm("m1", ["why", name])).stdout;
+    await eventually(
+      async () => /limit of 5 processes.*--limit-pids/.exec(await why()) ?? undefined,
+      () => name,
+      { stepMs: 500 },
+    );
+    await lab.remove(name);
+  }
 });
 
 test("they stay mounted while the daemons are down, are removed with the container, and are recovered from the manager's log", async () => {

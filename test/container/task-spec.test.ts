@@ -9,7 +9,7 @@ import { createPreparer } from "../../agent/container/prepare.ts";
 import { requestOf } from "../../agent/task/request.ts";
 import type { ImageConfig } from "../../agent/container/spec/process.ts";
 import { openCgroups } from "../../native/cgroup/cgroup.ts";
-import { type Container, openContainerRuntime } from "../../native/index.ts";
+import { type Container, defaultPidsLimit, openContainerRuntime } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { Task } from "../../proto/gen/objects.ts";
 import { ContainerSpec, Mount, Mount_Type, Resources } from "../../proto/gen/specs.ts";
@@ -151,6 +151,12 @@ test("applies the requested limits, ulimits, sysctls and users", async () => {
   assert.notEqual(forks.code, 0);
   const eaten = await run("tail /dev/zero; echo ended $?", { limits: { memoryBytes: 16 * 2 ** 20 } });
   assert.match(eaten.output, /ended 137/);
+});
+
+test("a container gets the node's process limit, unless it sets one or -1", async () => {
+  const script = "cat /sys/fs/cgroup/pids.max /sys/fs/cgroup/pids/pids.max 2>/dev/null";
+  const limit = async (pids: number): Promise<string> => (await run(script, { limits: { pids } })).output.trim();
+  assert.deepEqual([await limit(0), await limit(50), await limit(-1)], [String(defaultPidsLimit()), "50", "max"]);
 });
 
 test("applies the requested binds, tmpfs and read-only root", async () => {

@@ -110,7 +110,7 @@ test("x-tsswarm.network_addresses is the ip option of --network: Docker's API ke
 
 test("a pids limit of -1 is unlimited everywhere", async () => {
   const request = requests("--limit-pids TaskTemplate.Resources.Limits.Pids deploy.resources.limits.pids", -1);
-  for (const frontEnd of FRONT_ENDS) assert.deepEqual(await created(frontEnd, request), await created(frontEnd, {}));
+  for (const frontEnd of FRONT_ENDS) assert.equal((await created(frontEnd, request)).task.limits.pids, -1);
 });
 
 // Docker's clients spell out defaults that nobody chose, so the API and stack files store them as unset. The CLI stores what was typed,

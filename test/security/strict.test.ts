@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaultPidsLimit } from "../../native/index.ts";
 import { labDir, labNodePaths } from "../../deploy/lab/lab.ts";
 import { labUp } from "../../deploy/lab/up-down.ts";
 import { openTestLab } from "../cluster/support/test-lab.ts";
@@ -50,12 +51,15 @@ test("--strict has no effect, and info lists no checks", async () => {
 test("pids-limit applies to containers without a limit, also after an update", async () => {
   const limit = (node: string): Promise<string> =>
     on(node, "exec box sh -c", "cat /sys/fs/cgroup/pids.max /sys/fs/cgroup/pids/pids.max 2>/dev/null; true");
+  const usual = String(defaultPidsLimit());
   for (const node of ["m1", "w1"]) await on(node, `run -d --name box ${DEMO}`);
-  assert.deepEqual([await limit("m1"), await limit("w1")], ["4096", "4096"]);
+  assert.deepEqual([await limit("m1"), await limit("w1")], [usual, usual]);
   await on("w1", "update --pids-limit 9000 box");
   assert.equal(await limit("w1"), "9000");
   await on("w1", "update --pids-limit -1 box");
-  assert.equal(await limit("w1"), "4096");
+  assert.equal(await limit("w1"), "max");
+  await on("w1", "update --pids-limit 0 box");
+  assert.equal(await limit("w1"), usual);
 });
 
 test("exec-arguments keeps arguments out of events, their files and the audit log", async () => {

@@ -1,5 +1,5 @@
-// Resolves a container's additional groups. As in Docker, numbers are used as given and names are looked up in the
-// image's /etc/group.
+// Resolves a container's user and additional groups. As in Docker, numbers are used as given and names are looked up in
+// the image's /etc/passwd and /etc/group.
 
 import { lstat, readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ export async function groupIds(
 ): Promise<readonly string[]> {
   if (names.every(isNumber)) return names;
   const groups = new Map<string, string>();
-  for (const line of (await groupFile(image.layers)).split("\n")) {
+  for (const line of (await etcFile(image.layers, "group")).split("\n")) {
     const [name = "", , id = ""] = line.split(":");
     if (name !== "" && isNumber(id) && !groups.has(name)) groups.set(name, id);
   }
@@ -31,6 +31,23 @@ export async function groupIds(
   });
 }
 
+/** The IDs for "USER[:GROUP]", as the shim finds them. Undefined if the image lacks a name. */
+export async function userIds(
+  text: string,
+  layers: readonly string[],
+): Promise<Readonly<Record<"uid" | "gid", number>> | undefined> {
+  const find = async (file: "group" | "passwd", key: string): Promise<readonly string[] | undefined> =>
+    (await etcFile(layers, file))
+      .split("\n")
+      .map((line) => line.split(":"))
+      .find((fields) => fields[isNumber(key) ? 2 : 0] === key);
+  const [name = "", group = ""] = text.split(":");
+  const user = name || "0";
+  const [, , uid = user, primary = "0"] = (await find("passwd", user)) ?? [];
+  const gid = group === "" ? primary : ((await find("group", group))?.[2] ?? group);
+  return isNumber(uid) && isNumber(gid) ? { uid: Number(uid), gid: Number(gid) } : undefined;
+}
+
 function isNumber(text: string): boolean {
   return /^\d{1,10}$/.test(text) && Number(text) <= GROUP_ID_MAX;
 }
@@ -39,9 +56,9 @@ function isNumber(text: string): boolean {
  * Reads the file from the topmost layer that has one. Symlinks and special files are treated as empty, because they
  * could point outside the image.
  */
-async function groupFile(layers: readonly string[]): Promise<string> {
+async function etcFile(layers: readonly string[], name: "group" | "passwd"): Promise<string> {
   for (const layer of layers) {
-    const path = join(layer, "etc", "group");
+    const path = join(layer, "etc", name);
     const [dir, file] = [await kindOf(join(layer, "etc")), await kindOf(path)];
     if (dir === undefined || (dir.isDirectory() && file === undefined)) continue;
     if (!dir.isDirectory() || file?.isFile() !== true || file.size > FILE_BYTES_MAX) return "";

@@ -1,7 +1,7 @@
 // The resource limits (CPU, memory, PIDs), cgroup parent and sysctls of a container's runtime spec.
 
 import { posix } from "node:path";
-import type { SpecResources } from "../../../native/index.ts";
+import { type SpecResources, defaultPidsLimit } from "../../../native/index.ts";
 import { invalid } from "../../../proto/base/errors.ts";
 import { isNetworkSysctl } from "../../../proto/model/task/sysctl.ts";
 import type { ContainerRequest } from "../request.ts";
@@ -10,9 +10,6 @@ import type { ContainerRequest } from "../request.ts";
 export const PERIOD_US = 100_000;
 /** The kernel's minimum quota. */
 const QUOTA_US_MIN = 1_000;
-
-/** Threads count too. */
-const DEFAULT_PIDS = 4_096;
 
 type Limited = Pick<ContainerRequest, "limits" | "options">;
 
@@ -45,10 +42,10 @@ export function changedResources({
   };
 }
 
-/** A container that has no limit on its processes gets one. */
-export function withDefaultPids(resources: SpecResources): SpecResources {
-  const isUnlimited = (resources.pids?.limit ?? 0) <= 0;
-  return isUnlimited ? { ...resources, pids: { limit: DEFAULT_PIDS } } : resources;
+/** A container that sets no process limit gets the node's default, and -1 means none. Execs count towards it. */
+export function withDefaultPids(resources: SpecResources, { pids }: Limited["limits"]): SpecResources {
+  const limit = pids > 0 ? 0 : defaultPidsLimit();
+  return limit === 0 ? resources : { ...resources, pids: { limit: pids < 0 ? -1 : limit } };
 }
 
 function specCpu({ limits, options }: Limited): NonNullable<SpecResources["cpu"]> {

@@ -39,7 +39,7 @@ export async function update(
   if (limits.nanoCpus !== container.stored.config.limits.nanoCpus) checkCpus(limits);
   checkEnforced({ before: container.stored.config, after: after.config }, container.deps);
   const changed = changedResources({ before: container.stored.config, after: after.config });
-  const resources = withDefaultPids(changed);
+  const resources = withDefaultPids(changed, limits);
   const { running } = container.live;
   if (running !== undefined) await unlessExited(running, () => running.update(resources));
   await container.store(after);

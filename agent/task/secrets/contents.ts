@@ -2,7 +2,7 @@
 
 import { SwarmError } from "../../../proto/base/errors.ts";
 import type { FileVersion } from "../../../proto/gen/objects.ts";
-import type { FileReference } from "../../../proto/gen/specs.ts";
+import type { FileReference, SecretAccess } from "../../../proto/gen/specs.ts";
 import { type TemplateSources, renderFileTemplate } from "../../../proto/model/secrets/file-template.ts";
 import { FILE_MODE, FILE_KIND_NAMES, targetPath, versionId } from "../../../proto/model/secrets/files.ts";
 import { isVariable, secretVariables, variableValue } from "../../../proto/model/secrets/variables.ts";
@@ -16,6 +16,7 @@ export interface TaskFile {
   readonly uid: number;
   readonly gid: number;
   readonly mode: number;
+  readonly access?: SecretAccess | undefined;
   readonly data: Uint8Array;
 }
 
@@ -45,13 +46,14 @@ export function contentsOf(
     container[`${noun}s`]
       .filter((each) => !isVariable(each))
       .map((reference) => {
-        const { gid, mode = FILE_MODE, name, uid } = reference;
+        const { access, gid, mode = FILE_MODE, name, uid } = reference;
         const { data, templateDriver } = versionOf(reference);
         return {
           path: targetPath(noun, reference),
           uid: Number(uid),
           gid: Number(gid),
           mode,
+          ...(access && { access }),
           data: templateDriver === "" ? data : renderFileTemplate({ noun, name, data }, sources),
         };
       }),

@@ -11,11 +11,13 @@ import { Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import type { ReportProgress } from "../../../proto/model/task/status.ts";
+import type { ContainerImage } from "../../container/deps.ts";
 import type { ContainerRequest } from "../../container/request.ts";
 import { idMapFor } from "../../container/userns/node.ts";
 import type { TaskDeps } from "../deps.ts";
 import { requestOf } from "../request.ts";
 import { type TaskFile, contentsOf } from "./contents.ts";
+import { withPrivateAccess } from "./private-files.ts";
 import { FileSource } from "./source.ts";
 
 const PREFIX = "files-";
@@ -25,6 +27,7 @@ const TASKS_MAX = 16;
 interface Making<T> {
   readonly make: (request: ContainerRequest) => Promise<T>;
   readonly report: ReportProgress;
+  readonly image: Pick<ContainerImage, "config" | "layers">;
 }
 
 export class TaskFiles {
@@ -38,7 +41,7 @@ export class TaskFiles {
   }
 
   /** Calls `make` with a request that includes the files as bind mounts. Their sources exist until `make` settles. */
-  async provide<T>(task: NormalizedTask, { make, report }: Making<T>, signal: AbortSignal): Promise<T> {
+  async provide<T>(task: NormalizedTask, { image, make, report }: Making<T>, signal: AbortSignal): Promise<T> {
     const { node, runDir, userns } = this.#deps;
     const idMap = idMapFor(task.spec.container.usernsMode, userns);
     const request = { ...requestOf(task, node), idMap };
@@ -52,8 +55,10 @@ export class TaskFiles {
         mountPrivateTmpfs(dir);
         const mounts = [...spec.mounts];
         // A tmpfs cannot be idmapped before Linux 6.3, so the files get the host's IDs.
-        for (const [index, file] of files.entries())
-          mounts.push(await writeTaskFile(join(dir, String(index)), withHostOwner(idMap, file)));
+        for (const [index, file] of files.entries()) {
+          const owned = withHostOwner(idMap, await withPrivateAccess(file, spec, image));
+          mounts.push(await writeTaskFile(join(dir, String(index)), owned));
+        }
         return await make({ ...request, secretEnv, spec: { ...spec, mounts } });
       } finally {
         await removeTmpfs(dir);

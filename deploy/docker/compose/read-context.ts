@@ -18,6 +18,8 @@ export interface Files {
   /** False if the path is missing, or is something like a pipe that could block a read. */
   isRegular?(path: string): boolean;
   isExecutable?(path: string): boolean;
+  /** Undefined unless it is a regular file on a system with Unix permissions. */
+  permissions?(path: string): Readonly<Record<"mode" | "uid" | "gid", number>> | undefined;
   /** Stdin was pasted into a page. It has no directory or shell, so whatever would depend on one is an error. */
   readonly isPasted?: boolean;
   /** The stored source that the pasted files are an edit of. */

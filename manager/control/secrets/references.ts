@@ -44,7 +44,7 @@ export function withFileVersions(
       checkVariableContent({ env, name, service: spec.name }, content);
       return { ...requested, id, name, version, target: targetPath(noun, requested) };
     }
-    return {
+    const completed = {
       ...requested,
       id,
       name,
@@ -54,7 +54,19 @@ export function withFileVersions(
       gid: gid || "0",
       mode,
     };
+    return withEarlierAccess(completed, before?.task.container[`${noun}s`] ?? []);
   });
+}
+
+/**
+ * Docker's API and pasted files send no `access`, so it is kept. So is its absence, because a service of 0.4.0 may
+ * depend on a file that everyone can read. Changing the reference's owner, mode or target ends both.
+ */
+function withEarlierAccess(reference: FileReference, before: readonly FileReference[]): FileReference {
+  const keys = ["name", "target", "uid", "gid", "mode"] as const;
+  const earlier = before.find((each) => keys.every((key) => each[key] === reference[key]));
+  if (earlier === undefined) return reference;
+  return { ...reference, access: earlier.access && (reference.access ?? earlier.access) };
 }
 
 export function mapReferences(

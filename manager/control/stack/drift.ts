@@ -91,6 +91,7 @@ function comparable(view: ReadTx, stored: NormalizedServiceSpec): NormalizedServ
     ...reference,
     id: "",
     version: 0,
+    access: undefined,
   }));
   const { container, placement } = spec.task;
   const mounts = container.mounts.map((mount) => ({ ...mount, volumeStaysPlain: undefined }));

@@ -163,6 +163,7 @@ function fileRule(noun: FileKindName): (reference: FileReference, scope: Service
     uid: "any",
     gid: "any",
     mode: "any",
+    access: "any",
     env: "any",
   });
 }

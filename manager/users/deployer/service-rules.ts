@@ -19,6 +19,7 @@ import type {
 } from "../../../proto/gen/specs.ts";
 import type { AutoscalePolicy } from "../../../proto/gen/route-specs.ts";
 import { never } from "../../../proto/base/assert.ts";
+import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { parseAffinity } from "../../../proto/model/service/affinity.ts";
 import { CONTAINER_RULES } from "./container-rules.ts";
 import { checkAttachment, checkPort } from "./network-rules.ts";
@@ -36,7 +37,13 @@ import { liveServiceNamed } from "../../store/lookups.ts";
 const resources = fields<Resources>({
   nanoCpus: "any",
   memoryBytes: "any",
-  pids: "any",
+  pids: (pids, { before, review }) => {
+    if (pids === 0 || pids === before?.task.limits.pids) return;
+    // A node reports its default limit, or 0 if it has none.
+    const isAbove = ({ description }: NormalizedNode): boolean => pids > (description.resources?.pids || Infinity);
+    if (pids < 0 || review.view.nodes.all().some(isAbove))
+      review.requireGrant("a process limit above a node's default", { kind: "pids", value: String(pids) });
+  },
   generic: (generic, { review }) => {
     for (const { kind } of generic) review.adminOnly(`the generic resource ${kind}`);
   },

@@ -9,6 +9,7 @@ import type {
   Mount,
   MountedImage,
   ProjectFiles,
+  SecretAccess,
   Ulimit,
 } from "../../../proto/gen/specs.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
@@ -20,7 +21,11 @@ export const logConfig: Mask<LogConfig> = maskOf<LogConfig>()(["driver"], { opti
 
 const localImage = maskOf<LocalImage>()(["node", "createdAtMs"], {});
 
-const files = each(maskOf<FileReference>()(["id", "name", "version", "target", "uid", "gid", "mode", "env"], {}));
+const access = maskOf<SecretAccess>()(["privateMode", "sourceUid", "sourceGid", "setsUid", "setsGid", "setsMode"], {});
+
+const files = each(
+  maskOf<FileReference>()(["id", "name", "version", "target", "uid", "gid", "mode", "env"], { access }),
+);
 
 const mountedImage = maskOf<MountedImage>()(["subpath"], {
   digest: (digest, image) => (image.files === undefined ? digest : HIDDEN),

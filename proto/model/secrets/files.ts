@@ -31,9 +31,11 @@ export function fileReferences({ secrets, configs }: ContainerSpec): readonly Fi
 /** "db (version 2) -> /run/secrets/db", plus owner and mode if they are not the defaults. */
 export function describeFileReferences(container: ContainerSpec, noun: FileKindName): readonly string[] {
   return container[`${noun}s`].map((reference) => {
-    const { gid, mode = FILE_MODE, name, uid, version } = reference;
+    const { access, gid, mode = FILE_MODE, name, uid, version } = reference;
     const owner = `${Number(uid)}:${Number(gid)}`;
-    const rights = owner === "0:0" && mode === FILE_MODE ? "" : ` (${owner}, 0${mode.toString(8)})`;
+    const plain = owner === "0:0" && mode === FILE_MODE ? "" : ` (${owner}, 0${mode.toString(8)})`;
+    const privateOwner = `${access?.setsUid === true ? uid : "user"}:${access?.setsGid === true ? gid : "group"}`;
+    const rights = access?.privateMode ? ` (${privateOwner}, 0${access.privateMode.toString(8)})` : plain;
     return `${name}${version === 0 ? "" : ` (version ${version})`} -> ${targetPath(noun, reference)}${rights}`;
   });
 }

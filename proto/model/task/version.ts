@@ -65,11 +65,16 @@ function comparable(spec: NormalizedTaskSpec): object {
     volumeSeed: boundFileVersion(mount),
     volumeCreateSubpath: undefined,
   }));
+  // The owner of a secret's source file differs between the checkouts that deploy a stack.
+  const secrets = spec.container.secrets.map((each) => ({
+    ...each,
+    access: each.access && { ...each.access, sourceUid: 0, sourceGid: 0 },
+  }));
   // Such a task has the digest that its service pulled first, or was the one to pull it.
   const imageDigest = spec.container.pinsLater === true ? undefined : spec.container.imageDigest;
   return {
     ...spec,
-    container: { ...spec.container, mounts, imageDigest, pinsLater: undefined },
+    container: { ...spec.container, mounts, secrets, imageDigest, pinsLater: undefined },
     networks,
     placement: spec.placement.follows,
   };

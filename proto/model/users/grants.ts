@@ -16,6 +16,7 @@ export const GRANT_KINDS = [
   "bind",
   "capability",
   "metadata",
+  "pids",
   "image",
   "build",
   "login",
@@ -37,6 +38,7 @@ export function isGranted({ spec }: NormalizedUser, { kind, value }: Grant): boo
     const pattern = text.slice(kind.length + 1);
     if (pattern === "*") return true;
     if (kind === "port" || kind === "bypass-firewall") return isInPortRange(value, pattern);
+    if (kind === "pids") return pattern === "-1" || (value !== "-1" && Number(value) <= Number(pattern));
     if (kind === "host") return isInSite(value, pattern);
     // "shop-*" must not name every registry whose host begins that way.
     if ((kind === "image" || kind === "build") && value.includes("/") && !pattern.includes("/")) return false;

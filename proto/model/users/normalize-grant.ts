@@ -33,6 +33,10 @@ const FORMS: Readonly<Partial<Record<GrantKind, Form>>> = {
   },
   capability: { normalize: (value) => capabilityName(value) ?? undefined, expected: "a capability, such as NET_ADMIN" },
   bind: { normalize: (value) => (value.startsWith("/") ? cleanPath(value) : undefined), expected: "an absolute path" },
+  pids: {
+    normalize: (value) => (/^(?:-1|[1-9]\d*)$/.test(value) ? value : undefined),
+    expected: "a process limit, or -1 for none",
+  },
   image: REPOSITORY,
   build: REPOSITORY,
   http: {

@@ -207,6 +207,8 @@ function fileChanges({ fileIds }: LabFacts): readonly Change[] {
       { path: `${at}name`, value: "first" },
       { path: `${at}id`, value: fileIds[kind], with: { [`${at}name`]: "second" } },
       ...each(at, { version: 1, target: `/etc/${kind}`, uid: "65534", gid: "65534", mode: 0o440 }),
+      ...each(`${at}access.`, { privateMode: 0o600, sourceUid: 1, sourceGid: 1 }),
+      ...each(`${at}access.`, { setsUid: true, setsGid: true, setsMode: true }),
       { path: `${next}env`, value: "PASSWORD", with: { [`${next}name`]: "first" }, isRefused: kind === "configs" },
     ];
   });

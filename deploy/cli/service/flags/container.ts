@@ -49,7 +49,7 @@ export const MEMORY_SWAPPINESS: Flag = {
 /** -1 is unlimited too, as in Docker. The managers enforce the limit, so a count above it exits with 1 rather than 125. */
 export const LIMIT_PIDS: Flag = {
   flag: "--limit-pids <int>",
-  help: "Limit maximum number of processes (default 0 = unlimited)",
+  help: "Maximum number of processes and threads (0 for the node's default, -1 for unlimited)",
   set: (spec, value) => LIMITS.set(spec, { pids: parsePidsLimit(value) }),
 };
 

@@ -157,6 +157,7 @@ export function diskFiles(stdin?: Uint8Array): Files {
     bytes,
     isRegular,
     isExecutable,
+    permissions: (path) => (process.platform !== "win32" && isRegular(path) ? statSync(path) : undefined),
     text: (path) => linesOf(asUtf8(bytes(path)), path === "-" ? "stdin" : path).join("\n"),
   };
 }

@@ -63,6 +63,7 @@ export class ProjectPaths {
       bytes: (path) => files.bytes(checked(path)),
       isRegular: (path) => this.outside(path) === undefined && files.isRegular?.(path) !== false,
       isExecutable: (path) => files.isExecutable?.(path) === true,
+      permissions: (path) => files.permissions?.(path),
     };
   }
 

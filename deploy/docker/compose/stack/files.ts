@@ -1,7 +1,7 @@
 // Reads the secrets and configs of a stack, and the references of services to them. Contents are copied byte for byte
 // and never appear in messages.
 
-import { FileReference } from "../../../../proto/gen/specs.ts";
+import { FileReference, SecretAccess } from "../../../../proto/gen/specs.ts";
 import { StackFile, type StackSpec } from "../../../../proto/gen/stacks.ts";
 import { FILE_BYTES_MAX, FILE_MODE } from "../../../../proto/model/secrets/files.ts";
 import { checkStackSize } from "../../../../proto/model/service/stack-size.ts";
@@ -11,7 +11,7 @@ import { own, locationOf, errorAt, sortedBy, withErrorContext } from "../locatio
 import { type ReadContext, attempt } from "../read-context.ts";
 import { routeFiles } from "../schema/routes.ts";
 import { secretEnvOf } from "../schema/x-tsswarm.ts";
-import type { FileObject, Service } from "../types.ts";
+import type { FileObject, FileUse, Service } from "../types.ts";
 import { type StackScope, fullName, isSet, createMessage, stackLabels } from "./scope.ts";
 import { earlierInput, noteInput } from "../usage.ts";
 
@@ -98,13 +98,35 @@ export function contentOf(declared: FileObject, reading: ReadContext): Uint8Arra
 }
 
 export function fileReferences(kind: Kind, service: Service, scope: StackScope): readonly FileReference[] {
-  const references = (service[`${kind}s`] ?? []).map(({ source = "", target, uid = "0", gid = "0", mode }) => {
+  const references = (service[`${kind}s`] ?? []).map((use) => {
+    const { source = "", target, uid = "0", gid = "0" } = use;
     const declared = own<FileObject>(scope.model[`${kind}s`], source);
     const name = fullName(scope, source, declared);
-    mode ??= isExecutable(kind, source, scope) ? FILE_MODE | 0o111 : FILE_MODE;
-    return createMessage(FileReference, { name, target: isSet(target) ? target : source, uid, gid, mode });
+    const mode = use.mode ?? (isExecutable(kind, source, scope) ? FILE_MODE | 0o111 : FILE_MODE);
+    const access = kind === "secret" ? accessOf(use, declared?.file, scope) : undefined;
+    return createMessage(FileReference, { name, target: isSet(target) ? target : source, uid, gid, mode, access });
   });
   return sortedBy(references, ({ name }) => name);
+}
+
+/** Undefined if the mode is unknown, as for pasted files. The managers then keep the service's current access. */
+function accessOf(use: FileUse, file: string | undefined, { reading }: StackScope): SecretAccess | undefined {
+  const source = use.mode === undefined && file !== undefined ? reading.files.permissions?.(file) : undefined;
+  const mode = use.mode ?? source?.mode;
+  // The reference itself says everything if it differs from each default.
+  const isComplete = use.mode !== undefined && Number(use.uid) > 0 && Number(use.gid) > 0;
+  if (mode === undefined || isComplete) return undefined;
+  if ((mode & 0o004) !== 0) return SecretAccess.create();
+  // A user namespace has no larger IDs.
+  const id = (value = 0): number => (value <= 0xffff ? value : 0);
+  return {
+    privateMode: mode & 0o770,
+    sourceUid: id(source?.uid),
+    sourceGid: id(source?.gid),
+    setsUid: use.uid !== undefined,
+    setsGid: use.gid !== undefined,
+    setsMode: use.mode !== undefined,
+  };
 }
 
 export function variableReferences(service: Service, scope: StackScope): readonly FileReference[] {

@@ -62,7 +62,7 @@ export function resourcesOf(service: Service): { readonly limits: Resources; rea
     limits: messageOf(LIMITS, service, {
       nanoCpus: cpusOf(limits) ?? cpusOf(service) ?? 0,
       memoryBytes: Math.max(0, Number(limits.memory ?? service.mem_limit ?? 0)),
-      pids: Math.max(0, limits.pids ?? service.pids_limit ?? 0),
+      pids: Math.max(-1, limits.pids ?? service.pids_limit ?? 0),
       memorySwapBytes: swap === 0 ? undefined : swap,
     }),
     reservations: messageOf(RESERVATIONS, service, {

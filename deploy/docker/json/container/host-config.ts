@@ -94,7 +94,7 @@ function limitsJson({ limits, options, restart }: UpdatableConfig): JsonObject {
     MemorySwap: limits.memorySwapBytes ?? 2 * limits.memoryBytes,
     MemorySwappiness: limits.memorySwappiness ?? null,
     OomKillDisable: options.oomKillDisable,
-    PidsLimit: limits.pids || null,
+    PidsLimit: limits.pids > 0 ? limits.pids : null,
     ...Object.fromEntries(UNSUPPORTED_NUMBERS.map((key) => [key, 0])),
     ...Object.fromEntries(UNSUPPORTED_LISTS.map((key) => [key, []])),
   };

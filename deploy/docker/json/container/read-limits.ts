@@ -60,7 +60,7 @@ function readResources(before: Resources, host: Fields): Resources {
     memoryBytes: host.integer("Memory", { min: 0 }) || before.memoryBytes,
     memorySwapBytes: host.integer("MemorySwap", { min: -1 }) || before.memorySwapBytes,
     memorySwappiness: swappiness < 0 ? before.memorySwappiness : swappiness,
-    pids: host.has("PidsLimit") ? Math.max(0, host.integer("PidsLimit")) : before.pids,
+    pids: host.has("PidsLimit") ? Math.max(-1, host.integer("PidsLimit")) : before.pids,
   };
 }
 

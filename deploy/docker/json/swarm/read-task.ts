@@ -27,7 +27,7 @@ export function readTaskSpec(service: Fields): TaskSpec {
   return readMessage(TASK, task, {
     container,
     limits: readLimits(resources),
-    reservations: readMessage(RESERVATIONS, reservations, readCounts(reservations)),
+    reservations: readMessage(RESERVATIONS, reservations, readCounts(reservations, 0)),
     restart: readMessage(RESTART, task.object("RestartPolicy"), {}),
     placement: readPlacement(task.object("Placement"), { isPinned: container.imageDigest !== "" }),
     // Some tools send a timestamp here. Only a change of the value matters.
@@ -47,12 +47,12 @@ function readLimits(resources: Fields): Resources {
     resources.has(key) ? resources.integer(key, { min: -1 }) : undefined;
   const [limits, swappiness] = [resources.object("Limits"), given("MemorySwappiness")];
   const memorySwappiness = swappiness === -1 ? undefined : swappiness;
-  return withSwap(readMessage(LIMITS, limits, { ...readCounts(limits), memorySwappiness }), given("SwapBytes"));
+  return withSwap(readMessage(LIMITS, limits, { ...readCounts(limits, -1), memorySwappiness }), given("SwapBytes"));
 }
 
-function readCounts(resources: Fields): Pick<Resources, "pids" | "generic"> {
+function readCounts(resources: Fields, pidsMin: number): Pick<Resources, "pids" | "generic"> {
   return {
-    pids: Math.max(0, resources.integer("Pids", { min: Number.MIN_SAFE_INTEGER })),
+    pids: Math.max(pidsMin, resources.integer("Pids", { min: Number.MIN_SAFE_INTEGER })),
     generic: readGeneric(resources.objects("GenericResources")),
   };
 }

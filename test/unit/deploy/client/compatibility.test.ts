@@ -59,6 +59,8 @@ const REQUESTS: Record<string, Call[]> = {
   "a volume for a project's writable file": mount({ volumeLabels: { "tsswarm-file": "./a" } }),
   "ports that bypass the firewall": service({ endpoint: { bypassFirewall: true } }),
   "applying the nodes' firewalls to published ports": service({ endpoint: { ports: [{ behindFirewall: true }] } }),
+  "private secret files": container({ secrets: [{ access: {} }] }),
+  "a process limit of -1": service({ task: { limits: { pids: -1 } } }),
   "converting a plain volume": mount({ volumeStaysPlain: true }),
   "the mount option shared-storage": mount({ sharedStorage: true }),
   "pinning an image to its first pull": container({ pinsLater: true }),

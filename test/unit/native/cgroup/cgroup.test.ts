@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { usageV1 } from "../../../../native/cgroup/usage.ts";
 import { openCgroups, parseCgroupMounts } from "../../../../native/cgroup/cgroup.ts";
+import { defaultPidsLimit } from "../../../../native/cgroup/default-pids.ts";
 import { missingLimits } from "../../../../native/cgroup/missing-limits.ts";
 import type { CgroupLayout } from "../../../../native/cgroup/types.ts";
 import { weightOfShares } from "../../../../native/cgroup/v2-limits.ts";
@@ -166,6 +167,18 @@ test("rejects a limit whose controller is missing, and leaves nothing behind", (
   );
   assert.equal(driver.find("/tsswarm/c"), undefined);
   assert.deepEqual(missingLimits(fake.layout, false), ["cpuset", "pids"]);
+});
+
+test("the default process limit leaves most of the host's threads and IDs free", (t) => {
+  const limit = (controllers: string, pidMax: number, threadsMax: number): number => {
+    const fake = fakeV2(t, controllers);
+    fake.group("/kernel", { pid_max: String(pidMax), "threads-max": String(threadsMax) });
+    return defaultPidsLimit(fake.layout, `${fake.layout.v2}/kernel`);
+  };
+  assert.equal(limit("pids", 4_194_304, 15_000), 6_000);
+  assert.equal(limit("pids", 32_768, 500_000), 13_107);
+  assert.equal(limit("pids", 4_194_304, 500_000), 200_000);
+  assert.equal(limit("cpu", 32_768, 15_000), 0);
 });
 
 test("without the memory controller, applies the other limits and reports that memory is not limited", (t) => {

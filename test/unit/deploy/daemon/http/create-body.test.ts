@@ -82,7 +82,7 @@ test("converts mounts, names and security options for the engine", () => {
 test("an update changes the fields that it specifies", () => {
   const { config } = read(HOST);
   const updated = withLimits(config, Fields.of({ Memory: 0, PidsLimit: -1, RestartPolicy: { Name: "" } }));
-  assert.deepEqual(updated, { ...config, limits: { ...config.limits, pids: 0 } });
+  assert.deepEqual(updated, { ...config, limits: { ...config.limits, pids: -1 } });
 });
 
 test("rejects or warns about unsupported fields by name", () => {

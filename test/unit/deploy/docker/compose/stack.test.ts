@@ -67,8 +67,9 @@ configs: {c: {content: "b=$B"}}`;
   const { secrets, configs, services } = shop({ "compose.yml": file, "a.txt": "$B\r\n" }, { env: { B: "2" } }).spec;
   const contents = [...secrets, ...configs].map(({ name, data }) => `${name} ${Buffer.from(data).toString()}`);
   assert.deepEqual(contents, ["shop_a $B\r\n", "shop_b 2", "shop_c b=2"]);
+  const access = { privateMode: 0o400, sourceUid: 0, sourceGid: 0, setsUid: true, setsGid: false, setsMode: true };
   assert.deepEqual(services[0]?.spec?.task?.container?.secrets.slice(0, 2), [
-    FileReference.create({ name: "e", target: "t", uid: "7", gid: "0", mode: 0o400 }),
+    FileReference.create({ name: "e", target: "t", uid: "7", gid: "0", mode: 0o400, access }),
     FileReference.create({ name: "shop_a", target: "a", uid: "0", gid: "0", mode: 0o444 }),
   ]);
 });

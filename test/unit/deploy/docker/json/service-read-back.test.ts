@@ -52,11 +52,16 @@ test("zeros, explicit defaults and settings without effect read back, but are no
   const TaskTemplate = {
     ContainerSpec: { Init: false, StopGracePeriod: 1e10, Privileges: { SELinuxContext: { Disable: true } } },
     RestartPolicy: { Delay: 5e9, Window: 0 },
-    Resources: { Limits: { Pids: -1 } },
   };
   assert.partialDeepStrictEqual(apiSpecJson(stored({ TaskTemplate })), { TaskTemplate });
   assert.deepEqual(stored({ TaskTemplate }).task, stored({}).task);
   assert.deepEqual(serviceSpecJson(stored({ TaskTemplate })), serviceSpecJson(stored({})));
+});
+
+test("a process limit of -1 reads back, and is part of the task", () => {
+  const TaskTemplate = { Resources: { Limits: { Pids: -1 } } };
+  assert.partialDeepStrictEqual(apiSpecJson(stored({ TaskTemplate })), { TaskTemplate });
+  assert.equal(stored({ TaskTemplate }).task.limits.pids, -1);
 });
 
 test("a later change through another front end shows, and the rest stays as sent", () => {

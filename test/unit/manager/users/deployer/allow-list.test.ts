@@ -61,6 +61,7 @@ const GRANTED: readonly (readonly [string, NormalizedServiceSpec])[] = [
   ["port=30000-32767", port({})],
   ["port=*", port({ publishMode: PortConfig_PublishMode.HOST })],
   ["bind=/srv/shop", mount({ source: "/srv//shop/" })],
+  ["pids=-1", service({}, { limits: { pids: -1 } })],
   ["capability=NET_ADMIN", service({ capabilityAdd: ["cap_net_admin"] })],
   ["metadata=shop_web", service({ allowMetadata: true })],
   ["capability=ALL", service({ capabilityAdd: ["ALL"] })],
@@ -139,6 +140,16 @@ async function assertDeniedEverywhere(bench: Bench, spec: NormalizedServiceSpec,
 
 for (const [title, spec] of Object.entries(ALLOWED))
   test(`a deployer needs no grant for ${title}`, async () => assertAllowed(await Bench.open(), spec));
+
+test("a process limit needs a grant only above a node's default", async () => {
+  const bench = await Bench.open();
+  const limited = (pids: number): NormalizedServiceSpec => service({}, { limits: { pids } });
+  const size = { memoryBytes: 2e9, pids: 6_000 };
+  bench.fake.addNode("small", size);
+  await bench.ci.planService({ id: "", spec: limited(6_000) }, LOCAL);
+  bench.allow("pids=9000");
+  await assertAllowed(bench, limited(6_001));
+});
 
 for (const [grant, spec] of GRANTED)
   test(`a denial names ${grant}, which then allows the service`, async () => {
