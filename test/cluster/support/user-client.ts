@@ -52,6 +52,8 @@ export interface UserClient {
   call(name: string, signal?: AbortSignal, request?: object): Promise<string>;
   /** Like `call`, but reads a stream to its end, and reports an error in it. */
   complete(name: string, request: object): Promise<string>;
+  /** Returns the responses until the call ends or the signal aborts, followed by the error, if any. */
+  read(name: string, request: object, signal: AbortSignal): Promise<Buffer>;
   close(): void;
 }
 
@@ -59,6 +61,7 @@ interface Sent {
   readonly request: object;
   readonly signal: AbortSignal;
   readonly toEnd: boolean;
+  readonly onResponse?: (bytes: Uint8Array) => void;
 }
 
 export function userClient(path: string, tls: { ca: string; cert?: string; key?: string }): UserClient {
@@ -71,12 +74,13 @@ export function userClient(path: string, tls: { ca: string; cert?: string; key?:
   const link = new Link("the manager", dial, new AbortController().signal);
   const session = reconnecting(link.peer, () => upgradeToRpc(link, 30_000));
   const client = createRemoteClient(SERVICE, session);
-  const send = async (name: string, { request, signal, toEnd }: Sent): Promise<void> => {
+  const send = async (name: string, { onResponse, request, signal, toEnd }: Sent): Promise<void> => {
     const method = SERVICE[name];
     if (method === undefined) {
       const response = await new HttpTransport(link, signal).stream(name as never, { ref: MISSING, ...request });
       // Other responses are read to their end, so that the connection is reused.
-      const body = name === "GET /events" ? "" : String(await buffer(response));
+      const body = name === "GET /events" && onResponse === undefined ? "" : String(await buffer(response));
+      onResponse?.(Buffer.from(body));
       if (toEnd && body.includes('"errorDetail"')) throw preconditionError(body);
       return;
     }
@@ -84,9 +88,12 @@ export function userClient(path: string, tls: { ca: string; cert?: string; key?:
     const call = client[name] as (input: unknown, options: object) => Promise<unknown> | AsyncIterable<StreamFrame>;
     const stream = Symbol.asyncIterator in request ? request : Readable.from([message]);
     const answer = call(method.requestStream ? stream : message, { signal });
-    if (answer instanceof Promise) await answer;
+    const report = (response: unknown): void => onResponse?.(method.responseSerialize(response));
+    if (answer instanceof Promise) report(await answer);
     else
-      for await (const { frame } of answer) {
+      for await (const response of answer) {
+        report(response);
+        const { frame } = response;
         if (!toEnd || frame?.$case === "exit") return;
         if (frame?.$case === "error") throw preconditionError(frame.value.message);
       }
@@ -106,6 +113,15 @@ export function userClient(path: string, tls: { ca: string; cert?: string; key?:
   return {
     call: (name, signal = link.signal, request = {}) => answerTo(name, { request, signal, toEnd: false }),
     complete: (name, request) => answerTo(name, { request, signal: AbortSignal.timeout(30_000), toEnd: true }),
+    read: async (name, request, signal) => {
+      const parts: Uint8Array[] = [];
+      const sent = { request, signal, toEnd: true, onResponse: (bytes: Uint8Array) => void parts.push(bytes) };
+      const answer = await answerTo(name, sent).catch((error: unknown) => {
+        if (!signal.aborted) throw error;
+        return "";
+      });
+      return Buffer.concat([...parts, Buffer.from(answer)]);
+    },
     close: link.close,
   };
 }
