@@ -18,13 +18,13 @@ const BROKEN: ReadonlySet<string> = new Set(["ECONNRESET", "EPIPE", "ECONNABORTE
 /** The error code for a plain HTTP response to a TLS handshake. */
 export const PLAIN_ANSWER = "PLAIN_ANSWER";
 
-/** Converts an error from a connection to `url`. */
-export function connectionError(error: unknown, method: string, url: URL): RegistryError {
+/** Converts an error from a connection to `url`. `referrer` is the registry whose certs.d directory applies to it. */
+export function connectionError(error: unknown, method: string, url: URL, referrer: string = url.host): RegistryError {
   if (error instanceof RegistryError) return error;
   const code = codeOf(error);
   // Omit the query, because storage URLs carry secrets in it.
   const called = `${method[0] ?? ""}${method.slice(1).toLowerCase()} "${url.origin}${url.pathname}"`;
-  return new RegistryError(`${called}: ${reasonOf(error, code, url)}`, {
+  return new RegistryError(`${called}: ${reasonOf(error, code, url, referrer)}`, {
     status: 0,
     code: isPlainHttpResponse(error) ? PLAIN_ANSWER : code,
     isTransient: BROKEN.has(code),
@@ -32,8 +32,8 @@ export function connectionError(error: unknown, method: string, url: URL): Regis
   });
 }
 
-function reasonOf(error: unknown, code: string, { host, hostname }: URL): string {
-  const directory = `/etc/docker/certs.d/${host}`;
+function reasonOf(error: unknown, code: string, { host, hostname }: URL, referrer: string): string {
+  const directory = `/etc/docker/certs.d/${referrer}`;
   const unverified = `To accept it from a registry, start tsswarmd with --insecure-registry ${host}`;
   if (code === "ENOTFOUND") return `lookup ${hostname}: no such host`;
   if (code === "EAI_AGAIN") return `lookup ${hostname}: temporary failure in name resolution`;
@@ -51,6 +51,7 @@ function reasonOf(error: unknown, code: string, { host, hostname }: URL): string
   if (code === "CERT_HAS_EXPIRED") {
     return `tls: failed to verify certificate: x509: certificate has expired; this node's clock may be wrong. ${unverified}`;
   }
+  if (code.startsWith("CERT_")) return `tls: failed to verify certificate: ${errorText(error)}. ${unverified}`;
   if (isPlainHttpResponse(error)) {
     return (
       "http: server gave HTTP response to HTTPS client. " +

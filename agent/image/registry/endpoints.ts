@@ -108,6 +108,7 @@ export class Endpoints {
       tls: route.tls.isVerified ? route.tls : await certificates.verified(name),
       isListed: false,
       isRemote: !isLocal,
+      referrer: name,
     };
   }
 

@@ -38,6 +38,8 @@ export interface Route {
   readonly addresses?: readonly string[] | undefined;
   /** The server must not be at a loopback or link-local address. */
   readonly isRemote?: boolean;
+  /** The registry that refers to the server, and whose certs.d directory `tls` comes from. */
+  readonly referrer?: string;
   /** Consulted before a loopback or link-local address is dialed that the fields above allow. */
   readonly isTrusted?: ((signal: AbortSignal) => Promise<boolean>) | undefined;
 }
@@ -73,7 +75,7 @@ const IDLE_MS = 30_000;
 const AGENTS_MAX = 100;
 
 const REMOTE_ONLY: AddressRule = Object.assign((address: string) => isNodeLocal(address), {
-  advice: "which a remote registry cannot refer to. To allow that, list it with --insecure-registry",
+  advice: "which a remote registry cannot refer to",
   trustsProxy: true,
 });
 
@@ -104,8 +106,12 @@ export class Transport {
     try {
       return await this.#sendChecked({ ...call, isRemote: isRemote || isTrusted !== undefined }, signal);
     } catch (error) {
-      const mayBeLocal = !isRemote && isTrusted !== undefined;
-      if (!mayBeLocal || !(error instanceof RegistryError) || error.code !== FORBIDDEN_ADDRESS) throw error;
+      if (!(error instanceof RegistryError) || error.code !== FORBIDDEN_ADDRESS) throw error;
+      if (this.#rule(call) === REMOTE_ONLY) {
+        const message = `${error.message}. To allow that, start tsswarmd with --insecure-registry ${call.url.host}`;
+        throw new RegistryError(message, { status: 0, code: FORBIDDEN_ADDRESS, isTransient: false });
+      }
+      if (isRemote || isTrusted === undefined) throw error;
       if (!(await isTrusted(signal))) {
         const message = `${call.url.hostname} is a loopback or link-local address of the node, which a deployer's registry may use only if an image or login grant covers it`;
         throw new RegistryError(message, { status: 0, code: FORBIDDEN_ADDRESS, isTransient: false });
@@ -186,14 +192,14 @@ export class Transport {
 
   async #exchange(
     request: ClientRequest,
-    { method, url, body }: HttpRequest,
+    { method, url, body, referrer }: HttpRequest,
     idleTimeout: IdleTimeout,
   ): Promise<IncomingMessage> {
     idleTimeout.expect(CONNECT_MS, `could not connect to ${url.host}`, false);
     const answered = new Promise<IncomingMessage>((resolve, reject) => {
       request.once("response", resolve);
       // Stays attached for the life of the request. An error after the headers is reported by the body.
-      request.on("error", (error) => reject(connectionError(error, method, url)));
+      request.on("error", (error) => reject(connectionError(error, method, url, referrer)));
       request.once("close", () => reject(connectionError(new Error("connection closed"), method, url)));
     });
     const isConnected = new Promise<void>((resolve) => {

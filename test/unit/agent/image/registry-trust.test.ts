@@ -7,6 +7,7 @@ import { createSecureContext } from "node:tls";
 import { isNodeLocal } from "../../../../agent/image/registry/address-rule.ts";
 import { Certificates } from "../../../../agent/image/registry/certificates.ts";
 import type { RegistryClientOptions } from "../../../../agent/image/registry/client.ts";
+import { connectionError } from "../../../../agent/image/registry/connection-error.ts";
 import { Endpoints } from "../../../../agent/image/registry/endpoints.ts";
 import { parseImageReference } from "../../../../proto/model/image/reference.ts";
 import { makeCertificates } from "../../../support/registry/certificates.ts";
@@ -117,7 +118,8 @@ test("a remote registry cannot send a pull to the node's loopback address, unles
   assert.deepEqual(fromRegistry, Buffer.from(bytes));
   let target = "";
   registry.change(/blobs/, (_, { path }) => reply(307, { location: `http://${target}${path}` }), 99);
-  for (target of [inner.host, `localhost:${inner.port}`]) await assert.rejects(read(), /loopback or link-local/);
+  for (target of [inner.host, `localhost:${inner.port}`])
+    await assert.rejects(read(), new RegExp(`loopback or link-local.* --insecure-registry ${target}$`));
   assert.deepEqual(inner.calls(), []);
   assert.deepEqual(await read(clientWith(target)), Buffer.from(bytes));
 });
@@ -140,4 +142,17 @@ test("a remote registry cannot refer to loopback, even with a valid certificate"
   for (const url of [plain.url, secure])
     for (const options of [{}, { forbids: isNodeLocal }]) await assert.rejects(pull(url, options), forbidden);
   assert.deepEqual([...plain.calls(), ...valid.calls(), ...invalid.calls()], []);
+});
+
+test("the error for a token server names the directory and the flag that make it work", async (t) => {
+  const other = await serve(t, { tls });
+  const access = { kind: "token", username: "anna", password: "a", realm: "https://r.test:8443/token" } as const;
+  const { host } = await serve(t, { access });
+  const { client } = testClient({ environment: await remote(t, other.port) });
+  const fix = `certs.d/${host}/ca.crt, or start tsswarmd with --insecure-registry r.test:8443$`;
+  await assert.rejects(client.logIn(loginOf(host, "anna", "a"), signal), new RegExp(fix));
+  for (const code of ["CERT_NOT_YET_VALID", "CERT_SIGNATURE_FAILURE", "CERT_HAS_EXPIRED"]) {
+    const { message } = connectionError(Object.assign(new Error("bad"), { code }), "GET", new URL(access.realm));
+    assert.match(message, /--insecure-registry r.test:8443$/);
+  }
 });
