@@ -60,10 +60,11 @@ export function withFileVersions(
 
 /**
  * Docker's API and pasted files send no `access`, so it is kept. So is its absence, because a service of 0.4.0 may
- * depend on a file that everyone can read. Changing the reference's owner, mode or target ends both.
+ * depend on a file that everyone can read. Changing the reference's owner, mode or target ends both. The secret's name
+ * does not count, because rotations change it.
  */
 function withEarlierAccess(reference: FileReference, before: readonly FileReference[]): FileReference {
-  const keys = ["name", "target", "uid", "gid", "mode"] as const;
+  const keys = ["target", "uid", "gid", "mode"] as const;
   const earlier = before.find((each) => keys.every((key) => each[key] === reference[key]));
   if (earlier === undefined) return reference;
   return { ...reference, access: earlier.access && (reference.access ?? earlier.access) };

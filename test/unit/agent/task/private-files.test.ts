@@ -65,11 +65,12 @@ test("an explicit owner, group or mode applies", async () => {
   assert.equal(await written(referenceTo(0o600, { uid: "5" }), { user: "app" }), "5:0 444");
 });
 
+const byName = (name: string) => [{ id: name, current: 1, spec: { name } }];
+const view = { secrets: { byName }, fileVersions: { get: () => ({}) } } as unknown as ReadTx;
+const specOf = (reference: FileReference) =>
+  normalizeServiceSpec(ServiceSpec.create({ task: { container: { secrets: [reference] } } }));
+
 test("a deploy replaces tasks only if the mode changed, and leaves the files of 0.4.0 as they are", () => {
-  const secret = { id: "s", current: 1, spec: { name: "key" } };
-  const view = { secrets: { byName: () => [secret] }, fileVersions: { get: () => ({}) } } as unknown as ReadTx;
-  const specOf = (reference: FileReference) =>
-    normalizeServiceSpec(ServiceSpec.create({ task: { container: { secrets: [reference] } } }));
   const replaces = (from: FileReference, to: FileReference): boolean => {
     const before = withFileVersions(view, specOf(from));
     return !sameButPlacement(before.task, withFileVersions(view, specOf(to), before).task);
@@ -81,4 +82,14 @@ test("a deploy replaces tasks only if the mode changed, and leaves the files of 
   assert.ok(!replaces(closed, bare));
   assert.ok(!replaces(bare, closed));
   assert.ok(replaces(bare, referenceTo(0o600, { mode: 0o400 })));
+});
+
+test("a rotation to a secret with another name keeps the file's owner and mode", () => {
+  const rotated = (from: FileReference, to: FileReference): FileReference["access"] =>
+    withFileVersions(view, specOf({ ...to, name: "key2" }), withFileVersions(view, specOf(from))).task.container
+      .secrets[0]?.access;
+  const closed = referenceTo(0o600);
+  const bare = { ...closed, access: undefined };
+  assert.equal(rotated(closed, bare)?.privateMode, 0o600, "service update and Docker's API send no access");
+  assert.equal(rotated(bare, closed), undefined, "a service of 0.4.0 may need a file that everyone can read");
 });
