@@ -103,7 +103,7 @@ test("a seccomp profile is stored as the same text by all front ends, and plans 
     cli: [`--security-opt=seccomp=${profilePath}`, "--security-opt=no-new-privileges"],
     api: { TaskTemplate: { ContainerSpec: { Privileges: { Seccomp, NoNewPrivileges: true } } } },
     stack: { security_opt: [`seccomp:${profilePath}`, "no-new-privileges"] },
-    stackFlags: ["--allow=seccomp"],
+    stackFlags: [`--allow=seccomp,fs.read=${directory}`],
   };
   const spec = await created("cli", requests);
   assert.deepEqual(JSON.parse(spec.task.container.seccomp), PROFILE);
@@ -193,7 +193,7 @@ test("a user namespace excludes privileges that need the host's", async () => {
   );
 });
 
-test("a stack's service leaves its user namespace only when allowed, or with a warning", async () => {
+test("a stack's service leaves its user namespace only when allowed, or confirmed", async () => {
   const cluster = await ServiceCluster.start();
   cluster.fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1", needsLevel: 3 }))));
   cluster.fake.changeNode("n1", (node) => ({
@@ -210,9 +210,9 @@ test("a stack's service leaves its user namespace only when allowed, or with a w
     /would lose userns: add --allow userns/,
   );
   await redeploy(cluster, { stack: confined });
-  assert.doesNotMatch(cluster.warnings, /it loses/);
-  assert.equal((await redeploy(cluster, {})).usernsMode, "");
-  assert.match(cluster.warnings, /service shop_web: it loses --userns private: to keep it, add userns_mode: private/);
+  await assert.rejects(redeploy(cluster, {}), /shop_web loses its user namespace.* userns_mode: private[^]*--yes/);
+  assert.equal(cluster.spec.task.container.usernsMode, "private");
+  assert.equal((await redeploy(cluster, { stackFlags: ["--yes"] })).usernsMode, "");
 });
 
 test("an update through Docker's API keeps the user namespace, and --userns default removes it", async () => {

@@ -2,7 +2,7 @@
 // removals for `--prune`.
 
 import { equalValues } from "../../../proto/base/equal.ts";
-import { type WarningText, asWarning, labeled } from "../../../proto/base/warning.ts";
+import { asWarning, labeled } from "../../../proto/base/warning.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
 import type { StackService } from "../../../proto/gen/stacks.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";
@@ -10,7 +10,6 @@ import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/mo
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { checkRoom, surplusOf, surplusWarning } from "../../../proto/model/service/surplus.ts";
 import { Action, StepKind } from "../../../proto/model/service/stack.ts";
-import { USERNS_PRIVATE } from "../../../proto/model/task/userns.ts";
 import { deployedServices, liveServiceNamed } from "../../store/lookups.ts";
 import { currentWrites, overlapsOf } from "../../volumes/shared-data.ts";
 import { mapReferences } from "../secrets/references.ts";
@@ -96,21 +95,9 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
       ...aliasWarnings(draft.real, { before, spec: service.spec }),
       ...backupWarnings(before, service.spec),
       ...checkUnlistedSidecars(draft.view, { before, spec: service.spec }, listed),
-      ...usernsWarnings(before, service.spec),
     ];
     draft.warnings.push(...warnings.map((warning) => labeled(warning, titleOf(requested))));
   });
-}
-
-/** The file may never have had the key, because a flag or a former deployer can also set the mode. */
-function usernsWarnings(
-  before: NormalizedServiceSpec | undefined,
-  after: NormalizedServiceSpec,
-): readonly WarningText[] {
-  const isLost = before?.task.container.usernsMode === USERNS_PRIVATE && after.task.container.usernsMode === "";
-  return isLost
-    ? [asWarning("userns-lost", "it loses --userns private: to keep it, add userns_mode: private to the file")]
-    : [];
 }
 
 function titleOf({ spec }: Pick<StackService, "spec">): string {

@@ -1,10 +1,14 @@
 // Keeps the user namespace that a deployer's requirement gave a service, when an admin deploys the same file. Otherwise
-// their deploys would take turns at removing and adding it, and each would replace every task.
+// their deploys would take turns at removing and adding it, and each would replace every task. Any other deploy that
+// omits a service's user namespace asks first.
 
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { USERNS_PRIVATE, usernsConflicts } from "../../../proto/model/task/userns.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
+import { deployedServices } from "../../store/lookups.ts";
+import type { ReadTx } from "../../store/tx.ts";
 import type { Draft } from "./draft.ts";
+import { belongsTo } from "./members.ts";
 
 export function withRequiredUserns(
   { real, stack }: Pick<Draft, "real" | "stack">,
@@ -12,8 +16,28 @@ export function withRequiredUserns(
   before: NormalizedServiceSpec | undefined,
 ): NormalizedServiceSpec {
   const { container } = spec.task;
-  const isOmitted = before?.task.container.usernsMode === USERNS_PRIVATE && container.usernsMode === "";
-  if (!isOmitted || usernsConflicts(container).length > 0) return spec;
+  if (!isOmitted({ before, spec }) || usernsConflicts(container).length > 0) return spec;
   if (!real.users.all().some((user) => user.spec.limits.requireUserns && ownsStack(user, stack))) return spec;
   return { ...spec, task: { ...spec.task, container: { ...container, usernsMode: USERNS_PRIVATE } } };
+}
+
+/** The file may never have had the key, because a flag or a former deployer can also set the mode. */
+export function usernsLossesOfDeploy(
+  { planned, view }: Readonly<Record<"planned" | "view", ReadTx>>,
+  stack: string,
+): readonly string[] {
+  return deployedServices(planned)
+    .filter(({ id, spec }) => belongsTo(spec, stack) && isOmitted({ before: view.services.get(id)?.spec, spec }))
+    .map(({ spec }) => `service ${spec.name} loses its user namespace, unless the file has userns_mode: private`)
+    .sort();
+}
+
+function isOmitted({
+  before,
+  spec,
+}: {
+  readonly before: NormalizedServiceSpec | undefined;
+  readonly spec: NormalizedServiceSpec;
+}): boolean {
+  return before?.task.container.usernsMode === USERNS_PRIVATE && spec.task.container.usernsMode === "";
 }

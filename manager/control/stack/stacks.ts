@@ -34,6 +34,7 @@ import { checkPlannedData } from "./plan-data.ts";
 import { withPreviewNames } from "../ownership/preview-names.ts";
 import { checkedCredentials } from "../services/credentials.ts";
 import { checkConfirmed, dataChanges, dataRecordOf, summaryOf } from "../services/data-changes.ts";
+import { usernsLossesOfDeploy } from "./required-userns.ts";
 import { routeLossesOfDeploy } from "../routes/protection.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { endedByStackRemoval, endedProtection } from "../services/ended-protection.ts";
@@ -110,6 +111,7 @@ export async function* deployStack(
     ...dataChanges(view, stack.name, specs),
     ...endedProtection({ view, planned: draft.view }, stack.name),
     ...routeLossesOfDeploy({ view, planned: draft.view }, stack.name),
+    ...usernsLossesOfDeploy({ view, planned: draft.view }, stack.name),
     ...forgottenPaths(view, ({ id }) => draft.steps.some(({ step }) => isRemoval(step) && step.objectId === id)),
   ];
   const plan = async (): Promise<void> => {

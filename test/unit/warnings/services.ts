@@ -44,6 +44,5 @@ export const SERVICES: WarningTable = {
     "alias-capture": "A deployer who owns a network can answer for names that other services on it look up.",
     "route-guard-bypass": "Clients can reach the task without passing the route's allow list or sign-in.",
     "route-plain-http": "Requests travel unencrypted until the host has a certificate.",
-    "userns-lost": "A redeploy removes a user namespace that was added with a flag.",
   },
 };

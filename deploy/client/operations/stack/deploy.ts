@@ -129,7 +129,7 @@ async function confirmDataChanges(
   if (confirm === undefined) return undefined;
   const { dataChanges } = await sendStack(client, spec, { logins, ignore, prune, dryRun: true }, () => undefined);
   if (dataChanges !== undefined)
-    await confirm(`This deploy changes where data is stored, or how data or a route is protected:\n${dataChanges}`);
+    await confirm(`This deploy changes where data is stored, or how data or a service is protected:\n${dataChanges}`);
   if (replacements.length > 0) await confirm(replacements.map(replacementText).join("\n"));
   return dataChanges;
 }

@@ -78,7 +78,9 @@ test("an admin's deploy of the same file keeps the user namespace only while a d
   await bench.deploy(spec);
   assert.deepEqual([modeIn(bench), bench.service("shop_web").specVersion], ["private", specVersion]);
   bench.limit({ requireUserns: false });
-  await bench.deploy(spec);
+  const dataChanges = "service shop_web loses its user namespace, unless the file has userns_mode: private";
+  await assert.rejects(bench.deploy(spec), new RegExp(dataChanges));
+  await bench.deploy(spec, { dataChanges });
   assert.equal(modeIn(bench), "");
 });
 
