@@ -26,8 +26,9 @@ export function problemOf({ Description, ID }: DockerNode, { hosts, swarm }: Clu
 export async function checkHosts(
   client: OperationClient,
   { clusters, services }: { readonly clusters: Clusters; readonly services: readonly MovedService[] },
-  { differences, obstacles }: Findings,
+  findings: Findings,
 ): Promise<void> {
+  const { differences, obstacles } = findings;
   const { cluster, swarm } = clusters;
   const ports = services.flatMap(({ spec }) => spec.endpoint.ports).filter(({ publishedPort }) => publishedPort !== 0);
   const tasks = swarm.tasks.filter(({ ServiceID }) => services.some(({ dockerId }) => dockerId === ServiceID));
@@ -57,9 +58,21 @@ export async function checkHosts(
     const firewall = await onHost(client, host, (local) => local.inspectDockerFirewall({}, { signal: client.signal }));
     if (firewall.dropsForwarded)
       obstacles.add(`host ${name}: iptables-legacy drops the traffic of tsswarm's containers: switch to iptables-nft`);
-    for (const rule of ports.length > 0 ? firewall.dockerOnlyRules : [])
-      differences.add(
-        asWarning("migrate-firewall", `host ${name}: this rule may not match tsswarm's containers: ${rule}`),
-      );
+    if (ports.length > 0) checkRules({ host: name, rules: firewall.dockerOnlyRules }, findings);
   });
+}
+
+/** A rule that stops matching may open a port that it blocked, so the move needs the user's consent. */
+export function checkRules(
+  { host, rules }: { readonly host: string; readonly rules: readonly string[] },
+  { differences, losses }: Findings,
+): void {
+  for (const rule of rules) {
+    const mayBlock = !/ -j (?:ACCEPT|RETURN|LOG)(?: |$)/.test(rule);
+    if (mayBlock) losses.add("firewall");
+    const fix = mayBlock ? "; to move once you have checked it, add --ignore firewall" : "";
+    differences.add(
+      asWarning("migrate-firewall", `host ${host}: this rule may not match tsswarm's containers: ${rule}${fix}`),
+    );
+  }
 }

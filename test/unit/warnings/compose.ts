@@ -4,6 +4,7 @@ import type { WarningTable } from "./table.ts";
 
 export const COMPOSE: WarningTable = {
   harmless: {
+    "port-address-ignored": "The address is not applied, so a deploy rejects it unless it means all addresses.",
     "compose-hint-ignored": "The setting is a hint, is for another platform, or describes what happens anyway.",
     "unused-declaration": "No service uses what is declared, so no data depends on it.",
     "dependency-ignored": "It only orders starts, and a dependency that waits for health or completion is rejected.",
@@ -22,6 +23,7 @@ export const COMPOSE: WarningTable = {
     "migrate-ports": "Forwarding ports between two orchestrators can fail, and the services run either way.",
   },
   requested: {
+    "migrate-firewall": "The move needs --ignore firewall if the rule can block traffic.",
     "setting-dropped": "The deploy is rejected unless `--ignore` names the setting.",
     "local-edits-not-sent": "`up` is rejected unless `--keep` names the directory.",
     "read-as-written": "The value is used exactly as the file's format defines it.",
@@ -29,9 +31,5 @@ export const COMPOSE: WarningTable = {
     "bridge-network": "The file asks for a bridge, which is local to a node.",
     "migrate-difference": "The migration's plan lists it, and Docker's services and data are kept for the way back.",
     "migrate-return": "The user asked to return to Docker's stack, and tsswarm's copies of the data are kept.",
-  },
-  leak: {
-    "port-address-ignored": "The address is not applied, so a deploy rejects it unless it means all addresses.",
-    "migrate-firewall": "A firewall rule for Docker's chains may not protect the moved ports.",
   },
 };

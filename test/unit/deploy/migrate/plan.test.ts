@@ -7,6 +7,7 @@ import { nodesOf } from "../../../../deploy/migrate/move/tsswarm-data.ts";
 import { copiesOf } from "../../../../deploy/migrate/plan/copies.ts";
 import { Findings } from "../../../../deploy/migrate/plan/findings.ts";
 import { groupsOf } from "../../../../deploy/migrate/plan/groups.ts";
+import { checkRules } from "../../../../deploy/migrate/plan/hosts.ts";
 import { checkedOrder } from "../../../../deploy/migrate/plan/placement.ts";
 import { planService } from "../../../../deploy/migrate/plan/service.ts";
 import { Node } from "../../../../proto/gen/objects.ts";
@@ -238,4 +239,16 @@ test("iptables-legacy with a policy of DROP is found, and so are rules for Docke
     readFirewall({ version: "iptables v1.8.9 (legacy)", rules: `${rules}-A FORWARD -i ts+ -j ACCEPT` }).dropsForwarded,
     false,
   );
+});
+
+test("a rule that blocks only Docker's containers needs --ignore firewall", () => {
+  const lossesWith = (target: string): readonly string[] => {
+    const findings = new Findings();
+    checkRules({ host: "a", rules: [`-A DOCKER-USER -o docker_gwbridge -p tcp --dport 5432 -j ${target}`] }, findings);
+    assert.equal(findings.differences.size, 1);
+    return [...findings.losses];
+  };
+  for (const target of ["DROP", "REJECT --reject-with tcp-reset", "LOGDROP"])
+    assert.deepEqual(lossesWith(target), ["firewall"]);
+  for (const target of ["ACCEPT", "RETURN"]) assert.deepEqual(lossesWith(target), []);
 });
