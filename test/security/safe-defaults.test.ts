@@ -10,7 +10,7 @@ import { bound, eventually } from "../cluster/support/timeouts.ts";
 import { startRedisServer } from "./support/redis-server.ts";
 
 const daemonFlags = { w1: ["--strict", "all"] };
-const lab = await openTestLab({ name: "strict", workers: 1, up: (plan) => labUp({ ...plan, daemonFlags }, bound()) });
+const lab = await openTestLab({ name: "defaults", workers: 1, up: (plan) => labUp({ ...plan, daemonFlags }, bound()) });
 const enter = (node: string): string[] => [
   "nsenter",
   `--net=/run/netns/${labNodePaths(lab.lab.name, node).netns}`,
@@ -48,7 +48,7 @@ test("--strict has no effect, and info lists no checks", async () => {
   assert.doesNotMatch(await on("w1", "info"), /Strict Checks/);
 });
 
-test("pids-limit applies to containers without a limit, also after an update", async () => {
+test("the default process limit applies to containers without a limit, also after an update", async () => {
   const limit = (node: string): Promise<string> =>
     on(node, "exec box sh -c", "cat /sys/fs/cgroup/pids.max /sys/fs/cgroup/pids/pids.max 2>/dev/null; true");
   const usual = String(defaultPidsLimit());
@@ -62,7 +62,7 @@ test("pids-limit applies to containers without a limit, also after an update", a
   assert.equal(await limit("w1"), usual);
 });
 
-test("exec-arguments keeps arguments out of events, their files and the audit log", async () => {
+test("an exec's arguments stay out of events, their files and the audit log", async () => {
   for (const node of ["m1", "w1"]) await on(node, `exec box echo hunter2-${node}`);
   for (const node of ["m1", "w1"])
     assert.match(await on(node, "events --since 5m --until now"), /exec_start: echo [\da-f]{64}/);
