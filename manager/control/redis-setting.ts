@@ -55,7 +55,8 @@ export async function setRedis(
 
 function changed(before: RedisSetting, request: SetRedisRequest): RedisSetting {
   const { url = before.url, retentionMs = before.retentionMs } = request;
-  if (url === "") throw preconditionError("this swarm has no Redis: set one with --redis-url-stdin");
+  if (url === "")
+    throw preconditionError("this swarm has no Redis: set one with --redis-url-stdin --redis-worker-url-stdin");
   const parsed = parseRedisUrl(url);
   const { caPem = parsed.isTls ? before.caPem : "" } = request;
   if (caPem !== "" && !parsed.isTls)

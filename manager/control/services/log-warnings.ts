@@ -11,7 +11,7 @@ export function logWarnings(view: ReadTx, spec: NormalizedServiceSpec): WarningT
     return [
       asWarning(
         "logs-without-redis",
-        "the cluster has no Redis: logs stay on the nodes until 'tsswarm swarm update --redis-url-stdin' sets one",
+        "the cluster has no Redis: logs stay on the nodes until 'tsswarm swarm update --redis-url-stdin --redis-worker-url-stdin' sets one",
       ),
     ];
   if (container.logConfig === undefined) return [];
