@@ -1,6 +1,7 @@
 // After a restore, collects each node's task list and withholds its assignments until the list is stored, because an
-// agent removes every task that is missing from its first assignments.
+// agent removes every task that is missing from its first assignments. Of a returning router, it also collects the routes.
 
+import type { Clock } from "../../../proto/base/clock.ts";
 import { exhausted } from "../../../proto/base/errors.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import { ReportedRoute, type TaskReport, type UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
@@ -12,6 +13,7 @@ import { keepEncryption } from "./encryption.ts";
 import { nodeReported, restoreReportWrites } from "./report-writes.ts";
 import { keepsItsTable } from "./kept-entries.ts";
 import { checkReportedTask } from "./reported-task.ts";
+import { ReturningRouters } from "./returning-routers.ts";
 import { routeWrites } from "./route-writes.ts";
 import type { Session } from "../session.ts";
 
@@ -20,7 +22,8 @@ const TASKS_MAX = 100_000;
 const BYTES_MAX = 268_435_456;
 
 interface Report {
-  readonly tasks: Map<string, Task>;
+  /** Undefined if no hold waits for the node, so that only its routes count. */
+  readonly tasks: Map<string, Task> | undefined;
   readonly routes: ReportedRoute[];
   bytes: number;
   /** Set when the report is complete. */
@@ -30,11 +33,13 @@ interface Report {
 export class RestoreReports {
   readonly #store: Store;
   readonly #writer: BatchWriter;
+  readonly #routers: ReturningRouters;
   readonly #reports = new WeakMap<Session, Report>();
   /** Notified on every commit. */
   readonly #waiting = new Set<Notifier>();
 
-  constructor(options: { readonly store: Store; readonly writer: BatchWriter }) {
+  constructor(options: { readonly store: Store; readonly writer: BatchWriter; readonly clock: Clock }) {
+    this.#routers = new ReturningRouters(options.store.view(), options.clock);
     this.#store = options.store;
     this.#writer = options.writer;
   }
@@ -46,15 +51,16 @@ export class RestoreReports {
   /** Called when a node registers. Returns whether it must report its tasks. */
   begin(session: Session): boolean {
     this.#reports.delete(session);
-    if (!this.#isUnreported(session.nodeId)) return false;
-    this.#reports.set(session, { tasks: new Map(), routes: [], bytes: 0 });
+    const isHeld = this.#isUnreported(session.nodeId);
+    if (!isHeld && !this.#routers.has(session.nodeId)) return false;
+    this.#reports.set(session, { tasks: isHeld ? new Map() : undefined, routes: [], bytes: 0 });
     return true;
   }
 
   /** Returns true if the request became part of the node's report and will be stored with it. */
   async take(session: Session, { report: page, updates }: UpdateTaskStatusRequest): Promise<boolean> {
     const report = this.#reports.get(session);
-    if (report === undefined) return false;
+    if (report === undefined || (report.tasks === undefined && page === undefined)) return false;
     if (report.stored !== undefined) return report.stored.then(() => false);
     for (const { status, taskId } of updates) add(report, { ...Task.create({ id: taskId }), status });
     for (const task of page?.tasks ?? []) add(report, task);
@@ -74,7 +80,7 @@ export class RestoreReports {
 
   /** Resolves when the node may be sent a network table. Until then it keeps its current one. */
   untilTable(nodeId: string, signal: AbortSignal): Promise<void> {
-    return this.#until(() => !keepsItsTable(this.#store.view(), nodeId), signal);
+    return this.#until(() => !this.#routers.has(nodeId) && !keepsItsTable(this.#store.view(), nodeId), signal);
   }
 
   /** A failure ends the agent's session, and the next session reports again. */
@@ -83,9 +89,14 @@ export class RestoreReports {
       const { nodeId } = session;
       if (lastPage.ingressEncrypted === true)
         await this.#writer.write([keepEncryption({ dataPath: true, networks: [], tunnelPort: 0 })]);
-      await this.#writer.write(routeWrites(this.#store.view(), nodeId, report.routes));
-      await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
-      await this.#writer.write([nodeReported(nodeId, lastPage.nodes)]);
+      const restoredAtMs = restoreHoldOf(this.#store.view())?.restoredAtMs ?? this.#routers.sinceMs;
+      await this.#writer.write(routeWrites(this.#store.view(), { nodeId, restoredAtMs }, report.routes));
+      if (report.tasks !== undefined) {
+        await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
+        await this.#writer.write([nodeReported(nodeId, lastPage.nodes)]);
+      }
+      this.#routers.noteReport(nodeId);
+      this.observe();
       if (this.#reports.get(session) === report) this.#reports.delete(session);
     };
     return (report.stored ??= store());
@@ -114,6 +125,7 @@ function addRoute(report: Report, route: ReportedRoute): void {
 }
 
 function add(report: Report, task: Task): void {
+  if (report.tasks === undefined) return;
   report.bytes += Task.encode(task).finish().byteLength;
   if (report.tasks.size >= TASKS_MAX || report.bytes > BYTES_MAX)
     throw exhausted(`a node can report at most ${TASKS_MAX} tasks and ${BYTES_MAX} bytes`);

@@ -1,4 +1,4 @@
-// Gives a restored backup's routes the protection that a router reports from the lost cluster, so that it outlasts the hold.
+// Gives a restored backup's routes the protection that a router reports from the lost cluster.
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
@@ -8,7 +8,6 @@ import type { ReportedRoute } from "../../../proto/gen/dispatcher.ts";
 import { Cluster, Service } from "../../../proto/gen/objects.ts";
 import { type RouteConfig, RouteConfig_Http, RouteConfig_Tls } from "../../../proto/gen/route-specs.ts";
 import { FileSpec } from "../../../proto/gen/specs.ts";
-import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { parseHtpasswd } from "../../../proto/model/routes/htpasswd.ts";
 import { admitsNoMore } from "../../../proto/model/routes/protection.ts";
 import { optionFile, routesOf } from "../../../proto/model/routes/routes.ts";
@@ -28,9 +27,13 @@ import type { Write } from "../batch-writer.ts";
 type Reported = ReportedRoute & { readonly config: RouteConfig };
 
 /** Only a router is believed, which could serve the routes without their protection in any case. */
-export function routeWrites(view: ReadTx, nodeId: string, all: readonly ReportedRoute[]): readonly Write[] {
+export function routeWrites(
+  view: ReadTx,
+  { nodeId, restoredAtMs }: { readonly nodeId: string; readonly restoredAtMs: number },
+  all: readonly ReportedRoute[],
+): readonly Write[] {
   const node = view.nodes.get(nodeId);
-  if (restoreHoldOf(view) === undefined || !node || !isRouter(node, routerConfigOf(view).constraints)) return [];
+  if (!node || !isRouter(node, routerConfigOf(view).constraints)) return [];
   const [dashboard] = all.flatMap(({ config, isDashboard }) => (isDashboard && config ? { ...config, port: 1 } : []));
   const reported = all.filter(
     (each): each is Reported => !each.isDashboard && each.config !== undefined && !routeProblem(each.config),
@@ -55,7 +58,7 @@ export function routeWrites(view: ReadTx, nodeId: string, all: readonly Reported
     const ofSecrets = secrets.map(
       (name): Write =>
         (tx) =>
-          keepPasswords(tx, { name, stack, htpasswd: passwords.get(name) ?? "" }),
+          keepPasswords(tx, { name, stack, restoredAtMs, htpasswd: passwords.get(name) ?? "" }),
     );
     const ofService: Write = (tx) => {
       const service = tx.services.get(id);
@@ -82,16 +85,21 @@ function storedForm(view: ReadTx, { config: route, serviceName }: Reported, page
   return isLost && route.http === RouteConfig_Http.AUTO ? { ...route, http: RouteConfig_Http.REDIRECT } : route;
 }
 
-/** A router may not change a secret that tasks read, nor bring back a version that the backup has superseded. */
-function keepPasswords(
-  tx: WriteTx,
-  { htpasswd, name, stack }: { readonly htpasswd: string; readonly name: string; readonly stack: string | undefined },
-): number {
+interface Passwords {
+  readonly name: string;
+  readonly stack: string | undefined;
+  readonly htpasswd: string;
+  readonly restoredAtMs: number;
+}
+
+/** A router may not change a secret that tasks read, nor bring back a version that the backup or a user has superseded. */
+function keepPasswords(tx: WriteTx, { htpasswd, name, restoredAtMs, stack }: Passwords): number {
   if (parseHtpasswd(htpasswd).kind !== "valid") return 0;
   const data = Buffer.from(htpasswd);
   const [file] = tx.secrets.byName(name);
   if (file !== undefined) {
     const versions = tx.fileVersions.byFile(file.id);
+    if (versions.some(({ meta }) => meta.createdAtMs > restoredAtMs)) return 0;
     if (versions.some((version) => asUtf8(Buffer.from(version.data)).toString() === htpasswd)) return 0;
     const specs = tx.services.all().map(({ spec }) => spec);
     if (specs.some(({ task }) => fileReferences(task.container).some(({ id }) => id === file.id))) return 0;

@@ -40,6 +40,7 @@ export function stateRestores(world: World, { identities, restored, routers }: R
   /** As of the previous commit. Removing a service also stops its kept tasks. */
   let serviceIds: readonly string[] = [];
   let keptIds: readonly string[] = [];
+  let unreportedIds: readonly string[] = [];
   const restore = async (
     { name: nodeId, process: { clock } }: Running,
     state: readonly Uint8Array[],
@@ -82,7 +83,7 @@ export function stateRestores(world: World, { identities, restored, routers }: R
     }
   });
   return {
-    agent: (nodeId) => taskReporter(world, defined(routers.get(nodeId), nodeId)),
+    agent: (nodeId) => taskReporter(world, defined(routers.get(nodeId), nodeId), () => unreportedIds.includes(nodeId)),
     react: async ({ running, store }) => {
       if (saved === undefined && scheduler.nowMs > backupMs) {
         trace("back up the cluster's state");
@@ -93,6 +94,7 @@ export function stateRestores(world: World, { identities, restored, routers }: R
       }
     },
     look: (view) => {
+      unreportedIds = restoreHoldOf(view)?.unreportedNodeIds ?? [];
       version = view.version;
       for (const task of restoreHoldOf(view)?.applying === false ? keptTasks(view) : [])
         if (

@@ -11,6 +11,7 @@ import type { Router } from "./router.ts";
 export function taskReporter(
   { fail, hosts }: Pick<World, "fail" | "hosts">,
   { nodeId, table }: Pick<Router, "nodeId" | "table">,
+  isAwaited: () => boolean = () => true,
 ): AgentHooks {
   const tasks = new Map<string, NormalizedTask>();
   let isRequested = false;
@@ -19,7 +20,9 @@ export function taskReporter(
   return {
     session: ({ wantsTasks }) => void (isRequested = wantsTasks === true),
     follow: async ({ context, handlers, sessionId }) => {
-      runningIds = isRequested ? [...tasks.keys()].filter((id) => hosts.stateOf(id) === TaskState.RUNNING) : [];
+      // After the hold, a router is asked only for the sake of its routes.
+      runningIds =
+        isRequested && isAwaited() ? [...tasks.keys()].filter((id) => hosts.stateOf(id) === TaskState.RUNNING) : [];
       if (!isRequested) return;
       const current = [...tasks.values()].map((task) => {
         const state = Math.max(task.status.state, hosts.stateOf(task.id), TaskState.ACCEPTED) as TaskState;

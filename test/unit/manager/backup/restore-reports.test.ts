@@ -7,7 +7,7 @@ import { Dispatcher } from "../../../../manager/dispatcher/dispatcher.ts";
 import { StreamBroker } from "../../../../manager/dispatcher/stream-broker.ts";
 import { taskFiles } from "../../../../manager/dispatcher/task-files.ts";
 import { type KnownNetworks, taskReport } from "../../../../agent/task-report.ts";
-import { addFile } from "../../../../manager/control/secrets/stored.ts";
+import { addFile, addVersion } from "../../../../manager/control/secrets/stored.ts";
 import { resourcesOf } from "../../../../manager/routing/resources.ts";
 import { defined } from "../../../../proto/base/assert.ts";
 import type { NormalizedService } from "../../../../proto/model/objects.ts";
@@ -30,22 +30,28 @@ import { ManualClock, settled } from "../../../support/time/manual-clock.ts";
 const RUNS = TaskStatus.create({ state: TaskState.RUNNING });
 
 interface Connected {
+  readonly clock: ManualClock;
   readonly store: Store;
   /** Filled by the first assignments: id, desired state and state of each task. */
   readonly assigned: unknown[];
+  /** Resolves with the node's first network table. */
+  readonly table: () => Promise<unknown>;
   readonly beat: () => Promise<number>;
   readonly send: (request: Partial<UpdateTaskStatusRequest>) => Promise<unknown>;
 }
 
+const held = (store: Store): Promise<void> =>
+  beginHold(store, { nodeId: "m1", advertiseAddr: "10.0.0.1:2377", random: seededRandom(4) });
+
 /** The backup has task "saved" running on n1, and n1 has just registered. */
-async function connected(t: TestContext): Promise<Connected> {
+async function connected(t: TestContext, restore = held): Promise<Connected> {
   const [clock, random, stop] = [new ManualClock(), seededRandom(3), new AbortController()];
   const store = memoryStore(clock);
   await addCluster(store);
   await addNode(store, "n1");
   await addService(store, "s1");
   await addTask(store, "saved");
-  await beginHold(store, { nodeId: "m1", advertiseAddr: "10.0.0.1:2377", random });
+  await restore(store);
   const streams = new StreamBroker({ clock, random });
   const dispatcher = new Dispatcher({ store, clock, random, logger: silentLogger, streams });
   const work: Promise<unknown>[] = [dispatcher.run(stop.signal)];
@@ -68,8 +74,10 @@ async function connected(t: TestContext): Promise<Connected> {
   );
   const answered = async <T>(call: Promise<T>): Promise<T> => (await Promise.all([call, settled(8)]))[0];
   return {
+    clock,
     store,
     assigned,
+    table: () => first(dispatcher.networkHandlers.table({ sessionId }, context)),
     beat: async () => (await answered(handlers.heartbeat({ sessionId }, context))).periodMs,
     send: (part) => answered(handlers.updateTaskStatus({ sessionId, updates: [], ...part }, context)),
   };
@@ -106,6 +114,41 @@ for (const saved of [undefined, "old"])
     assert.deepEqual(routesOf(service().spec).map(printRoute), [...later, "d.test:80"]);
     assert.equal(first && resourcesOf(store.view(), first)?.htpasswd, passwordFile("new"));
   });
+
+const LOCKED = "a.test:80,tls=none,basic-auth=users";
+
+function addOpenRoute(store: Store): Promise<unknown> {
+  const service = defined(store.view().services.get("s1"), "service s1");
+  const routes = { routes: [parseRoute("a.test:80,tls=none")] };
+  return store.update((tx) => tx.services.update({ ...service, spec: { ...service.spec, routes } }));
+}
+
+test("without a hold, a router gets no table until the routes have its protection", async (t) => {
+  const { assigned, send, store, table } = await connected(t, async (restored) => {
+    await addOpenRoute(restored);
+    await restored.update((tx) => tx.nodes.update({ ...defined(tx.nodes.get("n1"), "node n1"), mayRejoin: true }));
+  });
+  const routes = (): readonly string[] => routesOf(defined(store.view().services.get("s1"), "s1").spec).map(printRoute);
+  const served = table().then(routes);
+  await settled(8);
+  for (const report of taskReport([], await lostTable(LOCKED))) await send({ report });
+  assert.deepEqual(await served, [LOCKED]);
+  assert.deepEqual(assigned, [["saved", TaskState.RUNNING, TaskState.RUNNING]]);
+});
+
+test("a router's report does not undo a password that was set after the restore", async (t) => {
+  const spec = FileSpec.create({ name: "users" });
+  const version = (password: string) => ({ id: "f1", spec, data: Buffer.from(passwordFile(password)) });
+  const { clock, send, store } = await connected(t, async (restored) => {
+    await addOpenRoute(restored);
+    await restored.update((tx) => addFile(tx, "secret", version("old")));
+    await held(restored);
+  });
+  await clock.advance(1_000);
+  await store.update((tx) => addVersion(tx, "secret", version("newest")));
+  for (const report of taskReport([], await lostTable(LOCKED))) await send({ report });
+  assert.equal(resourcesOf(store.view(), parseRoute(LOCKED))?.htpasswd, passwordFile("newest"));
+});
 
 const kept = (id: string): unknown => [id, TaskState.NEW, TaskState.RUNNING];
 
