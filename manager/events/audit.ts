@@ -3,16 +3,20 @@
 
 import type { AuditEntry } from "../../proto/gen/audit.ts";
 import type { ClusterEvent } from "../../proto/gen/events.ts";
+import { STACK_LABEL } from "../../proto/model/service/stack.ts";
 import { splitAuthor } from "../../proto/model/users/user.ts";
 import type { HistoricalCommit } from "../history/types.ts";
 import type { Kind } from "../store/kinds.ts";
 import type { Store } from "../store/store.ts";
+import { changedSecrets } from "./changed-fields.ts";
 import { commitEvents } from "./commit-events.ts";
 
 export interface AuditedChange extends Omit<AuditEntry, "address"> {
   /** Whether it belongs to a stack, so that a deployer may have made it. */
   readonly isInStack: boolean;
 }
+
+type Entry = Omit<AuditedChange, "atMs" | "changeId">;
 
 /** Event types that follow from another change, or that have entries of their own. */
 const CONSEQUENCES: ReadonlySet<string> = new Set([
@@ -43,14 +47,30 @@ function auditedChanges(commit: HistoricalCommit): readonly AuditedChange[] {
     ({ action, type }) => !CONSEQUENCES.has(type) && (type !== "stack" || action === "started"),
   );
   const standIn = author === undefined ? [] : events.filter(({ type }) => STAND_INS.has(type)).slice(0, 1);
-  const entries = (requested.length > 0 ? requested : standIn).map(describe);
+  const secrets = new Map(changes.map((change) => [change.object.id, changedSecrets(change)]));
+  const entries = (requested.length > 0 ? requested : standIn).map((event) =>
+    describe(event, event.action === "update" ? (secrets.get(event.id) ?? []) : []),
+  );
+  if (entries.length === 0) entries.push(...serviceLogins(commit));
   if (author !== undefined && changes.some(({ action, kind }) => kind === "userCa" && action !== "create"))
     entries.push({ ...splitAuthor(author), action: "update", target: "user CA", detail: "", isInStack: false });
   return entries.map((entry, place) => ({ ...entry, atMs, changeId: `${atMs}.${version}.${place}` }));
 }
 
-function describe({ action, attributes, type }: ClusterEvent): Omit<AuditedChange, "atMs" | "changeId"> {
-  const { by = "", changed, name = "", operation, stack } = attributes;
+/** Events hide a service's registry credentials, but an update may change nothing else. */
+function serviceLogins({ author, events, view }: HistoricalCommit): readonly Entry[] {
+  return events.flatMap(({ action, kind, object }) => {
+    if (author === undefined || kind !== "registryCredential" || action !== "create") return [];
+    const spec = view.services.get(object.serviceId)?.spec;
+    if (spec === undefined) return [];
+    const [target, isInStack] = [`service ${spec.name}`, spec.labels[STACK_LABEL] !== undefined];
+    return { ...splitAuthor(author), action: "login", target, detail: object.spec.registry, isInStack };
+  });
+}
+
+function describe({ action, attributes, type }: ClusterEvent, secrets: readonly string[]): Entry {
+  const { by = "", name = "", operation, stack } = attributes;
+  const changed = [attributes["changed"] ?? [], secrets].flat().join(" ");
   const facts = Object.entries(attributes).flatMap(([key, now]) => {
     const fact = key.replace(/\.new$/, "");
     return fact === key || fact === "updatestate" ? [] : `${fact} ${attributes[`${fact}.old`] ?? "none"} -> ${now}`;
@@ -62,7 +82,7 @@ function describe({ action, attributes, type }: ClusterEvent): Omit<AuditedChang
     ...splitAuthor(by),
     action: type === "stack" && action === "started" ? (operation ?? action) : action,
     target: `${type} ${name}`.trim(),
-    detail: [...created, ...facts, ...(changed === undefined ? [] : [`changed ${changed}`])].join(", "),
+    detail: [...created, ...facts, ...(changed === "" ? [] : [`changed ${changed}`])].join(", "),
     isInStack: stack !== undefined || type === "stack",
   };
 }

@@ -29,6 +29,15 @@ export function changedFields({ kind, object, old }: StoreEvent, which: "spec" |
   return found.map((path) => toSnakeCase(path.replace(/^spec\./, ""))).sort();
 }
 
+/** The secret fields that `changedFields` skips. Only a live commit has their values to compare. */
+export function changedSecrets({ kind, object, old }: StoreEvent): readonly string[] {
+  const valueAt = (root: unknown, path: string): unknown =>
+    path.split(".").reduce((value, name) => fieldsOf(value)?.[name], root);
+  return Object.keys(old === undefined ? {} : KINDS[kind].secrets)
+    .filter((path) => !equalValues(valueAt(old, path), valueAt(object, path)))
+    .map((path) => toSnakeCase(path.replace(/^spec\./, "")));
+}
+
 function fieldsOf(value: unknown): Readonly<Record<string, unknown>> | undefined {
   if (typeof value !== "object" || value === null || Array.isArray(value) || ArrayBuffer.isView(value))
     return undefined;

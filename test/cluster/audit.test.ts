@@ -69,7 +69,7 @@ test("changes of a worker and operations on the cluster name the account that ra
       "w1|create|volume notes|",
       "w1|destroy|volume notes|",
       "m2|update|node w1|availability active -> pause, changed availability",
-      "m2|update|cluster default|",
+      "m2|update|cluster default|changed root_ca.join_token_worker",
       "m2|update|user CA|",
       "m2|update|user vera|changed credentials",
       "m2|backup|cluster|",

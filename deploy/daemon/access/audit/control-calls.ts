@@ -3,6 +3,7 @@
 import type { ControlService } from "../../../../proto/gen/control.ts";
 import type { Handlers } from "../../../../proto/rpc/methods.ts";
 import type { GateDeps } from "../deps.ts";
+import { recordedStream } from "./local-calls.ts";
 import { auditedExec } from "./task-exec.ts";
 
 export function auditedControl(
@@ -56,6 +57,12 @@ export function auditedControl(
       await deps.audit.access(context.caller, { action: "run", target: `service ${response.serviceName}`, detail });
       return response;
     },
+    sendImage: (request, context) => {
+      const detail = `${request.digest} to ${request.nodeRefs.join(" ") || "all nodes"}`;
+      return recordedStream(control.sendImage(request, context), () =>
+        deps.audit.access(context.caller, { action: "send", target: `image ${request.name}`, detail }),
+      );
+    },
     async *maintainBackupDestination(request, context) {
       const { action, destination: target } = request;
       for await (const progress of control.maintainBackupDestination(request, context)) {
@@ -64,6 +71,12 @@ export function auditedControl(
             action: "backup-rm",
             target,
             detail: action.value.refs.join(" "),
+          });
+        else if ((action?.$case === "prune" || action?.$case === "unlock") && progress.isDone)
+          await deps.audit.access(context.caller, {
+            action: action.$case,
+            target: `destination ${target}`,
+            detail: `${progress.removed} removed`,
           });
         yield progress;
       }

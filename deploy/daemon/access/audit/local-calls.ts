@@ -88,7 +88,7 @@ export function auditedLocal(local: Local, audit: AuditLog): Local {
 }
 
 /** Records before the first response, because a client could keep a backup's bytes and cancel just before the end. */
-async function* recordedStream(responses: AsyncIterable<unknown>, record: () => Promise<void>): AsyncGenerator {
+export async function* recordedStream<T>(responses: AsyncIterable<T>, record: () => Promise<void>): AsyncGenerator<T> {
   let recorded: Promise<void> | undefined;
   for await (const response of responses) {
     await (recorded ??= record());

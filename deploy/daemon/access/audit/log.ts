@@ -10,7 +10,7 @@ import type { Logger } from "../../../../proto/base/log.ts";
 import { sanitizeLine } from "../../../../proto/base/sanitize.ts";
 import { AuditEntry, type ReadAuditRequest, type ReadAuditResponse } from "../../../../proto/gen/audit.ts";
 import { type FilterTable, compileFilters } from "../../../../proto/model/filters.ts";
-import { isCallerNamed } from "../../../../proto/model/users/user.ts";
+import { isCallerNamed, splitAuthor } from "../../../../proto/model/users/user.ts";
 import type { Caller } from "../../../../proto/rpc/caller.ts";
 import { paginate } from "../../../../proto/rpc/pages.ts";
 import { AuditFile } from "./file.ts";
@@ -28,7 +28,9 @@ const FILES = ["execs", "denials", "reads", "sign-ins", "cluster-changes", "stac
 type FileName = (typeof FILES)[number];
 
 const FILTERS: FilterTable<AuditEntry> = {
-  user: (value) => (entry) => isCallerNamed(value)(entry.user) || entry.user.startsWith(`${value} (`),
+  // A call through `--node` is made under its author's name, such as "root on m1".
+  user: (value) => (entry) =>
+    [entry.user, splitAuthor(entry.user).user].some(isCallerNamed(value)) || entry.user.startsWith(`${value} (`),
   action: (value) => (entry) => entry.action === value,
   target: (value) => (entry) => entry.target === value || entry.target.split(" ").includes(value),
 };

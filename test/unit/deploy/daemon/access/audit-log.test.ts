@@ -45,6 +45,15 @@ test("execs and denials are read in order, by user, action and time", async (t) 
   await assert.rejects(read({ filters: [{ key: "who", values: ["ci"] }] }), /valid filters are user, action, target/);
 });
 
+test("the filter for a user finds what they did through another node", async (t) => {
+  const { log, read } = open(folderOf(t));
+  const authors = ["root on m1", "ann@example.com as support (user)"];
+  for (const author of authors) await log.exec({ kind: "local", user: author }, "container db", "sh");
+  const found = async (name: string) =>
+    (await read({ filters: [{ key: "user", values: [name] }] })).map((each) => each.user);
+  assert.deepEqual([await found("root"), await found("support")], [[authors[0]], [authors[1]]]);
+});
+
 test("one user's flood of denials is cut short, says so, and hides nobody else's", async (t) => {
   const { clock, log, read } = open(folderOf(t));
   for (let count = 0; count < 500; count++) await log.denial(user("ci"), "Backup", "no");
