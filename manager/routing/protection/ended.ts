@@ -5,7 +5,7 @@ import { type RouteConfig, RouteConfig_Tls } from "../../../proto/gen/route-spec
 import { certificateSource } from "../../../proto/model/routes/certificates.ts";
 import { wildcardOf } from "../../../proto/model/routes/hosts.ts";
 import { namesCertificate } from "../../../proto/model/routes/protection.ts";
-import { optionFile } from "../../../proto/model/routes/routes.ts";
+import { optionFile, routeName } from "../../../proto/model/routes/routes.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type Site, type SiteChange, type Succession, successions } from "./successions.ts";
 
@@ -32,9 +32,11 @@ export function endedRouteProtection(
     route.tls === RouteConfig_Tls.AUTO &&
     !secured.has(host) &&
     !secured.has(wildcardOf(host));
+  const remaining = new Set(change.after.map(({ name }) => name));
   const lines = successions(change).flatMap((succession) => {
     const { from, kind, to } = succession;
-    if (kind === "uncovered" && namesRemovals) return [];
+    // A route that is still there was given again without this host, which nobody named.
+    if (kind === "uncovered" && namesRemovals && !remaining.has(routeName(from.route))) return [];
     const lost = GUARDS.filter(([, , has]) => has(from.route) && !has(to.route));
     return [
       ...lost.map(([noun, option]) => lineOf(succession, { noun, option })),

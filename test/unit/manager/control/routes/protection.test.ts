@@ -119,6 +119,14 @@ test("an update that omits protection needs --yes, unlike another value or a rem
   assert.deepEqual(cluster.routes("admin"), [OPEN]);
 });
 
+test("a repeated --route-add that omits a host does not leave its path to an open route", async () => {
+  const cluster = new RouteCluster();
+  const admin = "a.test/admin:80,allow=10.0.0.0/8";
+  await cluster.accepts(`service create --name web --route a.test:80,host=b.test --route ${admin},host=b.test web:1`);
+  await cluster.rejects(`service update --route-add ${admin} web`, /b\.test\/admin is removed, so b\.test serves/);
+  await cluster.accepts("service update --route-rm a.test/admin web");
+});
+
 test("the dashboard's route keeps its allow-list", async () => {
   const cluster = new RouteCluster();
   const update = async (allow: readonly string[]): Promise<unknown> => {
