@@ -41,6 +41,7 @@ function bindReason(path: string, binds: readonly string[]): string | undefined 
 function otherReason(kind: string, value: string): string | undefined {
   if (kind === "capability" && !CONTAINED_CAPABILITIES.has(value)) return "it acts on the node's kernel";
   if (kind === "network" && value === "host") return "it reaches the node's own services and traffic";
+  if (kind === "metadata") return "it reads the node's cloud credentials, which can often control the node";
   return kind === "build" && value === "*" ? "it can replace the image of any service" : undefined;
 }
 

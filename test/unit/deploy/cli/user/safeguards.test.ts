@@ -60,7 +60,7 @@ test("a node without user namespaces is named, and can still get the deployer's 
 for (const grants of [
   ...["bind=/", "bind=/etc/nginx", "bind=/var", "bind=/srv/../root", "bind=/var/run/docker.sock", "bind=/home/ann"],
   ...["bind=/home/ann/.ssh", "bind=/srv/*", "bind=*", "bind=/srv bind=/srv/shop", "network=host", "build=*"],
-  ...["capability=SYS_ADMIN", "capability=cap_sys_module", "capability=ALL", "capability=*"],
+  ...["capability=SYS_ADMIN", "capability=cap_sys_module", "capability=ALL", "capability=*", "metadata=shop_web"],
 ])
   test(`${grants} is refused without consent`, async () => {
     const { spec, user } = await open();
