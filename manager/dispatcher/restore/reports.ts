@@ -8,6 +8,7 @@ import { ReportedRoute, type TaskReport, type UpdateTaskStatusRequest } from "..
 import { Task } from "../../../proto/gen/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import type { Store } from "../../store/store.ts";
+import type { ReadTx } from "../../store/tx.ts";
 import type { BatchWriter } from "../batch-writer.ts";
 import { keepEncryption } from "./encryption.ts";
 import { nodeReported, restoreReportWrites } from "./report-writes.ts";
@@ -80,7 +81,9 @@ export class RestoreReports {
 
   /** Resolves when the node may be sent a network table. Until then it keeps its current one. */
   untilTable(nodeId: string, signal: AbortSignal): Promise<void> {
-    return this.#until(() => !this.#routers.has(nodeId) && !keepsItsTable(this.#store.view(), nodeId), signal);
+    const mustWait = (view: ReadTx): boolean =>
+      this.#routers.withholdsTable(view, nodeId) || keepsItsTable(view, nodeId);
+    return this.#until(() => !mustWait(this.#store.view()), signal);
   }
 
   /** A failure ends the agent's session, and the next session reports again. */

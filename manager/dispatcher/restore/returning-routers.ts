@@ -2,6 +2,7 @@
 // be applied before a router returns, or have no hold at all.
 
 import type { Clock } from "../../../proto/base/clock.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import { routerConfigOf } from "../../routing/entries.ts";
 import { isRouter } from "../../routing/stored-routes.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -15,6 +16,7 @@ export class ReturningRouters {
   readonly #clock: Clock;
   readonly #untilMs: number;
   readonly #nodeIds: Set<string>;
+  #hasReport = false;
 
   /** Call it when a term begins. A restore leaves one manager, and marks every other node until it connects. */
   constructor(view: ReadTx, clock: Clock) {
@@ -32,7 +34,16 @@ export class ReturningRouters {
     return this.#nodeIds.has(nodeId) && this.#clock.monotonicMs() < this.#untilMs;
   }
 
+  /** Until one router has reported, any node would serve the backup's routes without their later protection. */
+  withholdsTable(view: ReadTx, nodeId: string): boolean {
+    const isAwaited = (id: string): boolean => {
+      const node = view.nodes.get(id);
+      return this.has(id) && node !== undefined && !isDown(node);
+    };
+    return this.has(nodeId) || (!this.#hasReport && this.#nodeIds.values().some(isAwaited));
+  }
+
   noteReport(nodeId: string): void {
-    this.#nodeIds.delete(nodeId);
+    if (this.#nodeIds.delete(nodeId)) this.#hasReport = true;
   }
 }

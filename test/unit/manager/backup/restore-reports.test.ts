@@ -4,6 +4,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Dispatcher } from "../../../../manager/dispatcher/dispatcher.ts";
+import { ReturningRouters } from "../../../../manager/dispatcher/restore/returning-routers.ts";
 import { StreamBroker } from "../../../../manager/dispatcher/stream-broker.ts";
 import { taskFiles } from "../../../../manager/dispatcher/task-files.ts";
 import { type KnownNetworks, taskReport } from "../../../../agent/task-report.ts";
@@ -20,7 +21,7 @@ import type { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import type { UpdateTaskStatusRequest } from "../../../../proto/gen/dispatcher.ts";
-import { Task, TaskStatus } from "../../../../proto/gen/objects.ts";
+import { NodeStatus_State, Task, TaskStatus } from "../../../../proto/gen/objects.ts";
 import { FileSpec, PortConfig } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
@@ -134,6 +135,27 @@ test("without a hold, a router gets no table until the routes have its protectio
   for (const report of taskReport([], await lostTable(LOCKED))) await send({ report });
   assert.deepEqual(await served, [LOCKED]);
   assert.deepEqual(assigned, [["saved", TaskState.RUNNING, TaskState.RUNNING]]);
+});
+
+test("without a hold, the restoring manager gets no table until a router has reported or all are down", async () => {
+  const clock = new ManualClock();
+  const store = memoryStore(clock);
+  await addCluster(store);
+  await addService(store, "s1");
+  await addOpenRoute(store);
+  await addNode(store, "m1");
+  for (const id of ["n1", "n2"]) await addNode(store, id, { mayRejoin: true });
+  const routers = new ReturningRouters(store.view(), clock);
+  const waiting = (): readonly string[] => ["m1", "n1", "n2"].filter((id) => routers.withholdsTable(store.view(), id));
+  assert.deepEqual(waiting(), ["m1", "n1", "n2"]);
+  const alone = new ReturningRouters(store.view(), clock);
+  routers.noteReport("n1");
+  assert.deepEqual(waiting(), ["n2"]);
+  await store.update((tx) => {
+    for (const node of tx.nodes.all())
+      tx.nodes.update({ ...node, status: { ...node.status, state: NodeStatus_State.DOWN } });
+  });
+  assert.equal(alone.withholdsTable(store.view(), "m1"), false);
 });
 
 test("a router's report does not undo a password that was set after the restore", async (t) => {
