@@ -7,7 +7,8 @@ import { errorText } from "../base/errors.ts";
 import { HTTP2_OPTIONS, type Messages, WINDOW_BYTES, decodeFrames, messageStream, singleMessage } from "./messages.ts";
 import { type Metadata, headersOf } from "./metadata.ts";
 import type { Method } from "./methods.ts";
-import { GrpcError, STATUS, failureOf } from "./status.ts";
+import { GrpcError, STATUS } from "./error.ts";
+import { failureOf } from "./status.ts";
 
 export interface CallOptions {
   readonly signal: AbortSignal;

@@ -2,7 +2,7 @@
 // cannot be the client on a connection that the peer opened.
 
 import type { Http2Stream, SessionOptions } from "node:http2";
-import { GrpcError, STATUS } from "./status.ts";
+import { GrpcError, STATUS } from "./error.ts";
 
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 const PREFIX_BYTES = 5;

@@ -7,7 +7,8 @@ import { SwarmError } from "../base/errors.ts";
 import { HTTP2_OPTIONS, type Messages, WINDOW_BYTES, decodeFrames, messageStream, singleMessage } from "./messages.ts";
 import { metadataValues } from "./metadata.ts";
 import type { Method } from "./methods.ts";
-import { GrpcError, STATUS, trailersOf } from "./status.ts";
+import { GrpcError, STATUS } from "./error.ts";
+import { trailersOf } from "./status.ts";
 
 export interface GrpcCallContext {
   /** Aborts when the client cancels or disconnects, and when the call ends. */

@@ -2,10 +2,9 @@
 
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { unescape } from "node:querystring";
-import { SwarmError, errorText } from "../base/errors.ts";
+import { errorText } from "../base/errors.ts";
 import { Failure } from "../gen/buildkit.ts";
-
-export const STATUS = { cancelled: 1, unknown: 2, notFound: 5, exhausted: 8, unimplemented: 12, unavailable: 14 };
+import { type Excerpt, GrpcError, STATUS } from "./error.ts";
 
 const SOURCE_TYPE = "github.com/moby/buildkit/errdefs.Source+json";
 /** Node rejects headers over 64 KiB. */
@@ -14,28 +13,9 @@ const MESSAGE_LENGTH_MAX = 4_000;
 /** Clients show at most this many lines of context. */
 const NEAR_LINES = 5;
 
-/** Lines are counted from 1. Only the nearby lines of `text` are sent, and earlier lines are left empty. */
-export interface Excerpt {
-  readonly name: string;
-  readonly text: string;
-  readonly firstLine: number;
-  readonly lastLine: number;
-}
-
 interface SourceJson {
   readonly info: { readonly filename: string; readonly data: string };
   readonly ranges: readonly Readonly<Record<"start" | "end", { readonly line: number }>>[];
-}
-
-export class GrpcError extends SwarmError {
-  readonly status: number;
-  readonly excerpt: Excerpt | undefined;
-
-  constructor(status: number, message: string, excerpt?: Excerpt) {
-    super(status === STATUS.unavailable ? "Unavailable" : "FailedPrecondition", message);
-    this.status = status;
-    this.excerpt = excerpt;
-  }
 }
 
 /** Other errors get the status "unknown", the only one whose name clients do not prepend to the message. */

@@ -5,7 +5,7 @@ import { invalid } from "../../../proto/base/errors.ts";
 import { SESSION } from "../../../proto/buildkit/methods.ts";
 import { sendDirectory } from "../../../proto/buildkit/send-directory.ts";
 import { type Handler, streaming, unary } from "../../../proto/buildkit/server.ts";
-import { GrpcError, STATUS } from "../../../proto/buildkit/status.ts";
+import { GrpcError, STATUS } from "../../../proto/buildkit/error.ts";
 import type { Chunk } from "../../../proto/gen/buildkit.ts";
 import { registryOf } from "../../docker/credentials/registry-name.ts";
 import { saveArchive } from "../archive-file.ts";

@@ -7,7 +7,7 @@ import { systemRandom } from "../../../proto/base/random.ts";
 import { GrpcClient } from "../../../proto/buildkit/client.ts";
 import { CONTROL } from "../../../proto/buildkit/methods.ts";
 import { serveGrpc } from "../../../proto/buildkit/server.ts";
-import { GrpcError } from "../../../proto/buildkit/status.ts";
+import { GrpcError } from "../../../proto/buildkit/error.ts";
 import type { SolveRequest } from "../../../proto/gen/buildkit.ts";
 import type { BuildJob } from "../../../proto/model/image/build-job.ts";
 import { newId } from "../../../proto/model/ids.ts";

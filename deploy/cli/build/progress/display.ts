@@ -3,7 +3,7 @@
 import { invalid } from "../../../../proto/base/errors.ts";
 import { sanitizeLine, sanitizeText } from "../../../../proto/base/sanitize.ts";
 import { count } from "../../../../proto/base/text.ts";
-import type { Excerpt } from "../../../../proto/buildkit/status.ts";
+import type { Excerpt } from "../../../../proto/buildkit/error.ts";
 import type { StatusResponse, VertexWarning } from "../../../../proto/gen/buildkit.ts";
 import { type Context, writeAll } from "../../context.ts";
 import { frameOf } from "./frame.ts";

@@ -9,7 +9,8 @@ import { labeled } from "../../../../../proto/base/warning.ts";
 import { singleMessage } from "../../../../../proto/buildkit/messages.ts";
 import { BRIDGE, CONTROL } from "../../../../../proto/buildkit/methods.ts";
 import { type GrpcCallContext, type Handler, streaming, unary } from "../../../../../proto/buildkit/server.ts";
-import { GrpcError, STATUS, excerptIn } from "../../../../../proto/buildkit/status.ts";
+import { GrpcError, STATUS } from "../../../../../proto/buildkit/error.ts";
+import { excerptIn } from "../../../../../proto/buildkit/status.ts";
 import {
   Plan,
   type PlanRequest,

@@ -2,7 +2,8 @@
 
 import { NS_PER_MS } from "../../../../../proto/base/units.ts";
 import { BuildError, type SourceLocation } from "../../../../../agent/index.ts";
-import { type Excerpt, GrpcError, STATUS, nearLines } from "../../../../../proto/buildkit/status.ts";
+import { type Excerpt, GrpcError, STATUS } from "../../../../../proto/buildkit/error.ts";
+import { nearLines } from "../../../../../proto/buildkit/status.ts";
 import { type Moment, StatusResponse, Vertex, type VertexWarning } from "../../../../../proto/gen/buildkit.ts";
 import type { TimedEvent } from "../progress.ts";
 

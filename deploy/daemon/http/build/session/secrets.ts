@@ -2,7 +2,7 @@
 
 import type { BuildRequest } from "../../../../../agent/index.ts";
 import { SESSION } from "../../../../../proto/buildkit/methods.ts";
-import { GrpcError, STATUS } from "../../../../../proto/buildkit/status.ts";
+import { GrpcError, STATUS } from "../../../../../proto/buildkit/error.ts";
 import { RegistryLogin } from "../../../../../proto/gen/specs.ts";
 import type { Session } from "./sessions.ts";
 import { tunnel } from "./tunnel.ts";

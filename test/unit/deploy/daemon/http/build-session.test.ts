@@ -10,7 +10,7 @@ import { aborted } from "../../../../../proto/base/abort.ts";
 import { CONTROL, SESSION } from "../../../../../proto/buildkit/methods.ts";
 import { sendDirectory } from "../../../../../proto/buildkit/send-directory.ts";
 import { serveGrpc, streaming, unary } from "../../../../../proto/buildkit/server.ts";
-import { GrpcError, STATUS } from "../../../../../proto/buildkit/status.ts";
+import { GrpcError, STATUS } from "../../../../../proto/buildkit/error.ts";
 import { Packet, PacketType, Stat } from "../../../../../proto/gen/buildkit.ts";
 import { testAsRoot } from "../../../../support/root.ts";
 import { BUILT, scriptedBuilder } from "./scripted-builder.ts";
