@@ -157,6 +157,8 @@ export const PARTS: readonly Part[] = [
       "security/ca-rotation.test.ts": "CA rotations under traffic",
       "security/autolock.test.ts": "managers lock and are unlocked",
       "security/encryption.test.ts": "an encrypted network, with a packet capture",
+      "security/network-guard.test.ts": "containers cannot forge addresses or reach a mock metadata service",
+      "security/encrypted-cluster.test.ts": "default encryption: joins, a power loss and a restore",
       "security/markers.test.ts": "planted secrets appear in no packet, backup, output or response",
     },
     alone: { "security/ca-rotation.test.ts": UNDER_TRAFFIC, "security/autolock.test.ts": UNDER_TRAFFIC },

@@ -15,6 +15,7 @@ const FLAGS = [
   "--label=com.docker.stack.namespace=shop",
   "--constraint=node.role==worker",
   "--stop-grace-period=100ms",
+  "--userns=private",
 ];
 await lab.create("shop_web", ...FLAGS, "--hostname={{.Task.ID}}", "tsswarm/demo:1", "sh", "-c", SERVERS);
 const dev = await openLaptop(lab, "m3", "dev", "--role=deployer", "--stack=shop");

@@ -35,7 +35,7 @@ await store(FileKind.CONFIG, "mixed", Buffer.from("a\r\nb\n"));
 await lab.create(
   "shop_web",
   ...QUICK,
-  ...["--label", `${STACK_LABEL}=shop`, "--secret", "shop_key", "--config", "shop_template"],
+  ...["--label", `${STACK_LABEL}=shop`, "--userns", "private", "--secret", "shop_key", "--config", "shop_template"],
   ...["--route", `shop.test:80,tls=none,${OPTIONS}`, DEMO],
 );
 await lab.create(
