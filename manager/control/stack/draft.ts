@@ -3,7 +3,7 @@
 import type { Clock } from "../../../proto/base/clock.ts";
 import { invalid, isSwarmError, rewrap } from "../../../proto/base/errors.ts";
 import type { WarningText } from "../../../proto/base/warning.ts";
-import type { NormalizedFileVersion } from "../../../proto/model/objects.ts";
+import type { NormalizedServiceSpec, NormalizedFileVersion } from "../../../proto/model/objects.ts";
 import { type NormalizedStep, type NormalizedDeployment, stepTitle } from "../../../proto/model/service/stack.ts";
 import type { Kind, Objects } from "../../store/kinds.ts";
 import { Tables } from "../../store/tables.ts";
@@ -43,7 +43,11 @@ interface DraftOptions {
   readonly signal: AbortSignal;
   readonly listsObstacles: boolean;
   readonly ignored: readonly string[];
+  readonly needsUserns?: NeedsUserns | undefined;
 }
+
+/** Whether the caller may make this change only together with a user namespace. */
+export type NeedsUserns = (change: Readonly<Record<"before" | "after", NormalizedServiceSpec>>) => boolean;
 
 export class Draft {
   readonly stack: string;
@@ -52,6 +56,7 @@ export class Draft {
   readonly view: ReadTx;
   /** The settings that the user has agreed to deploy without. */
   readonly ignored: readonly string[];
+  readonly needsUserns: NeedsUserns | undefined;
   readonly steps: DraftStep[] = [];
   readonly warnings: WarningText[] = [];
   /** Undefined if the first error ends the plan. */
@@ -69,6 +74,7 @@ export class Draft {
     this.stack = options.deployment.stack;
     this.obstacles = options.listsObstacles ? [] : undefined;
     this.ignored = options.ignored;
+    this.needsUserns = options.needsUserns;
     this.real = options.real;
     this.view = { ...this.#tables.reads, version: 0 };
     for (const kind of COPIED) for (const object of this.real[`${kind}s`].all()) this.#put(kind, object);

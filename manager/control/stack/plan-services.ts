@@ -23,6 +23,7 @@ import { belongsTo } from "./members.ts";
 import { runsOnce, sortByDependencies } from "./order.ts";
 import { hasCompleted, withReruns } from "./plan-reruns.ts";
 import { addedWrites, checkOtherWriters, withHandovers } from "./plan-writers.ts";
+import { withAddedUserns } from "./required-userns.ts";
 import { type ServiceChange, changeOf, differencesOf } from "./service-change.ts";
 import { checkNoCopyDropped } from "../services/dropped-copies.ts";
 import { checkUnlistedSidecars } from "../services/sidecars.ts";
@@ -110,7 +111,13 @@ function addChange(
   waits: Readonly<Record<"after" | "afterStart", readonly number[]>>,
 ): number {
   const info = { kind, action, name: spec.name, objectId: before?.id ?? "", ...waits };
-  if (before === undefined || action !== Action.KEEP) return draft.add({ ...info, service: spec }, { differences });
+  if (before === undefined) return draft.add({ ...info, service: spec }, { differences });
+  if (action !== Action.KEEP) {
+    const service = withAddedUserns(draft, spec, before.spec);
+    const all =
+      service === spec ? differences : differencesOf(draft.view, before, resolveReferences(draft.view, service));
+    return draft.add({ ...info, service }, { differences: all });
+  }
   const surplus = surplusWarning(surplusOf(draft.real.nodes.all(), spec));
   if (surplus !== undefined) draft.warnings.push(labeled(surplus, titleOf({ spec })));
   if (runsOnce(spec) && !hasCompleted(draft, before))

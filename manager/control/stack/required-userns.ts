@@ -2,11 +2,13 @@
 // their deploys would take turns at removing and adding it, and each would replace every task. Any other deploy that
 // omits a service's user namespace asks first.
 
+import { type WarningText, asWarning, labeled } from "../../../proto/base/warning.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { USERNS_PRIVATE, usernsConflicts } from "../../../proto/model/task/userns.ts";
 import { ownsStack } from "../../../proto/model/users/permissions.ts";
 import { deployedServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
+import { resolveReferences } from "../services/references.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
 
@@ -18,7 +20,28 @@ export function withRequiredUserns(
   const { container } = spec.task;
   if (!isOmitted({ before, spec }) || usernsConflicts(container).length > 0) return spec;
   if (!real.users.all().some((user) => user.spec.limits.requireUserns && ownsStack(user, stack))) return spec;
-  return { ...spec, task: { ...spec.task, container: { ...container, usernsMode: USERNS_PRIVATE } } };
+  return withPrivateUserns(spec);
+}
+
+/** Only the plan knows whether a service changes. One that does not, such as a database, keeps running without one. */
+export function withAddedUserns(
+  draft: Draft,
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec,
+): NormalizedServiceSpec {
+  if (spec.task.container.usernsMode !== "") return spec;
+  if (draft.needsUserns?.({ before, after: resolveReferences(draft.view, spec) }) !== true) return spec;
+  draft.warnings.push(labeled(USERNS_ADDED, `service ${spec.name}`));
+  return withPrivateUserns(spec);
+}
+
+export const USERNS_ADDED: WarningText = asWarning(
+  "deployer-confined",
+  "the user's tasks must run in user namespaces, so its tasks are replaced with --userns private",
+);
+
+function withPrivateUserns(spec: NormalizedServiceSpec): NormalizedServiceSpec {
+  return { ...spec, task: { ...spec.task, container: { ...spec.task.container, usernsMode: USERNS_PRIVATE } } };
 }
 
 /** The file may never have had the key, because a flag or a former deployer can also set the mode. */

@@ -43,7 +43,7 @@ import type { ServiceDeps } from "../services/services.ts";
 import { checkName } from "../validate/names.ts";
 import { checkNumber, checkText } from "../validate/fields.ts";
 import { DEPLOY_TIMEOUT_MS, deploymentOf, failedDeployment, newStep, withFailure } from "./deployments.ts";
-import { Draft } from "./draft.ts";
+import { Draft, type NeedsUserns } from "./draft.ts";
 import { fingerprintsOf } from "./drift.ts";
 import { addStackVersion, checkReplaces } from "./versions.ts";
 import { belongsTo, labelled, membersOf } from "./members.ts";
@@ -60,6 +60,7 @@ import { isOneOff } from "../../../proto/model/service/one-off.ts";
 export interface StackDeps extends ServiceDeps, NodeQueryDeps {
   /** Throws if the caller may not carry out the plan. Except in a dry run, it runs in the transaction that stores it. */
   readonly admitStack?: (view: ReadTx, draft: Draft) => void;
+  readonly needsUserns?: NeedsUserns;
   /** Throws if the deploy is sure to fail for a service that is already unavailable. */
   readonly checkAvailable?: (draft: Draft) => void;
 }
@@ -87,6 +88,7 @@ export async function* deployStack(
   const draft = new Draft({
     real,
     listsObstacles,
+    needsUserns: deps.needsUserns,
     ignored: options.ignore,
     deployment,
     clock: deps.clock,

@@ -14,6 +14,7 @@ import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts"
 import { HOST_DRIVER } from "../../../proto/model/network/driver.ts";
 import { serviceKeyOf } from "../../../proto/model/network/discovery.ts";
 import { earlierVolumeMounts } from "../../control/services/mounts.ts";
+import { USERNS_ADDED } from "../../control/stack/required-userns.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { avoidsManagers } from "./limits.ts";
 import { stackOfVolume } from "./mount-rules.ts";
@@ -28,6 +29,8 @@ export interface Confinement {
   readonly user: NormalizedUser;
   /** The service's current spec. */
   readonly before: NormalizedServiceSpec | undefined;
+  /** A deploy's plan adds the user namespace to the existing services that it changes. */
+  readonly isInDeploy?: boolean;
 }
 
 export interface Confined {
@@ -36,7 +39,7 @@ export interface Confined {
 }
 
 export function confine(sent: ServiceSpec | undefined, confinement: Confinement): Confined {
-  const { before, user, view } = confinement;
+  const { before, isInDeploy = false, user, view } = confinement;
   if (sent === undefined) return { spec: sent, warnings: [] };
   const requested = { ...sent, dockerForm: before?.dockerForm };
   const spec = normalizeServiceSpec(requested);
@@ -72,14 +75,10 @@ export function confine(sent: ServiceSpec | undefined, confinement: Confinement)
       );
     return { ...attachment, aliases: attachment.aliases.filter((alias) => !dropped.includes(alias)) };
   });
-  const usernsMode = container.usernsMode || (user.spec.limits.requireUserns ? USERNS_PRIVATE : "");
-  if (usernsMode !== container.usernsMode && before !== undefined && before.task.container.usernsMode !== usernsMode)
-    warnings.push(
-      asWarning(
-        "deployer-confined",
-        "the user's tasks must run in user namespaces, so its tasks are replaced with --userns private",
-      ),
-    );
+  const lacksUserns = before !== undefined && before.task.container.usernsMode !== USERNS_PRIVATE;
+  const addsUserns = user.spec.limits.requireUserns && container.usernsMode === "" && !(lacksUserns && isInDeploy);
+  const usernsMode = addsUserns ? USERNS_PRIVATE : container.usernsMode;
+  if (addsUserns && lacksUserns) warnings.push(USERNS_ADDED);
   const task = {
     ...spec.task,
     container: { ...container, mounts, usernsMode },

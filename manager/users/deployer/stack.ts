@@ -29,7 +29,7 @@ import { confine } from "./confine.ts";
 import { admitSchedules } from "./quotas/backups.ts";
 import { checkQuotas } from "./quotas/check.ts";
 import { Review } from "./review.ts";
-import { type SpecChange, changeOfService } from "./service-change.ts";
+import { type SpecChange, changeOfService, isReduction } from "./service-change.ts";
 
 const WARNINGS_MAX = 50;
 
@@ -52,6 +52,7 @@ export async function* deployOwnStack(
       view,
       user: review.user,
       before,
+      isInDeploy: true,
     });
     warnings.push(...confined.warnings.map((warning) => labeled(warning, `service ${name}`)));
     return { ...service, spec: confined.spec };
@@ -66,7 +67,7 @@ export async function* deployOwnStack(
     checkSchedules?.(now);
   };
   for await (const response of deployStack(
-    { ...deps, admitStack },
+    { ...deps, admitStack, needsUserns: (change) => review.user.spec.limits.requireUserns && !isReduction(change) },
     stackMessages({ ...stack, services }, options),
     context,
   ))

@@ -93,3 +93,21 @@ test("the host's network is denied with the flag that ends the requirement", asy
   bench.limit({ requireUserns: false });
   await bench.create(spec);
 });
+
+test("a deploy adds the user namespace to the services that it changes, and leaves the others running", async () => {
+  const bench = await open();
+  const stack = (tag: number) =>
+    shop({ "compose.yml": `${STACK.replace("services:", `services:\n  api: { image: "api:${tag}" }`)}`, password: "1" })
+      .spec;
+  await bench.deploy(stack(1));
+  const before = bench.running()["shop_web"];
+  bench.limit({ requireUserns: true });
+  const { warnings } = await bench.submit(stack(2));
+  assert.equal(bench.finish().state, DeploymentState.COMPLETE);
+  assert.deepEqual([modeIn(bench), bench.running()["shop_web"]], ["", before]);
+  assert.equal(bench.service("shop_api").spec.task.container.usernsMode, "private");
+  assert.deepEqual(
+    warnings.map((text) => /^service \w+(?=.*--userns private)/.exec(text)?.[0]),
+    ["service shop_api"],
+  );
+});
