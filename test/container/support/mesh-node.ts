@@ -91,7 +91,9 @@ answerCalls({
     const write = (line: string): void => void logged.push(line);
     const logger = createLogger({ component: "mesh", level: "info", now: () => 0, write });
     // The default bridge does this in the daemon. These tests have a stand-in for it, and no rules but the mesh's.
-    await new HostForwarding({ worker, dir, logger, ipForwardNoDrop: true, bridges: () => [] }).ensure();
+    const forwarding = new HostForwarding({ worker, dir, logger, ipForwardNoDrop: true, bridges: () => [] });
+    await forwarding.ensure();
+    await forwarding.metadata.remove();
     worker.left = dieAt ?? Number.POSITIVE_INFINITY;
     const dataPath = { addr, port: 4_789, mtu: 1_500 };
     mesh = new Mesh({
