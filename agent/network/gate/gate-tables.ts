@@ -15,7 +15,7 @@ import { KINDS, type PortKind } from "../counters/rules.ts";
 import { classifyBridges } from "../host/forward-rules.ts";
 import { type Message, dropTable } from "../rule-helpers.ts";
 import { type GatePlan, gateMessages, portSet } from "./gate-rules.ts";
-import { GATE_TABLE, type PortGateOptions } from "./port-gate.ts";
+import { GATE_TABLE, type PortGateOptions } from "./options.ts";
 import { openInFirewalld, ownHandles, ufwMessages, unopened } from "./router-ports.ts";
 
 const { INET, IPV4, IPV6 } = nftables.FAMILY;

@@ -2,10 +2,8 @@
 // without one loads and installs nothing.
 
 import { isDeepStrictEqual } from "node:util";
-import { FIREWALLD_TABLE, type NetworkWorker, nftables } from "../../../native/index.ts";
-import type { Clock } from "../../../proto/base/clock.ts";
+import { FIREWALLD_TABLE, nftables } from "../../../native/index.ts";
 import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
-import type { Logger } from "../../../proto/base/log.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { NodeFirewall } from "../../../proto/gen/objects.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
@@ -13,18 +11,10 @@ import { protocolName } from "../../../proto/model/network/port.ts";
 import type { PortKind } from "../counters/rules.ts";
 import { elementKey } from "../rule-helpers.ts";
 import type { GateTables } from "./gate-tables.ts";
+import { GATE_TABLE, type PortGateOptions } from "./options.ts";
 
-export const GATE_TABLE = "tsswarm-gate";
 const POLL_MS = 1_000;
 const NEVER = new AbortController().signal;
-
-export interface PortGateOptions {
-  readonly worker: NetworkWorker;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Returns our interfaces. A name that ends with "+" matches by prefix. */
-  readonly interfaces: () => readonly string[];
-}
 
 export class PortGate {
   readonly #options: PortGateOptions;
