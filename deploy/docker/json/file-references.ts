@@ -39,6 +39,7 @@ export function readReferences(container: Fields, word: Word): FileReference[] {
       gid: file.string("GID"),
       mode: file.has("Mode") ? file.integer("Mode", { min: 0, max: 0o7777 }) : undefined,
       env: undefined,
+      access: undefined,
     };
   });
 }

@@ -5,6 +5,7 @@ import { isAbsolute, join } from "node:path";
 import { preconditionError } from "../../../../proto/base/errors.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import { type BuildJob, isRemoteContext, splitCommas } from "../../../../proto/model/image/build-job.ts";
+import { withLocation } from "../../../docker/compose/location.ts";
 import type { ServiceBuild } from "../../../docker/compose/stack/builds.ts";
 import type { OnProgress } from "../../operation.ts";
 import { BUILD_PRIVILEGES, type BuildPrivilege, type ConsentOptions } from "./consent.ts";
@@ -23,9 +24,8 @@ export function consentedBuilds(
   if (!plan && lacking.length > 0) {
     const names = new Set(lacking.flatMap(({ job }) => privilegesOf(job)).filter((name) => !allow.includes(name)));
     const services = lacking.map(({ service }) => service).join(", ");
-    throw preconditionError(
-      `the build of service ${services} is privileged: if that is intended, add --allow ${[...names].join(",")}`,
-    );
+    const problem = `the build of service ${services} is privileged: if that is intended, add --allow ${[...names].join(",")}`;
+    throw preconditionError(withLocation(lacking[0]?.at, problem));
   }
   /** By the context that refers to a skipped image, the privileges that it lacks. */
   const skipped = new Map<string, readonly BuildPrivilege[]>();

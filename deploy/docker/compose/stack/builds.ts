@@ -3,7 +3,7 @@
 
 import { asWarning } from "../../../../proto/base/warning.ts";
 import { type BuildJob, isRemoteContext } from "../../../../proto/model/image/build-job.ts";
-import { mapNamed, own, locationOf, errorAt, withErrorContext } from "../location.ts";
+import { type SourceLocation, mapNamed, own, locationOf, errorAt, withErrorContext } from "../location.ts";
 import { type ReadContext, absolutePath } from "../read-context.ts";
 import type { Build, Service } from "../types.ts";
 import { imageOf } from "./container.ts";
@@ -16,6 +16,7 @@ export interface ServiceBuild {
   /** The image name as it appears in the service's spec. */
   readonly image: string;
   readonly job: BuildJob;
+  readonly at: SourceLocation | undefined;
 }
 
 const OF_SERVICE = "service:";
@@ -70,7 +71,7 @@ export function buildsOf(scope: StackScope): readonly ServiceBuild[] {
       contexts: contextsOf(build, scope, visit),
     };
     const same = byImage.get(image);
-    if (same === undefined) byImage.set(image, { service: key, image, job });
+    if (same === undefined) byImage.set(image, { service: key, image, job, at: locationOf(service, "build") });
     else if (JSON.stringify(same.job) !== JSON.stringify(job))
       throw errorAt(
         locationOf(service, "build"),

@@ -68,7 +68,8 @@ test("a reference is the same whether it comes from the flag or from Docker's JS
       `/a,b=${round}`,
     ];
     const reference = parseFileReference(`Source=db,"target=${target}",uid=${uid},mode=0${mode.toString(8)}`);
-    assert.deepEqual(reference, { id: "", name: "db", version: 0, target, uid, gid: "", mode, env: undefined });
+    const unset = { id: "", version: 0, gid: "", env: undefined, access: undefined };
+    assert.deepEqual(reference, { ...unset, name: "db", target, uid, mode });
     assert.deepEqual(readReferences(Fields.of({ Configs: referencesJson([reference], "Config") }), "Config"), [
       reference,
     ]);

@@ -19,7 +19,8 @@ const REJECTED_BY_COMPOSE = [
 
 const REFUSED: readonly (readonly [reason: string, RegExp, readonly number[]])[] = [
   // The suite has its files without their Git checkout.
-  ["Missing consent", /add --allow fs\.read=/, [238]],
+  ["Missing consent", /add --allow fs\.read=/, [50, 238, 239]],
+  ["Missing consent", /is privileged: if that is intended, add --allow network\.host$/, [779]],
   ["Missing input", /cannot build, because \S+ does not exist/, [52, 56, 261, 262, 263, 264, 728, 779]],
   ["Missing input", /(secret|config) \w+: open .* no such file/, [709, 752, 814]],
   ["Missing input", /cannot send .* not a directory/, [183, 184]],
@@ -44,19 +45,29 @@ testEachCase(
       paths.map((path) => resolve(cwd, path)),
       { PWD: cwd, ...env },
     );
-    const [reason, message] = REFUSED.find(([, , numbers]) => numbers.includes(number)) ?? [];
-    assert.equal(code, message === undefined ? 0 : 1, err);
-    if (message === undefined) {
+    const refusals = REFUSED.filter(([, , numbers]) => numbers.includes(number));
+    assert.equal(code, refusals.length === 0 ? 0 : 1, err);
+    if (refusals.length === 0) {
       assert.match(out, /\d+ to create, 0 to update/);
       return;
     }
-    assert.ok(REFERENCE.includes(`| ${reason} |`));
-    for (const line of err
+    const lines = err
       .replace(/^.*nothing was changed:\n/s, "")
       .trim()
-      .split("\n")) {
+      .split("\n");
+    for (const [reason, message] of refusals) {
+      assert.ok(REFERENCE.includes(`| ${reason} |`));
+      assert.ok(
+        lines.some((line) => message.test(line)),
+        err,
+      );
+    }
+    for (const line of lines) {
       assert.match(line, PLACE);
-      assert.match(line, message);
+      assert.ok(
+        refusals.some(([, message]) => message.test(line)),
+        line,
+      );
     }
   },
 );
