@@ -326,6 +326,8 @@ function networkChanges(): readonly Change[] {
   return [
     { path: `${first}targetPort`, value: 81, with: { "task.container.env": ["PORT=81"] } },
     { path: `${first}name`, value: "http" },
+    ...each(first, { keptOpen: true, behindFirewall: true }),
+    ...each("endpoint.", { bypassFirewall: false }),
     // The clients of a port lose it when its number, protocol or mode changes. Those of the service's other ports must not notice.
     { path: `${second}publishedPort`, value: 8_081, with: { [`${second}targetPort`]: NAME_PORT } },
     ...each(second, { publishedPort: 0, protocol: PortConfig_Protocol.UDP, publishMode: PortConfig_PublishMode.HOST }),

@@ -22,6 +22,8 @@ const id = containerIdOf(taskId("t1"));
 const port = PortConfig.create({
   targetPort: 80,
   hostIp: "127.0.0.1",
+  keptOpen: false,
+  behindFirewall: false,
   publishedPort: 8080,
   publishMode: PortConfig_PublishMode.HOST,
 });

@@ -69,7 +69,13 @@ const REQUESTS: Record<string, Call[]> = {
 };
 
 /** No client's request asks for these: a manager or an agent that supports them chooses to store them. */
-const NOT_REQUESTED = [MIGRATED_LEVEL.what, "limits that nodes may ignore", "blocking metadata services"];
+const NOT_REQUESTED = [
+  MIGRATED_LEVEL.what,
+  "limits that nodes may ignore",
+  "blocking metadata services",
+  "inherited registry credentials",
+  "logins over plain HTTP",
+];
 /** The preceding release always behaves as these ask, so it may drop them. */
 const OLD_BEHAVIOR = ["--router-behind-firewall"];
 /** The preceding release rejects these requests itself. */

@@ -9,7 +9,9 @@ const warnings = (line: string): string => securityWarnings(parseDaemonOptions(l
 
 test("--strict is accepted with any check, and the defaults cause no warning", () => {
   assert.equal(warnings("--strict link-local,pids-limit --strict all"), "");
-  assert.deepEqual(parseDaemonOptions(["--strict", "all"]), parseDaemonOptions([]));
+  const defaults = parseDaemonOptions([]);
+  assert.deepEqual(parseDaemonOptions(["--strict", "pids-limit"]), defaults);
+  assert.deepEqual(parseDaemonOptions(["--strict", "all"]), { ...defaults, blocksInheritedMetadata: true });
 });
 
 test("Docker's TLS listener is said to give root access", () => {

@@ -169,8 +169,9 @@ test("a deployer cancels a growth that only their own services request, and no m
   await cluster.pass(60_000);
   cluster.silent.add("a");
   await runOk(cluster, `${GROW} --detach`);
-  for (const stack of ["blog", "wiki"])
-    assert.match(await cancel(cluster, undefined, stack), /^1 .*outside their stacks/);
+  assert.match(await cancel(cluster, undefined, "blog"), /^1 .*outside their stacks/);
+  // No service of wiki mounts the volume, so its deployer does not see it.
+  assert.match(await cancel(cluster, undefined, "wiki"), /^1 volume data has no such operation/);
   assert.match(await cancel(cluster, undefined, "shop"), /^0 Cancelled the growth/);
   await recover(cluster);
   assert.equal(cluster.disks.get("a.data")?.capacityBytes, GIB);

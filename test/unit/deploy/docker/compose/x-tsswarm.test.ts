@@ -50,7 +50,10 @@ test("its keys take precedence over values derived from Compose's keys", () => {
 test("an error names the file, the line and the fix", () => {
   for (const [line, message] of [
     ["on-disconnect: keep", /Additional property on-disconnect is not allowed: did you mean on_disconnect\?$/],
-    ["cron: x", /Additional property cron is not allowed: valid keys are affinity, anonymous_volumes, autoscale, /],
+    [
+      "cron: x",
+      /Additional property cron is not allowed: valid keys are affinity, allow_metadata, anonymous_volumes, autoscale, /,
+    ],
     ["rebalance: yes", /invalid rebalance "yes": it must be off, auto, or auto=MOVES/],
     ["rebalance: auto=0", /for MOVES: it must be a whole number from 1 to 1000$/],
     ["on_disconnect: replace-after=9000h", /on_disconnect: it must be from 0s to 8760h0m0s$/],
