@@ -97,7 +97,7 @@ test("the host's network is denied with the flag that ends the requirement", asy
 test("a deploy adds the user namespace to the services that it changes, and leaves the others running", async () => {
   const bench = await open();
   const stack = (tag: number) =>
-    shop({ "compose.yml": `${STACK.replace("services:", `services:\n  api: { image: "api:${tag}" }`)}`, password: "1" })
+    shop({ "compose.yml": STACK.replace("services:", `services:\n  api: { image: "api:${tag}" }`), password: "1" })
       .spec;
   await bench.deploy(stack(1));
   const before = bench.running()["shop_web"];
