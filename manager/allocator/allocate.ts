@@ -2,12 +2,14 @@
 // A task either gets everything it needs and becomes PENDING, or its status says what it is waiting for.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
+import { equalValues } from "../../proto/base/equal.ts";
 import { Endpoint } from "../../proto/gen/objects.ts";
 import { isDown } from "../../proto/model/node.ts";
 import type { NormalizedNetwork, NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { isIngressPort } from "../../proto/model/network/port.ts";
 import { TaskState, wantsToRun } from "../../proto/model/task/state.ts";
 import { withTaskError } from "../../proto/model/task/status.ts";
+import { withoutFirewall } from "../../proto/model/task/version.ts";
 import { type NewId, type Pass, type StepResult, visit } from "../pass.ts";
 import { RestoreGate, mayOpenGate } from "../placement/restore-gate.ts";
 import type { StoreEvent } from "../store/events.ts";
@@ -160,14 +162,18 @@ export class AllocatePass implements Pass {
     const changed = { ...service, endpoint };
     if (!isSameEndpoint(service.endpoint, endpoint)) {
       if (!tx.fits(run.limit, [changed])) return "full";
-      tx.services.update(changed);
+      // Marking ports for the firewall, as after a migration, must not restart the deadlines that count from an update.
+      if (isSameEndpoint(unmarked(service.endpoint), unmarked(endpoint))) tx.services.rewrite(changed);
+      else tx.services.update(changed);
       this.#addresses.wrote(tx, id);
     }
     this.#ports.wrote(tx, id, tasks);
     const hasPorts = !service.pendingDelete && ![PORTS, RESTORE].includes(outcome.trouble?.waitsFor ?? "");
     for (const task of hasPorts ? withChangedPorts(tx, changed, tasks) : []) {
       if (!tx.fits(run.limit, [task])) return "full";
-      tx.tasks.update(task);
+      const before = tx.tasks.get(task.id)?.ports.map(withoutFirewall);
+      if (equalValues(before, task.ports.map(withoutFirewall))) tx.tasks.rewrite(task);
+      else tx.tasks.update(task);
     }
     this.#leftovers.note(changed, { tasks, now: run.now });
     return 1 + tasks.length * TASK_COST;
@@ -282,6 +288,10 @@ export class AllocatePass implements Pass {
 
 function isSameEndpoint(before: Endpoint | undefined, after: Endpoint): boolean {
   return Buffer.compare(encoded(before ?? Endpoint.create()), encoded(after)) === 0;
+}
+
+function unmarked(endpoint: Endpoint = Endpoint.create()): Endpoint {
+  return { ...endpoint, ports: endpoint.ports.map(withoutFirewall) };
 }
 
 function encoded(endpoint: Endpoint): Uint8Array {

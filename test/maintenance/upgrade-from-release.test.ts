@@ -12,6 +12,7 @@ import type { Ran } from "../cluster/support/program.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { buildRelease } from "../releases/build.ts";
 import { RELEASES } from "../releases/releases.ts";
+import { untilOldBehaviorIsListed } from "../upgrade/support/migrated.ts";
 import type { Command } from "../upgrade/support/mixed-lab.ts";
 import {
   OLD_DEFAULTS,
@@ -80,6 +81,7 @@ test("the next upgrade is finished, which locks out the preceding release and li
   await lab.run("system", "upgrade", "--finish");
   await cluster.assertSettledAt(1);
   assert.ok(levels().every((level) => level === LEVEL));
+  await untilOldBehaviorIsListed(lab, ["web", ...Object.keys(OLD_DEFAULTS)]);
   const listed = /service sized requests a size, but volume sized on m3 is still a plain directory/;
   await eventually(async () => listed.exec((await lab.tsswarm("m1", ["doctor", "--cluster"])).stdout) ?? undefined);
   await checkTraffic();

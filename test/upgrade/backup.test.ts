@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VERSION } from "../../proto/model/levels.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
+import { assertOnlyIndexesRose, untilOldBehaviorIsRecorded } from "./support/migrated.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 import { passphraseFlag } from "../cluster/support/passphrase.ts";
 
@@ -31,7 +32,9 @@ test("an unencrypted backup of the earlier release is restored by this version, 
   const { code, stderr } = await mixed.lab.tsswarm("w1", ["system", "restore", file("earlier")]);
   assert.equal(code, 0, stderr);
   assert.match(stderr, /did not include the contents of these secrets: db\./);
-  assert.equal(await services(mixed.current, "w1"), before);
+  mixed.lab.entryNode = "w1";
+  await untilOldBehaviorIsRecorded(mixed.lab, ["web", "nightly"]);
+  assertOnlyIndexesRose(await services(mixed.current, "w1"), before);
 });
 
 test("a backup of this version is rejected by the earlier release, which names the version to install", async () => {

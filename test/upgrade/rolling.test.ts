@@ -1,11 +1,13 @@
 // Upgrades a cluster of the preceding release node by node under client load. No call fails, no task is replaced, every
-// spec reads the same, and both CLI versions work throughout. Services that rely on its defaults keep their data.
+// service reads the same but for its version index, and both CLI versions work throughout. Services that rely on its
+// defaults keep their data.
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { NormalizedTask } from "../../proto/model/objects.ts";
 import { DEMO } from "../cluster/support/network-probes.ts";
 import { Load } from "./support/load.ts";
+import { assertOnlyIndexesRose, untilOldBehaviorIsListed } from "./support/migrated.ts";
 import { type Command, MixedLab } from "./support/mixed-lab.ts";
 import { OLD_DEFAULTS, assertDataSurvivesUpdates, composeFile, relyOnOldDefaults } from "./support/old-defaults.ts";
 
@@ -66,13 +68,18 @@ const first = { running: await running(), inspected: await inspected(mixed.earli
 const urls = mixed.nodes.flatMap((node) => [8080, 8081].map((port) => `http://${lab.address(node)}:${port}/`));
 const load = new Load(lab.lab.name, urls);
 
-async function nothingChanged(t: TestContext, step: string): Promise<void> {
+/** The state is migrated once the last manager is upgraded. Until then, `compare` allows no difference. */
+async function nothingChanged(
+  t: TestContext,
+  step: string,
+  compare: (after: string, before: string, message: string) => void = assert.equal,
+): Promise<void> {
   t.diagnostic(`${step}: ${load.failures.length} calls failed so far`);
   assert.deepEqual(await running(), first.running, step);
   for (const slot of [1, 2, 3, 4]) await mixed.current("m1", "exec", `web.${slot}`, "true");
   for (const node of ["m1", "m2", "m3"]) {
-    assert.equal(await inspected(mixed.earlier, node), first.inspected, `${step}: the earlier command on ${node}`);
-    assert.equal(await inspected(mixed.current, node), first.inspected, `${step}: today's command on ${node}`);
+    compare(await inspected(mixed.earlier, node), first.inspected, `${step}: the earlier command on ${node}`);
+    compare(await inspected(mixed.current, node), first.inspected, `${step}: today's command on ${node}`);
   }
 }
 
@@ -111,13 +118,14 @@ test("the remaining managers are upgraded, and the cluster runs one version", as
   await nothingChanged(t, "after m2");
   await work("later", { earlier: "m1", current: "m2" });
   await mixed.upgrade("m1");
-  await nothingChanged(t, "after m1");
+  await untilOldBehaviorIsListed(lab, [...NAMES, NIGHTLY]);
+  await nothingChanged(t, "after m1", assertOnlyIndexesRose);
   await work("last", { earlier: "m2", current: "m1" });
 });
 
 test("daemons of this version can be restarted in the same way", async (t) => {
   for (const node of ["w1", "m2"]) await mixed.restart(node);
-  await nothingChanged(t, "after daemons of this version were replaced");
+  await nothingChanged(t, "after daemons of this version were replaced", assertOnlyIndexesRose);
 });
 
 test("no call failed, by published port or by name", async (t) => {

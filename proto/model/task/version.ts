@@ -35,7 +35,7 @@ function canHavePorts(task: NormalizedTask, service: NormalizedService): boolean
   return wanted.every((port, at) => own[at]?.behindFirewall !== !obeysFirewall(port, service.spec.endpoint));
 }
 
-function withoutFirewall(port: PortConfig): PortConfig {
+export function withoutFirewall(port: PortConfig): PortConfig {
   return { ...port, keptOpen: undefined, behindFirewall: undefined };
 }
 
