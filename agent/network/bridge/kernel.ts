@@ -290,7 +290,8 @@ export class BridgeKernel {
 
   async #setHairpins(veths: Iterable<string>): Promise<void> {
     for (const name of await this.#withoutHairpin(veths)) {
-      await this.#worker.run([{ protocol: "route", messages: [rtnetlink.setHairpin(name)] }]);
+      // The kernel removes an exited container's veth in the background.
+      await this.#runIgnoring([rtnetlink.setHairpin(name)], "ENODEV");
       this.#hairpins.add(name);
     }
   }
