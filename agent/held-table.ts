@@ -4,7 +4,7 @@
 import { NetworkTableChange_Action, type NetworkTableMessage } from "../proto/gen/networks.ts";
 import type { Entry } from "../proto/model/network/entry-id.ts";
 import { DIGESTED_ENTRIES_MAX, TableDigests } from "../proto/model/network/table-digests.ts";
-import type { KnownNetworks } from "./task-report.ts";
+import type { KnownNetworks } from "../proto/model/network/protection.ts";
 
 export class HeldTable {
   #entries: readonly Entry[];

@@ -71,3 +71,4 @@ export type { DockerCopies } from "./volume/rsync/docker-copies.ts";
 export { tableFields } from "./network/table/table-file.ts";
 export { portKey } from "./network/mesh/plan.ts";
 export { findPortConflicts } from "./network/mesh/port-conflicts.ts";
+export type { ProtectionPaths } from "./network/table/protection-file.ts";

@@ -4,16 +4,16 @@
 import { unavailable } from "../proto/base/errors.ts";
 import { Notifier } from "../proto/base/notifier.ts";
 import { Group } from "../proto/base/task-group.ts";
-import type { PathReport, SessionMessage } from "../proto/gen/dispatcher.ts";
+import type { PathReport, ProtectionInUse, SessionMessage } from "../proto/gen/dispatcher.ts";
 import type { ProbeOpen, StreamFrame } from "../proto/gen/streams.ts";
 import type { Client } from "../proto/rpc/methods.ts";
 import type { AcknowledgeTableRequest, NetworkTableMessage, NetworksService } from "../proto/gen/networks.ts";
 import type { RoutersService } from "../proto/gen/routes.ts";
 import type { AttachmentClient } from "../proto/model/network/attachment-client.ts";
+import type { KnownNetworks } from "../proto/model/network/protection.ts";
 import { DRAIN_TIMEOUT_MS_MAX } from "../proto/model/routes/drain.ts";
 import { HeldTable } from "./held-table.ts";
 import type { RouterLink } from "./router-link.ts";
-import type { KnownNetworks } from "./task-report.ts";
 
 export const REPLY_TIMEOUT_MS = 5_000;
 /** Longer than the 5 s that the manager can wait for the other nodes. */
@@ -35,6 +35,8 @@ type WithdrawTask = (taskId: string, signal: AbortSignal, routed?: { readonly wa
 export interface NetworkFollower {
   /** The last network table received, if any. */
   readonly table?: KnownNetworks;
+  /** Unlike the table's routes, it outlasts a restart. */
+  readonly protection?: ProtectionInUse | undefined;
   /** Resolves when no node routes new connections to any local task. If absent, there is nothing to drain. */
   withdrawAll?(signal: AbortSignal): Promise<void>;
   /** Applies an update. Returns the sequence number to acknowledge, or undefined if there is none. */

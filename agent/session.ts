@@ -25,11 +25,12 @@ import {
   normalizeTask,
 } from "../proto/model/objects.ts";
 import type { Client } from "../proto/rpc/methods.ts";
+import { encryptionInUse } from "../proto/model/network/protection.ts";
 import type { ClusterCredentials, CredentialChanges } from "./cluster-credentials.ts";
 import { type NetworkLink, REPLY_TIMEOUT_MS, followNetworks } from "./session-networks.ts";
 import type { ShutdownNotice } from "./shutdown-notice.ts";
 import type { StatusReporter } from "./status-reporter.ts";
-import { encryptionInUse, taskReport } from "./task-report.ts";
+import { taskReport } from "./task-report.ts";
 import type { Assignment, ServeVolumes, TaskSupervisor } from "./task-supervisor.ts";
 
 const DESCRIBE_EVERY_MS = 20_000;
@@ -134,7 +135,8 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
   const group = new Group(signal);
   try {
     const description = await describe(options);
-    const encryption = encryptionInUse(options.networks?.follower.table);
+    const follower = options.networks?.follower;
+    const encryption = encryptionInUse(follower?.table) ?? follower?.protection?.encryption;
     const request = { description, sessionId: options.sessionId, reportsTasks: true, encryption };
     const messages = options.client.session(request, { signal: group.signal })[Symbol.asyncIterator]();
     const first = await untilRegistered(options, messages.next(), signal);
@@ -159,7 +161,7 @@ export async function runSession(options: SessionOptions, signal: AbortSignal): 
     group.spawn(async (stop) => {
       // Send the task report first, because the manager drops statuses of tasks that it does not know.
       if (wantsTasks === true)
-        for (const page of taskReport(options.worker.tasks(), networks?.follower.table))
+        for (const page of taskReport(options.worker.tasks(), follower?.table, follower?.protection))
           await report(options, { sessionId, updates: [], report: page }, stop);
       await options.reporter.run((updates, until) => report(options, { sessionId, updates }, until), stop);
     });

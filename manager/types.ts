@@ -1,5 +1,6 @@
 // The daemon's interface to a manager: how to create one, its options and its methods. manager.ts implements it.
 
+import type { ProtectionInUse } from "../proto/gen/dispatcher.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import type { Disk } from "../proto/base/disk.ts";
 import type { Logger } from "../proto/base/log.ts";
@@ -107,6 +108,8 @@ export interface RestoreGroupRequest {
   readonly apply?: boolean;
   /** This host's name. A node in the backup with this name and this node's address is taken to be this host. */
   readonly hostname?: string;
+  /** From the last cluster that this host was in. */
+  readonly protection?: ProtectionInUse | undefined;
   /** Required for an encrypted backup. */
   readonly passphrase?: string;
   /** This node's id: either a node in the backup or a new one. */

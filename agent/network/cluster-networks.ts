@@ -8,7 +8,7 @@ import { SwarmError, unavailable } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Notifier } from "../../proto/base/notifier.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
-import type { PathReport } from "../../proto/gen/dispatcher.ts";
+import type { PathReport, ProtectionInUse } from "../../proto/gen/dispatcher.ts";
 import type { DataPath } from "../../proto/gen/objects.ts";
 import type { NetworkEntry, NetworkTableMessage, NodeEntry } from "../../proto/gen/networks.ts";
 import type { ProbeOpen, StreamFrame } from "../../proto/gen/streams.ts";
@@ -24,6 +24,7 @@ import type { NetworkAttachRequest, NetworkRequest, Reservation, TaskNetworkStat
 import { NetworkComponents } from "./components.ts";
 import { repairPeriodically } from "./repair-timer.ts";
 import { watchRules } from "./rules-watch.ts";
+import { ProtectionFile } from "./table/protection-file.ts";
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
 import { TableWaiters } from "./table/table-waiters.ts";
@@ -62,6 +63,7 @@ export interface ClusterListener {
 const DRAIN_MS = 200;
 
 export class ClusterNetworks {
+  readonly protectionFile: ProtectionFile;
   readonly #options: ClusterNetworksOptions;
   readonly #file: TableFile;
   #table: NetworkTableCopy = new NetworkTableCopy();
@@ -98,6 +100,7 @@ export class ClusterNetworks {
     this.#survey = new NetworkDiagnostics({ ...options, worker: bridge.worker, node, lock: this.#turn });
     this.#components = new NetworkComponents({ make: options.components, table: () => this.#table, logger });
     this.#file = new TableFile(options);
+    this.protectionFile = new ProtectionFile(options);
     this.#waiters = new TableWaiters(clock);
     this.#withdrawals = new Withdrawals(clock);
   }
@@ -206,6 +209,7 @@ export class ClusterNetworks {
       await this.#file.discardIfEncrypting(message, this.#table);
       const changes = this.#table.take(message);
       if (changes === undefined) return undefined;
+      if (!this.#table.isFromDisk) this.protectionFile.note(this.#table);
       if (changes.nodes.size > 0) this.#survey.measureSoon();
       const self = this.#table.nodes.get(this.#nodeId ?? "");
       // The kernel comes first, because task starts and stops wait for it.
@@ -311,8 +315,8 @@ export class ClusterNetworks {
   }
 
   /** Call this before the daemon exits, because the next daemon applies the saved table to the kernel. */
-  save(): Promise<void> {
-    return this.#file.flush();
+  async save(): Promise<void> {
+    await Promise.all([this.#file.flush(), this.protectionFile.flush()]);
   }
 
   /** `remove` deletes all kernel state. Without it, the networks keep working. */
@@ -323,12 +327,16 @@ export class ClusterNetworks {
     await this.#turn.run(() => this.#components.stop(options, signal), signal);
     await this.#options.tunnel?.stop(options, signal);
     if (options.remove) await Promise.all([this.#forget(signal), this.#options.bridge.shared.clear()]);
-    await this.#file.flush();
+    await this.save();
     await this.#options.bridge.stop(options, signal);
   }
 
   get table(): NetworkTable {
     return this.#table;
+  }
+
+  get protection(): ProtectionInUse | undefined {
+    return this.protectionFile.current;
   }
 
   /** The networks that this node participates in. */

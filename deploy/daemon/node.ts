@@ -244,6 +244,8 @@ export class SwarmNode {
       const { addresses } = await newAddresses(this.#options, { ...UNSET_ADDRESSES, ...header });
       const nodeId = newId(this.#options.random);
       const availability = NodeSpec_Availability.ACTIVE;
+      const { components, lock } = this.#options;
+      const protection = await components.clusterNetworks.protectionFile.read(lock.protectionPaths);
       if (recovery !== undefined) await mkdir(this.#recoveryMark, { recursive: true, mode: 0o700 });
       const { clusterId, unlockKey } = await this.#bootstrap(addresses, signal, (managers, options, csrPem) =>
         managers.restore(
@@ -251,6 +253,7 @@ export class SwarmNode {
           {
             backup,
             recovery,
+            protection,
             passphrase: header.passphrase,
             apply: header.apply === true,
             hostname: hostname(),

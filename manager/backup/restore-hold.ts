@@ -58,9 +58,7 @@ export async function beginHold(
     await draft.update((tx) => tx.nodes.update({ ...node, status }));
   }
   await renewUnstarted(draft, self.random);
-  const replaced = nodes.filter(
-    (node) => node.id !== self.nodeId && hadAddress(node, self.advertiseAddr) && !sharesRouter(node, nodes),
-  );
+  const replaced = replacedNodes(nodes, self);
   await draft.update((tx) =>
     setHold(tx, {
       ...RestoreHold.create(),
@@ -69,6 +67,16 @@ export async function beginHold(
       unreportedNodeIds: nodes.map(({ id }) => id),
       replacedNodeIds: replaced.map(({ id }) => id),
     }),
+  );
+}
+
+/** The nodes whose address the restoring host has taken. */
+export function replacedNodes(
+  nodes: readonly NormalizedNode[],
+  self: { readonly nodeId: string; readonly advertiseAddr: string },
+): readonly NormalizedNode[] {
+  return nodes.filter(
+    (node) => node.id !== self.nodeId && hadAddress(node, self.advertiseAddr) && !sharesRouter(node, nodes),
   );
 }
 

@@ -25,6 +25,7 @@ import { draftStore } from "../membership/initial-state.ts";
 import { endRestore, isRestoring } from "../volumes/backups/restores.ts";
 import { removeJobsOf } from "../volumes/jobs.ts";
 import { beginHold, dropEarlierHold, inheritHomes } from "./restore-hold.ts";
+import { restoreProtection } from "./restore-protection.ts";
 import { dropVolumeWork } from "./restore-volumes.ts";
 import type { Store } from "../store/store.ts";
 import { suspendRestoredUsers } from "../users/recovery.ts";
@@ -93,6 +94,7 @@ export async function restoreGroup(
   else await beginRecovery(draft, request.recovery, { nodeId: request.nodeId, random });
   await inheritHomes(draft, { nodeId: request.nodeId, advertiseAddr, hostname: request.hostname ?? "" });
   if (request.recovery === undefined) await awaitPerNodeCopies(draft);
+  await restoreProtection(draft, { ...request, advertiseAddr }, backup.createdAtMs);
   if (request.apply !== true) await beginHold(draft, { nodeId: request.nodeId, advertiseAddr, random });
   return {
     draft,

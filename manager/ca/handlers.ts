@@ -3,7 +3,14 @@
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { equalValues } from "../../proto/base/equal.ts";
-import { SwarmError, exhausted, invalid, isSwarmError, unavailable } from "../../proto/base/errors.ts";
+import {
+  SwarmError,
+  exhausted,
+  invalid,
+  isSwarmError,
+  preconditionError,
+  unavailable,
+} from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Random } from "../../proto/base/random.ts";
 import type {
@@ -28,6 +35,7 @@ import type { CallContext, Caller } from "../../proto/rpc/caller.ts";
 import type { Handlers } from "../../proto/rpc/methods.ts";
 import type { NodeRoleName } from "../../proto/rpc/tls.ts";
 import { notAppliedError } from "../store/not-applied.ts";
+import { awaitedForEncryption } from "../store/restored.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { admit, rejoining, storeAdmitted, storeRejoined } from "./admission.ts";
@@ -133,6 +141,10 @@ class NodeCa {
         { level: request.level ?? 0, version: "" },
         `install ${VERSION} on it, then join again`,
       );
+      if (awaitedForEncryption(store.view()).some(Boolean))
+        throw preconditionError(
+          'the restored backup does not encrypt the traffic between nodes, but the cluster may have begun to: on a manager, run "tsswarm swarm update --encrypt-data-path" (with =false on a private network) or remove the lost nodes, then join again',
+        );
       const { role, stored } = admitted;
       const nodeId = admitted.node?.id ?? newId(random);
       const signed = await this.#sign(request, { nodeId, role });

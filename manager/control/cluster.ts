@@ -67,6 +67,7 @@ export async function updateCluster(
       ...cluster,
       autolock: nextAutolock(cluster, { isOn, rotate: request.rotateUnlockKey === true }, deps.random),
       spec: spec === undefined ? cluster.spec : mergeSpec(cluster.spec, spec),
+      restoredProtection: withChosenEncryption(cluster, request),
       ...(request.rotateTunnelKeys === true && { tunnelKeyGeneration: nextKeyGeneration(tx) }),
       rootCa: rotateTokens(cluster.rootCa, [
         ...(rotateWorkerToken ? (["worker"] as const) : []),
@@ -83,6 +84,16 @@ export async function updateCluster(
     startRotation(tx, theCluster(tx));
   });
   return redactFor(context, "cluster", theCluster(store.view()));
+}
+
+/** A user's choice prevails over what nodes report after a restore. Clients also send the values that they have read. */
+function withChosenEncryption(
+  { restoredProtection, spec: before }: NormalizedCluster,
+  { setsEncryption, spec }: UpdateClusterRequest,
+): NormalizedCluster["restoredProtection"] {
+  const isOn = spec?.encryptDataPath;
+  if (isOn === undefined || (isOn === before.encryptDataPath && setsEncryption !== true)) return restoredProtection;
+  return restoredProtection && { ...restoredProtection, isEncryptionKnown: true, hasOptedOut: !isOn };
 }
 
 /** Returns the spec to store. New pools apply to future networks only, because each network stores its subnets. */

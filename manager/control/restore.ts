@@ -18,6 +18,11 @@ import { isJob } from "../../proto/model/service/mode.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { isTerminal, taskStateName, wantsToRun } from "../../proto/model/task/state.ts";
 import { recoveryWarnings } from "../../proto/model/recovery.ts";
+import type { RouteConfig } from "../../proto/gen/route-specs.ts";
+import { isRestricted, siteNames, taskRoutesOf } from "../../proto/model/routes/routes.ts";
+import { NOBODY, NO_USERS } from "../routing/protection/kept.ts";
+import { awaitedRouters } from "../store/restored.ts";
+import { readOptionFile } from "../routing/resources.ts";
 import { liveServices } from "../store/lookups.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -31,7 +36,7 @@ export function restoreStatus(view: ReadTx): RestoreStatus {
     .all()
     .flatMap(({ spec, unconfirmed }) => (unconfirmed ? [spec.name] : []))
     .sort(compareText);
-  if (hold === undefined) return { ...RestoreStatus.create(), unconfirmedUsers };
+  if (hold === undefined) return { ...RestoreStatus.create(), unconfirmedUsers, ...routeStatus(view) };
   const { awaited, down } = unreportedNodes(view);
   const kept = keptTasks(view)
     .filter(({ desiredState, status }) => wantsToRun(desiredState) || !isTerminal(status.state))
@@ -46,6 +51,22 @@ export function restoreStatus(view: ReadTx): RestoreStatus {
     unknownNodes: hold.unknownNodes,
     servicesWithoutSecrets: servicesWithoutSecrets(view).slice(0, LISTED_MAX),
     unconfirmedUsers,
+    ...routeStatus(view),
+  };
+}
+
+function routeStatus(view: ReadTx): Pick<RestoreStatus, "awaitedRouters" | "closedRoutes" | "openRoutes"> {
+  const restored = view.clusters.all()[0]?.restoredProtection;
+  const routes = restored === undefined ? [] : liveServices(view).flatMap(({ spec }) => taskRoutesOf(spec));
+  const namesOf = (isListed: (route: RouteConfig) => boolean): string[] =>
+    routes.filter(isListed).flatMap(siteNames).sort(compareText).slice(0, LISTED_MAX);
+  return {
+    awaitedRouters: routes.length === 0 ? [] : awaitedRouters(view).map(nodeName).toArray().sort(compareText),
+    openRoutes: restored?.routesReportedAtMs === 0 ? namesOf((route) => !isRestricted(route)) : [],
+    closedRoutes: namesOf((route) => {
+      const passwords = readOptionFile(view, route, "secret").value?.toString() ?? NO_USERS;
+      return route.allow[0] === NOBODY || passwords.endsWith(NO_USERS);
+    }),
   };
 }
 
@@ -62,6 +83,8 @@ export function applyRestore(store: Store): Promise<RestoreStatus> {
 
 export function restoreWarnings(view: ReadTx): readonly WarningText[] {
   const hold = restoreHoldOf(view);
+  if (awaitedRouters(view).some(Boolean) && liveServices(view).some(({ spec }) => taskRoutesOf(spec).length > 0))
+    return [asWarning("recovery-progress", `no route is served since the restore; ${STATUS_COMMAND} says why`)];
   if (hold === undefined) return recoveryWarnings(view);
   return hold.applying
     ? [asWarning("recovery-progress", `a restored backup is being applied; ${STATUS_COMMAND} lists what is left`)]

@@ -99,7 +99,7 @@ export class Dispatcher {
       store,
       window: new BatchWindow({ clock, windowMs: WINDOW_MS, burst: STATUS_BURST }),
     });
-    this.#restoreReports = new RestoreReports({ clock, store, writer: this.#writer });
+    this.#restoreReports = new RestoreReports({ store, writer: this.#writer });
     this.#sessions = new SessionRegistry(options);
     this.#arrivals = new RegistrationQueue(clock);
     this.#paths = new PathReports(clock);

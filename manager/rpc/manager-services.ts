@@ -64,7 +64,7 @@ export function managerServices({ leadership, log, peers, store }: Deps): Manage
       checkForwarder(store.view(), context);
       checkCallKeys(store.view(), context);
     },
-    repeatable: ["getRootCaCertificate", "reportNodeCertificate"],
+    repeatable: ["getRootCaCertificate", "reportNodeCertificate", "probeTunnel"],
   });
   // The joining node verifies the root certificate, so any manager with state can serve it.
   const getRootCaCertificate: typeof nodeCa.getRootCaCertificate = (request, context) => {

@@ -98,6 +98,8 @@ export const FEATURES: readonly Feature[] = [
   { level: 5, what: "the data that a removed stack shared", fields: ["DeploymentStep.sharedWith"], otherwise: "store" },
   // An older leader drops it, and the client then checks for itself.
   { level: 5, what: "a deploy's check of ports and routes", fields: ["DeploymentStep.reach?"], otherwise: "store" },
+  // Only a restore writes it, and a restored cluster starts at this release's level.
+  { level: 5, what: "protection after a restore", fields: ["Cluster.restoredProtection?"], otherwise: "store" },
   { level: 5, what: "--allow-metadata", fields: ["TaskSpec.container.allowMetadata?"], otherwise: "refuse" },
   {
     level: 5,

@@ -97,3 +97,20 @@ test("HAProxy stops when its node leaves, and when the last route is removed", a
   await lab.remove("web");
   await eventually(() => !existsSync(routerDir(lab, "m1")) || undefined);
 });
+
+test("on the last node, a password that is newer than the backup outlasts a leave, a restart and a restore", async () => {
+  const [route, backup] = ["admin.test:80,tls=none", `${lab.scratch}/open.backup`];
+  await lab.create("admin", `--route=${route}`, DEMO);
+  await lab.run("system", "backup", "-o", backup, passphraseFlag(lab));
+  await lab.run("secret", "create", "staff", `${lab.scratch}/users`);
+  await lab.run("service", "update", `--route-add=${route},basic-auth=staff`, "admin");
+  await lab.run("swarm", "leave", "--force");
+  await lab.kill("m1");
+  await lab.start("m1");
+  await lab.run("system", "restore", "--apply", backup, passphraseFlag(lab));
+  const firstAnswer = async () => /^[1-5].*/.exec(await statusOf(lab, { node: "m1", host: "admin.test" }))?.[0];
+  assert.equal(await eventually(firstAnswer), "401");
+  const login = ["-u", "ann:one", "-H", "Host: admin.test", `http://${lab.address("m1")}/`];
+  const curl = ["curl", "-sf", "--noproxy", "*", "--max-time", "10", ...login];
+  await eventually(async () => (await lab.on("m1", curl)).code === 0 || undefined);
+});

@@ -166,7 +166,8 @@ export async function changeSettings(context: Context, options: SwarmUpdateOptio
     ...changedCluster(spec, options),
     managers: changedManagers(spec.managers, options),
   });
-  const { before } = await changeCluster(context, (cluster) => ({ spec: changed(cluster) }));
+  const choice = options.encryptDataPath === undefined ? {} : { setsEncryption: true };
+  const { before } = await changeCluster(context, (cluster) => ({ spec: changed(cluster), ...choice }));
   if (hasPoolFlags(options))
     print(
       context,

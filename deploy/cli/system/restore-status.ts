@@ -41,3 +41,27 @@ export function warnOfLostSecrets(context: Context, { servicesWithoutSecrets }: 
       ),
     );
 }
+
+export function warnOfRoutes(context: Context, { awaitedRouters, closedRoutes, openRoutes }: RestoreStatus): void {
+  if (awaitedRouters.length > 0)
+    print(
+      context,
+      `No route is served until one of these routers connects, because they know the latest protection: ${awaitedRouters.join(", ")}. If all are lost, remove them with 'tsswarm node rm --force'.`,
+    );
+  if (openRoutes.length > 0)
+    warn(
+      context,
+      asWarning(
+        "restore-open-routes",
+        `WARNING: no router has reported protection that was added after the backup. Without one, these routes are open to everybody: ${openRoutes.join(", ")}.`,
+      ),
+    );
+  if (closedRoutes.length > 0)
+    warn(
+      context,
+      asWarning(
+        "restore-lacks",
+        `WARNING: these routes admit nobody until you set their passwords or allow-lists again: ${closedRoutes.join(", ")}.`,
+      ),
+    );
+}

@@ -13,7 +13,7 @@ import { addLocationFlags } from "../volume/backups/location.ts";
 import { readBackup } from "./backup-file.ts";
 import { readPassphrase, warnOfEmptySecrets } from "./backup-secrets.ts";
 import { type SourceOptions, fetchBackup, listRepository, readSource } from "./restore-repository.ts";
-import { printDifferences, warnOfLostSecrets } from "./restore-status.ts";
+import { printDifferences, warnOfLostSecrets, warnOfRoutes } from "./restore-status.ts";
 
 const NOT_HELD = "No restore is waiting to be applied.";
 
@@ -49,6 +49,7 @@ export function addRestore(command: Command, context: Context): void {
     if (status.held) printDifferences(context, status);
     else print(context, NOT_HELD);
     warnOfUnconfirmedUsers(context, status);
+    if (status.held || status.awaitedRouters.length > 0) warnOfRoutes(context, status);
   });
 }
 
@@ -100,6 +101,7 @@ async function restore(context: Context, file: string | undefined, options: Opti
   warnOfUnconfirmedUsers(context, await retry(context, () => restoreStatus(context)));
   if (isHeld) await printHold(context);
   else await retry(context, () => warnOfLostEncryption(context));
+  warnOfRoutes(context, await retry(context, () => restoreStatus(context)));
   if (missing.length > 0) throw preconditionError(`the state is restored, but without ${missing.join(", ")}`);
 }
 
@@ -118,6 +120,7 @@ async function apply(context: Context): Promise<void> {
   }
   warnOfLostSecrets(context, before);
   const { silent, status } = await untilRestoreApplied(context, before);
+  warnOfRoutes(context, status);
   if (!status.held) {
     print(context, `The backup is applied: no ${silent.length > 0 ? "reported " : ""}task differs from it any more.`);
     if (silent.length > 0)

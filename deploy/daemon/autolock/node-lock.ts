@@ -4,7 +4,7 @@
 import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { KeyWrapper } from "../../../agent/index.ts";
+import type { KeyWrapper, ProtectionPaths } from "../../../agent/index.ts";
 import { diskErrorCode } from "../../../proto/base/disk.ts";
 import { syncDirectory, writeAtomic } from "../../../proto/base/durable.ts";
 import { type SwarmError, errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
@@ -39,6 +39,13 @@ export class NodeLock implements KeyWrapper {
   /** Where the WireGuard key outlasts a reboot. It would let a locked disk's thief into the encrypted networks. */
   get tunnelKeyCopy(): { readonly path: string; readonly isAllowed: () => boolean } {
     return { path: tunnelKeyPath(this.#stateDir), isAllowed: () => !existsSync(lockFile(this.#stateDir).path) };
+  }
+
+  /** Where the protection of routes outlasts a leave. Password hashes are secrets, so a locked disk has none. */
+  get protectionPaths(): ProtectionPaths {
+    const withHashes = hashesPath(this.#stateDir);
+    const withoutHashes = join(dirname(withHashes), "protection");
+    return { withHashes, withoutHashes, allowsHashes: this.tunnelKeyCopy.isAllowed };
   }
 
   wrap(keyPem: string, { role, unlockKey }: Parameters<KeyWrapper["wrap"]>[1]): Promise<string> {
@@ -92,6 +99,10 @@ function tunnelKeyPath(stateDir: string): string {
   return join(stateDir, "node", "tunnel-key");
 }
 
+function hashesPath(stateDir: string): string {
+  return join(stateDir, "network", "protection-with-hashes");
+}
+
 function lockFile(stateDir: string): LockFile {
   const path = join(stateDir, "node", "autolock");
   return {
@@ -100,7 +111,7 @@ function lockFile(stateDir: string): LockFile {
     write: async (text) => {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       await writeAtomic(path, text, { sync: true, exclusive: true });
-      await rm(tunnelKeyPath(stateDir), { force: true });
+      for (const secret of [tunnelKeyPath(stateDir), hashesPath(stateDir)]) await rm(secret, { force: true });
     },
     remove: async () => {
       await rm(`${path}.tmp`, { force: true });

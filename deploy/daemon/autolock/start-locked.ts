@@ -55,7 +55,7 @@ export async function startIfLocked(
   const addresses = await currentAddresses(identity.dir, options);
   // A manager that crashed while joining knows no others than those it joined through.
   const managers = [addresses.advertiseAddr, ...stored.managers];
-  const nodeAgent = await NodeAgent.open(options, { nodeId, addresses, managers }, signal);
+  const nodeAgent = await NodeAgent.open(options, { clusterId, nodeId, addresses, managers }, signal);
   nodeAgent.start();
   const port = lockedPort(addresses.listenAddr, logger);
   await port.open();

@@ -73,7 +73,8 @@ export class Membership {
     const managers = part === undefined ? identity.managers : [addresses.advertiseAddr, ...identity.managers];
     let { nodeAgent } = options;
     try {
-      nodeAgent ??= await NodeAgent.open(options, { nodeId: identity.info.nodeId, addresses, managers }, signal);
+      const { clusterId, nodeId } = identity.info;
+      nodeAgent ??= await NodeAgent.open(options, { clusterId, nodeId, addresses, managers }, signal);
     } catch (error) {
       await part?.close();
       throw error;

@@ -47,6 +47,7 @@ export interface NodeAgentOptions extends DaemonContext {
 }
 
 interface Member {
+  readonly clusterId: string;
   readonly nodeId: string;
   readonly addresses: NodeAddresses;
   /** host:port, used if the agent has stored no list. */
@@ -142,6 +143,8 @@ export class NodeAgent {
     await clusterNetworks.start(signal);
     const { host } = splitHostPort(advertiseAddr, { flag: "--advertise-addr" });
     const self = { nodeId: member.nodeId, advertised: host, dataPathAddr, listenAddr, hostAddrs };
+    const { clusterId, nodeId } = member;
+    await clusterNetworks.protectionFile.join({ clusterId, nodeId }, options.lock.protectionPaths);
     await clusterNetworks.join({ ...self, keyCopy: options.lock.tunnelKeyCopy }, signal);
     return new NodeAgent(
       options,

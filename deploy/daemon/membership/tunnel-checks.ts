@@ -45,7 +45,7 @@ export async function checkJoin(
     if (!hasReason(error, "unimplemented")) throw error;
   });
   if (ends === undefined || ends.port === 0) return;
-  const { hostAddr, leaderAddr, port } = ends;
+  const { hostAddr, port } = ends;
   const advice = (problem: string): string =>
     `this node did not join, because the cluster encrypts the traffic between nodes and ${problem}, then join again`;
   await checkHost(host, { port, advice }, signal);
@@ -53,7 +53,7 @@ export async function checkJoin(
   const own = [dataPathAddr, splitHostPort(advertiseAddr, { flag: "--advertise-addr" }).host, ...hostAddrs()];
   const lost = await lostDirections(host, { ...ends, probe, isReachable: own.includes(hostAddr) }, signal);
   const paths = [
-    ...(lost.outbound ? [`from this host to the manager at ${leaderAddr}`] : []),
+    ...(lost.leaderAddr === "" ? [] : [`from this host to the manager at ${lost.leaderAddr}`]),
     ...(lost.inbound ? [`from the manager to this host at ${hostAddr}`] : []),
   ];
   if (paths.length > 0)
@@ -77,7 +77,7 @@ async function checkHost(
 
 /**
  * Both ends send from other ports than the tunnel's. A WireGuard handshake would pass a stateful firewall as a reply,
- * and hide that the other node cannot start one.
+ * and hide that the other node cannot start one. `leaderAddr` is set if that address was not reached.
  */
 async function lostDirections(
   { clock, random }: Host,
@@ -86,20 +86,19 @@ async function lostDirections(
     readonly probe: (nonce: number) => Promise<ProbeTunnelResponse>;
   },
   signal: AbortSignal,
-): Promise<{ readonly inbound: boolean; readonly outbound: boolean }> {
-  const { hostAddr, leaderAddr, port } = path;
+): Promise<{ readonly inbound: boolean; readonly leaderAddr: string }> {
+  const { hostAddr, port } = path;
   const nonce = Buffer.from(random.bytes(4)).readUInt32BE() || 1;
   using listener = await listenForNonce({ address: hostAddr, port, nonce });
-  using _sender = repeatNonce(clock, { address: leaderAddr, port, nonce });
-  let outbound = leaderAddr !== "";
-  const lost = (): { inbound: boolean; outbound: boolean } => ({
-    inbound: path.isReachable && !listener.hasArrived(),
-    outbound,
-  });
-  for (let round = 0; round < ROUNDS && (lost().inbound || outbound); round += 1) {
+  let { leaderAddr } = path;
+  const isInboundLost = (): boolean => path.isReachable && !listener.hasArrived();
+  for (let round = 0; round < ROUNDS && (isInboundLost() || leaderAddr !== ""); round += 1) {
     const dueMs = clock.monotonicMs() + ROUND_MS;
-    if ((await path.probe(nonce)).received) outbound = false;
-    if (lost().inbound) await clock.sleep(Math.max(0, dueMs - clock.monotonicMs()), signal);
+    using _sender = repeatNonce(clock, { address: leaderAddr, port, nonce });
+    const response = await path.probe(nonce);
+    // Another manager may have become the leader, and only the leader watches.
+    if (leaderAddr !== "") leaderAddr = response.received ? "" : response.leaderAddr;
+    if (isInboundLost()) await clock.sleep(Math.max(0, dueMs - clock.monotonicMs()), signal);
   }
-  return lost();
+  return { inbound: isInboundLost(), leaderAddr };
 }

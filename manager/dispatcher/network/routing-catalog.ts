@@ -17,6 +17,7 @@ import {
 } from "../../routing/entries.ts";
 import { movingEntries } from "../../routing/moving-routes.ts";
 import { type LoginPages, loginPagesIn, withHttpsOnly } from "../../routing/protection/plain-logins.ts";
+import { awaitedRouters } from "../../store/restored.ts";
 import { resourcesOf } from "../../routing/resources.ts";
 import { isDraining, isRouter, liveRoutes } from "../../routing/stored-routes.ts";
 import type { StoreEvent } from "../../store/events.ts";
@@ -45,6 +46,7 @@ export class RoutingCatalog implements EntrySource {
   readonly #dashboard: DashboardTargetSource;
   #config: RouterConfig;
   #loginPages: LoginPages;
+  #awaitsRouters: boolean;
 
   /** `onChange` asks for a call of `observe` without a commit. */
   constructor(others: EntrySource, view: () => ReadTx, onChange: () => void) {
@@ -54,6 +56,7 @@ export class RoutingCatalog implements EntrySource {
     const { certificates, nodes, services, tasks } = view();
     this.#config = routerConfigOf(view());
     this.#loginPages = loginPagesIn(view());
+    this.#awaitsRouters = awaitedRouters(view()).some(Boolean);
     this.#setClusterRoutes();
     for (const service of services.all()) this.#setRoutes(service.id, routeEntries(service));
     this.#setMovingRoutes();
@@ -90,8 +93,10 @@ export class RoutingCatalog implements EntrySource {
       keys.push(...this.#setLoginPages());
       for (const [id, routes] of this.#dependents) keys.push(...this.#setRoutes(id, routes));
     }
-    if (events.length === 0 || events.some(({ kind }) => kind === "cluster" || kind === "node"))
+    if (events.length === 0 || events.some(({ kind }) => kind === "cluster" || kind === "node")) {
       keys.push(...this.#setClusterRoutes());
+      this.#awaitsRouters = awaitedRouters(this.#view()).some(Boolean);
+    }
     if (wasActive !== this.#isActive() || events.some(({ kind }) => kind === "cluster"))
       nodeIds = [...nodeIds, ...nodes.all().map(({ id }) => id)];
     // Nodes that stop being routers in this commit must lose the removed entries too.
@@ -112,7 +117,7 @@ export class RoutingCatalog implements EntrySource {
   }
 
   #isActive(): boolean {
-    return this.#routeKeys.size > 0 || this.#taskIds.size > 0;
+    return !this.#awaitsRouters && (this.#routeKeys.size > 0 || this.#taskIds.size > 0);
   }
 
   #setNode(nodeId: string, node: NormalizedNode | undefined): readonly TableInvalidation[] {

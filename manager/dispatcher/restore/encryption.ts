@@ -12,10 +12,12 @@ import type { Write } from "../batch-writer.ts";
 const PORTS = { min: 1_024, max: 65_535 };
 
 /** A report can only add encryption. Call it for a node that has not connected since the restore. */
-export function keepEncryption({ dataPath, networks, tunnelPort }: EncryptionInUse): Write {
+export function keepEncryption(inUse: EncryptionInUse): Write {
   return (tx) => {
     const [cluster] = tx.clusters.all();
     if (cluster === undefined) return 0;
+    const { networks, tunnelPort } = inUse;
+    const dataPath = inUse.dataPath && cluster.restoredProtection?.hasOptedOut !== true;
     // A node that returns late may have missed a change of the port, and the others work with the stored one.
     const isFirst = tx.nodes.all().filter(({ mayRejoin }) => mayRejoin !== true).length <= 1;
     const isValid = tunnelPort >= PORTS.min && tunnelPort <= PORTS.max && tunnelPort !== cluster.spec.dataPathPort;

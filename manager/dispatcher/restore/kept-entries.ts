@@ -2,10 +2,12 @@
 // take precedence over the catalog's. Nodes that cannot report entries keep their current table.
 
 import type { ServiceEntry } from "../../../proto/gen/networks.ts";
+import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf, isUnidentified, keptTasks, unreportedNodes } from "../../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Entry } from "../../../proto/model/network/entry-id.ts";
+import { awaitedForEncryption } from "../../store/restored.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import type { TableInvalidation, EntryKey } from "../network/catalog.ts";
@@ -82,15 +84,21 @@ function claimsOf({ name, ports, virtualAddresses }: ServiceEntry): readonly str
 }
 
 /**
- * Whether the node must keep its current table, because the restored manager's table would lack tasks that are serving.
+ * Whether the node must keep its current table, because the restored manager's table would lack tasks that are serving,
+ * or protection that is in use.
  */
 export function keepsItsTable(view: ReadTx, nodeId: string): boolean {
+  if (owesProtection(view, nodeId) || awaitedForEncryption(view).some((node) => !isDown(node))) return true;
   const hold = restoreHoldOf(view);
   if (hold === undefined) return false;
   if (unreportedNodes(view).awaited.length > 0) return true;
   const isNew = nodeId === hold.nodeId || (view.nodes.get(nodeId)?.meta.createdAtMs ?? 0) > hold.restoredAtMs;
   if (hold.applying || isNew || view.tasks.byNode(nodeId).some(needsTable)) return false;
   return keptTasks(view).some((task) => isUnidentified(task) && !isTerminal(task.status.state) && isNetworked(task));
+}
+
+export function owesProtection(view: ReadTx, nodeId: string): boolean {
+  return view.clusters.all()[0]?.restoredProtection?.unreportedNodeIds.includes(nodeId) === true;
 }
 
 function needsTable({ desiredState, kept, networks, status }: NormalizedTask): boolean {

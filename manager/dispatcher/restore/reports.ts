@@ -1,21 +1,20 @@
 // After a restore, collects each node's task list and withholds its assignments until the list is stored, because an
-// agent removes every task that is missing from its first assignments. Of a returning router, it also collects the routes.
+// agent removes every task that is missing from its first assignments. Without a hold, only the protection in a
+// report counts.
 
-import type { Clock } from "../../../proto/base/clock.ts";
 import { exhausted } from "../../../proto/base/errors.ts";
+import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
 import { ReportedRoute, type TaskReport, type UpdateTaskStatusRequest } from "../../../proto/gen/dispatcher.ts";
 import { Task } from "../../../proto/gen/objects.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import type { Store } from "../../store/store.ts";
-import type { ReadTx } from "../../store/tx.ts";
 import type { BatchWriter } from "../batch-writer.ts";
 import { keepEncryption } from "./encryption.ts";
 import { nodeReported, restoreReportWrites } from "./report-writes.ts";
-import { keepsItsTable } from "./kept-entries.ts";
+import { keepsItsTable, owesProtection } from "./kept-entries.ts";
 import { checkReportedTask } from "./reported-task.ts";
-import { ReturningRouters } from "./returning-routers.ts";
-import { routeWrites } from "./route-writes.ts";
+import { protectionReported, reportedRouteWrites } from "./route-writes.ts";
 import type { Session } from "../session.ts";
 
 /** Limits per report. */
@@ -23,8 +22,7 @@ const TASKS_MAX = 100_000;
 const BYTES_MAX = 268_435_456;
 
 interface Report {
-  /** Undefined if no hold waits for the node, so that only its routes count. */
-  readonly tasks: Map<string, Task> | undefined;
+  readonly tasks: Map<string, Task>;
   readonly routes: ReportedRoute[];
   bytes: number;
   /** Set when the report is complete. */
@@ -34,13 +32,13 @@ interface Report {
 export class RestoreReports {
   readonly #store: Store;
   readonly #writer: BatchWriter;
-  readonly #routers: ReturningRouters;
   readonly #reports = new WeakMap<Session, Report>();
   /** Notified on every commit. */
   readonly #waiting = new Set<Notifier>();
+  /** Each report adds to the routes that the one before it has left. */
+  readonly #turns = new KeyedLock();
 
-  constructor(options: { readonly store: Store; readonly writer: BatchWriter; readonly clock: Clock }) {
-    this.#routers = new ReturningRouters(options.store.view(), options.clock);
+  constructor(options: { readonly store: Store; readonly writer: BatchWriter }) {
     this.#store = options.store;
     this.#writer = options.writer;
   }
@@ -52,16 +50,15 @@ export class RestoreReports {
   /** Called when a node registers. Returns whether it must report its tasks. */
   begin(session: Session): boolean {
     this.#reports.delete(session);
-    const isHeld = this.#isUnreported(session.nodeId);
-    if (!isHeld && !this.#routers.has(session.nodeId)) return false;
-    this.#reports.set(session, { tasks: isHeld ? new Map() : undefined, routes: [], bytes: 0 });
+    if (!this.#isUnreported(session.nodeId)) return false;
+    this.#reports.set(session, { tasks: new Map(), routes: [], bytes: 0 });
     return true;
   }
 
   /** Returns true if the request became part of the node's report and will be stored with it. */
   async take(session: Session, { report: page, updates }: UpdateTaskStatusRequest): Promise<boolean> {
     const report = this.#reports.get(session);
-    if (report === undefined || (report.tasks === undefined && page === undefined)) return false;
+    if (report === undefined) return false;
     if (report.stored !== undefined) return report.stored.then(() => false);
     for (const { status, taskId } of updates) add(report, { ...Task.create({ id: taskId }), status });
     for (const task of page?.tasks ?? []) add(report, task);
@@ -81,9 +78,7 @@ export class RestoreReports {
 
   /** Resolves when the node may be sent a network table. Until then it keeps its current one. */
   untilTable(nodeId: string, signal: AbortSignal): Promise<void> {
-    const mustWait = (view: ReadTx): boolean =>
-      this.#routers.withholdsTable(view, nodeId) || keepsItsTable(view, nodeId);
-    return this.#until(() => !mustWait(this.#store.view()), signal);
+    return this.#until(() => !keepsItsTable(this.#store.view(), nodeId), signal);
   }
 
   /** A failure ends the agent's session, and the next session reports again. */
@@ -92,21 +87,18 @@ export class RestoreReports {
       const { nodeId } = session;
       if (lastPage.ingressEncrypted === true)
         await this.#writer.write([keepEncryption({ dataPath: true, networks: [], tunnelPort: 0 })]);
-      const restoredAtMs = restoreHoldOf(this.#store.view())?.restoredAtMs ?? this.#routers.sinceMs;
-      await this.#writer.write(routeWrites(this.#store.view(), { nodeId, restoredAtMs }, report.routes));
-      if (report.tasks !== undefined) {
-        await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
-        await this.#writer.write([nodeReported(nodeId, lastPage.nodes)]);
-      }
-      this.#routers.noteReport(nodeId);
-      this.observe();
+      const served = { routes: report.routes, changedAtMs: lastPage.routesChangedAtMs ?? 0 };
+      await this.#turns.run("", () => this.#writer.write(reportedRouteWrites(this.#store.view(), nodeId, served)));
+      await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
+      await this.#writer.write([protectionReported(nodeId), nodeReported(nodeId, lastPage.nodes)]);
       if (this.#reports.get(session) === report) this.#reports.delete(session);
     };
     return (report.stored ??= store());
   }
 
   #isUnreported(nodeId: string): boolean {
-    return restoreHoldOf(this.#store.view())?.unreportedNodeIds.includes(nodeId) === true;
+    const view = this.#store.view();
+    return restoreHoldOf(view)?.unreportedNodeIds.includes(nodeId) === true || owesProtection(view, nodeId);
   }
 
   async #until(isMet: () => boolean, signal: AbortSignal): Promise<void> {
@@ -128,7 +120,6 @@ function addRoute(report: Report, route: ReportedRoute): void {
 }
 
 function add(report: Report, task: Task): void {
-  if (report.tasks === undefined) return;
   report.bytes += Task.encode(task).finish().byteLength;
   if (report.tasks.size >= TASKS_MAX || report.bytes > BYTES_MAX)
     throw exhausted(`a node can report at most ${TASKS_MAX} tasks and ${BYTES_MAX} bytes`);

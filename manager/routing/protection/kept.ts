@@ -13,6 +13,7 @@ import {
 import type { ServiceSpec } from "../../../proto/gen/specs.ts";
 import { admitsNoMore, namesCertificate } from "../../../proto/model/routes/protection.ts";
 import { hasLogin, isRedirect, isRestricted, optionFile, routesOf } from "../../../proto/model/routes/routes.ts";
+import { RANGES_MAX } from "../../../proto/model/routes/validate.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { findAuthRoute } from "../resources.ts";
 import { type Site, type Succession, sitesIn, successions } from "./successions.ts";
@@ -21,7 +22,24 @@ type Spec = Pick<ServiceSpec, "name" | "routes">;
 
 const SITES_NAMED_MAX = 5;
 
+/** What a report can add to a service, which is as much as a service can have. */
+const ADDED_MAX = { routes: 32, sites: 640 };
+/** An allow-list for no client, because an empty one admits all. */
+export const NOBODY = "0.0.0.0/32";
+/** A password file needs a user, and no password is known to have this hash. */
+export const NO_USERS: string = `nobody:{SHA}${"A".repeat(27)}=\n`;
+
+/** With "narrow", the result also admits no more than the earlier routes, and keeps their authentication and HTTPS. */
+export type Mode = "replace" | "narrow";
+
+interface Rules {
+  readonly mode: Mode;
+  readonly answers: (auth: ForwardAuth) => boolean;
+}
+
 export interface Current {
+  /** "replace" by default. */
+  readonly mode?: Mode;
   readonly sites: readonly Site[];
   /** By default, the stored certificates decide. */
   readonly hasCertificate?: (host: string) => boolean;
@@ -37,7 +55,7 @@ export function withProtectionOf<T extends Spec>(view: ReadTx, earlier: T, curre
 /** The same for several services, between which routes may have moved. */
 export function withProtection<T extends Spec>(view: ReadTx, earlier: readonly T[], current: Current): readonly T[] {
   const isStored = (host: string): boolean => view.certificates.byHost(host).some(({ chainPem }) => chainPem !== "");
-  const { hasCertificate = isStored } = current;
+  const { hasCertificate = isStored, mode = "replace" } = current;
   const found = successions({ before: current.sites, after: earlier.flatMap(sitesIn) });
   const bySite = Map.groupBy(found, ({ to }) => to.name);
   const specs = new Map(earlier.map((spec) => [spec.name, spec]));
@@ -46,8 +64,15 @@ export function withProtection<T extends Spec>(view: ReadTx, earlier: readonly T
     if (spec !== undefined) return routesOf(spec).some(({ port }) => port === auth.port);
     return current.leaving?.has(auth.service) !== true && findAuthRoute(view, auth).problem === undefined;
   };
-  const protect = (route: RouteConfig, { from, kind }: Succession): RouteConfig => {
-    const guarded = withGuards(route, from, answers);
+  const rules = { answers, mode };
+  const protect = (route: RouteConfig, { from, kind, to }: Succession): RouteConfig => {
+    const guarded = withGuards(route, from, rules);
+    // A report must neither end HTTPS nor replace its certificate.
+    const hasHttps = isStored(to.host) || route.http === RouteConfig_Http.REDIRECT;
+    if (mode === "narrow" && route.tls !== RouteConfig_Tls.NONE && hasHttps) {
+      const endsHttp = route.http === RouteConfig_Http.ALLOW && from.route.tls !== RouteConfig_Tls.NONE;
+      return endsHttp ? { ...guarded, http: from.route.http } : guarded;
+    }
     // A certificate that was never issued protects nothing, and may be the reason for the rollback.
     const isSecured = kind === "same" && (namesIssuedCertificate(from.route) || hasCertificate(from.host));
     return withHttps(guarded, { from, isSecured, gainsLogin: hasLogin(guarded) && !hasLogin(route) });
@@ -55,6 +80,7 @@ export function withProtection<T extends Spec>(view: ReadTx, earlier: readonly T
   return earlier.map((spec) => {
     const routes: RouteConfig[] = [];
     const added: RouteConfig[] = [];
+    let addedSites = 0;
     const byRoute = Map.groupBy(sitesIn(spec), ({ route }) => route);
     for (const [route, sites] of byRoute) {
       const parts: RouteConfig[] = [];
@@ -64,8 +90,12 @@ export function withProtection<T extends Spec>(view: ReadTx, earlier: readonly T
         );
         const kept = own.reduce(protect, route);
         join(parts, { ...kept, hosts: [host] });
-        for (const { from } of gone)
-          if (!equalValues(withGuards(kept, from, answers), kept)) join(added, stillServed(from, kept));
+        for (const each of gone) {
+          if (equalValues(withGuards(kept, each.from, rules), kept)) continue;
+          if (mode === "replace") join(added, stillServed(each.from, kept));
+          else if (added.length < ADDED_MAX.routes && (addedSites += 1) <= ADDED_MAX.sites)
+            join(added, movedTo(each.from, protect(kept, each)));
+        }
       }
       routes.push(...parts);
     }
@@ -84,15 +114,29 @@ export function keptText({ earlier, kept }: Readonly<Record<"earlier" | "kept", 
   return `the current authentication, allow-list and HTTPS stay in effect for ${shortList(names, SITES_NAMED_MAX)}`;
 }
 
-function withGuards(route: RouteConfig, { route: now }: Site, answers: (auth: ForwardAuth) => boolean): RouteConfig {
+export function keptAllowList(
+  route: RouteConfig,
+  { mode, now }: { readonly now: RouteConfig; readonly mode: Mode },
+): RouteConfig["allow"] {
+  if (admitsNoMore(route, { than: now })) return route.allow;
+  if (mode === "replace" || admitsNoMore(now, { than: route })) return now.allow;
+  // Two ranges are either disjoint or nested.
+  const inside = (inner: RouteConfig, than: RouteConfig): readonly string[] =>
+    inner.allow.filter((range) => admitsNoMore({ ...inner, allow: [range] }, { than }));
+  const both = [...new Set([...inside(route, now), ...inside(now, route)])].slice(0, RANGES_MAX);
+  return both.length === 0 ? [NOBODY] : both;
+}
+
+function withGuards(route: RouteConfig, { route: now }: Site, { answers, mode }: Rules): RouteConfig {
   if (!isRestricted(now)) return route;
-  const allow = admitsNoMore(route, { than: now }) ? route.allow : now.allow;
+  const allow = keptAllowList(route, { now, mode });
   if (!hasLogin(now)) return { ...route, allow };
   const options = route.options ?? RouteOptions.create();
   const auth = now.options?.forwardAuth;
   // One whose service is missing admits nobody, so it only stays for lack of an earlier one.
-  const forwardAuth = auth !== undefined && answers(auth) ? auth : (options.forwardAuth ?? auth);
-  const basicAuthSecret = optionFile(now, "secret") || options.basicAuthSecret;
+  const forwardAuth = mode === "replace" && auth !== undefined && answers(auth) ? auth : (options.forwardAuth ?? auth);
+  const [earlier, later] = [options.basicAuthSecret, optionFile(now, "secret")];
+  const basicAuthSecret = mode === "replace" ? later || earlier : earlier || later;
   return { ...route, allow, options: { ...options, basicAuthSecret, forwardAuth } };
 }
 
@@ -120,6 +164,17 @@ function namesIssuedCertificate(route: RouteConfig): boolean {
 function stillServed({ host, route }: Site, fallback: RouteConfig): RouteConfig {
   const { port, protocol } = isRedirect(route) || isRedirect(fallback) ? route : fallback;
   return { ...route, hosts: [host], port, protocol };
+}
+
+function movedTo({ host, route: { options, path } }: Site, route: RouteConfig): RouteConfig {
+  const exact = options?.exact === true;
+  const hasOptions = exact || route.options !== undefined;
+  return {
+    ...route,
+    hosts: [host],
+    path,
+    options: hasOptions ? RouteOptions.create({ ...route.options, exact }) : undefined,
+  };
 }
 
 /** Adds a route, or its hosts to one that is otherwise equal. */

@@ -54,6 +54,7 @@ export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(
       joinTokenManager: () => HIDDEN,
     }),
     recovery: () => undefined,
+    restoredProtection: () => undefined,
     maintenance: () => undefined,
     restore: maskOf<Objects.RestoreHold>()(
       ["restoredAtMs", "applying", "unreportedNodeIds", "nodeId", "replacedNodeIds", "unknownNodes"],

@@ -19,7 +19,7 @@ import { OBJECT_NAME, optionsProblem } from "./validate-options.ts";
 
 const HOSTS_MAX = 20;
 const REDIRECTS_MAX = 100;
-const RANGES_MAX = 64;
+export const RANGES_MAX = 64;
 const WAIT_MAX_MS = { "drain-timeout": DRAIN_TIMEOUT_MS_MAX, "the drain delay": 300_000 };
 
 /** Why the route is invalid. Undefined if it is valid. */

@@ -24,6 +24,7 @@ export const BACKUPS: WarningTable = {
     "recovery-lacks": "What no backup holds cannot be restored, and the plan says so before the user confirms it.",
     "restore-encryption-off": "If every node is lost, nothing records that encryption was turned on after the backup.",
     "restore-lacks": "What the backup does not hold cannot be restored, and tasks that need it wait.",
+    "restore-open-routes": "If every router is lost, nothing records protection that was added after the backup.",
     "restore-silent-nodes": "A node that does not report cannot be told to stop its tasks.",
   },
   requested: {

@@ -13,6 +13,7 @@ import { type Context, inform, print, warn } from "../../context.ts";
 import { table } from "../../../client/describe/table.ts";
 import { joinTokenText } from "../../swarm/join-token.ts";
 import { warnOfUnconfirmedUsers } from "../../user/unconfirmed.ts";
+import { warnOfRoutes } from "../restore-status.ts";
 
 export function printPlan(
   context: Context,
@@ -57,7 +58,9 @@ export async function printNextSteps(context: Context): Promise<void> {
   const { nodeId } = await (await context.local()).info({ nodeIdOnly: true }, { signal });
   const addr = (await control.getNode({ ref: nodeId }, { signal })).managerStatus?.addr ?? "";
   const { recovery, rootCa } = await control.getCluster({}, { signal });
-  warnOfUnconfirmedUsers(context, await control.getRestore({}, { signal }));
+  const status = await control.getRestore({}, { signal });
+  warnOfUnconfirmedUsers(context, status);
+  warnOfRoutes(context, status);
   context.stdout.write(`\n${joinTokenText("worker", { addr, token: rootCa?.joinTokenWorker ?? "" })}`);
   if (recovery?.lostNodes.some(({ spec }) => spec?.role === NodeRole.MANAGER) === true)
     context.stdout.write(joinTokenText("manager", { addr, token: rootCa?.joinTokenManager ?? "" }));

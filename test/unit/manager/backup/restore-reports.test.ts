@@ -4,10 +4,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Dispatcher } from "../../../../manager/dispatcher/dispatcher.ts";
-import { ReturningRouters } from "../../../../manager/dispatcher/restore/returning-routers.ts";
 import { StreamBroker } from "../../../../manager/dispatcher/stream-broker.ts";
 import { taskFiles } from "../../../../manager/dispatcher/task-files.ts";
-import { type KnownNetworks, taskReport } from "../../../../agent/task-report.ts";
+import { taskReport } from "../../../../agent/task-report.ts";
 import { addFile, addVersion } from "../../../../manager/control/secrets/stored.ts";
 import { resourcesOf } from "../../../../manager/routing/resources.ts";
 import { defined } from "../../../../proto/base/assert.ts";
@@ -17,11 +16,14 @@ import { parseRoute, printRoute } from "../../../../proto/model/routes/text.ts";
 import { RoutingCluster } from "../../../support/clusters/routing-cluster.ts";
 import { passwordFile } from "../../../support/fixtures/password-file.ts";
 import { beginHold } from "../../../../manager/backup/restore-hold.ts";
+import { restoreProtection } from "../../../../manager/backup/restore-protection.ts";
+import { NO_USERS } from "../../../../manager/routing/protection/kept.ts";
+import { servedRoutes } from "../../../../proto/model/network/protection.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
-import type { UpdateTaskStatusRequest } from "../../../../proto/gen/dispatcher.ts";
-import { NodeStatus_State, Task, TaskStatus } from "../../../../proto/gen/objects.ts";
+import { ProtectionInUse, type TaskReport, type UpdateTaskStatusRequest } from "../../../../proto/gen/dispatcher.ts";
+import { Task, TaskStatus } from "../../../../proto/gen/objects.ts";
 import { FileSpec, PortConfig } from "../../../../proto/gen/specs.ts";
 import { TaskState } from "../../../../proto/model/task/state.ts";
 import type { CallContext } from "../../../../proto/rpc/caller.ts";
@@ -45,7 +47,7 @@ const held = (store: Store): Promise<void> =>
   beginHold(store, { nodeId: "m1", advertiseAddr: "10.0.0.1:2377", random: seededRandom(4) });
 
 /** The backup has task "saved" running on n1, and n1 has just registered. */
-async function connected(t: TestContext, restore = held): Promise<Connected> {
+async function connected(t: TestContext, restore: (store: Store) => Promise<unknown> = held): Promise<Connected> {
   const [clock, random, stop] = [new ManualClock(), seededRandom(3), new AbortController()];
   const store = memoryStore(clock);
   await addCluster(store);
@@ -53,6 +55,7 @@ async function connected(t: TestContext, restore = held): Promise<Connected> {
   await addService(store, "s1");
   await addTask(store, "saved");
   await restore(store);
+  await restoreProtection(store, { nodeId: "m1", advertiseAddr: "10.0.0.1:2377" }, clock.now());
   const streams = new StreamBroker({ clock, random });
   const dispatcher = new Dispatcher({ store, clock, random, logger: silentLogger, streams });
   const work: Promise<unknown>[] = [dispatcher.run(stop.signal)];
@@ -90,12 +93,13 @@ async function first<T>(stream: AsyncIterable<T>): Promise<T> {
   return next.value;
 }
 
-/** The table of a router that served these routes before the restore. */
-async function lostTable(...texts: readonly string[]): Promise<KnownNetworks> {
+/** The report of a router that served these routes before the restore. */
+async function lostReport(...texts: readonly string[]): Promise<Iterable<TaskReport>> {
   const lost = await RoutingCluster.open(texts.map(parseRoute));
   const data = Buffer.from(passwordFile("new"));
   await lost.write((tx) => addFile(tx, "secret", { id: "f1", spec: FileSpec.create({ name: "users" }), data }));
-  return (await lost.follow("n1")).table;
+  const { table } = await lost.follow("n1");
+  return taskReport([], table, ProtectionInUse.create({ routes: servedRoutes(table), changedAtMs: lost.clock.now() }));
 }
 
 for (const saved of [undefined, "old"])
@@ -109,11 +113,11 @@ for (const saved of [undefined, "old"])
       if (saved !== undefined) addFile(tx, "secret", { id: "f1", spec, data: Buffer.from(passwordFile(saved)) });
     });
     const later = ["a.test:80,tls=none,basic-auth=users", "b.test:80,allow=10.1.0.0/16", "c.test:80,tls=internal"];
-    const table = await lostTable(...later, "d.test:80,compress");
-    for (const report of taskReport([], table)) await send({ report });
+    for (const report of await lostReport(...later, "d.test:80,compress")) await send({ report });
     const [first] = routesOf(service().spec);
     assert.deepEqual(routesOf(service().spec).map(printRoute), [...later, "d.test:80"]);
-    assert.equal(first && resourcesOf(store.view(), first)?.htpasswd, passwordFile("new"));
+    const passwords = first && resourcesOf(store.view(), first)?.htpasswd.replace(/^#.*\n/, "");
+    assert.equal(passwords, saved === undefined ? passwordFile("new") : NO_USERS);
   });
 
 const LOCKED = "a.test:80,tls=none,basic-auth=users";
@@ -125,37 +129,13 @@ function addOpenRoute(store: Store): Promise<unknown> {
 }
 
 test("without a hold, a router gets no table until the routes have its protection", async (t) => {
-  const { assigned, send, store, table } = await connected(t, async (restored) => {
-    await addOpenRoute(restored);
-    await restored.update((tx) => tx.nodes.update({ ...defined(tx.nodes.get("n1"), "node n1"), mayRejoin: true }));
-  });
+  const { assigned, send, store, table } = await connected(t, addOpenRoute);
   const routes = (): readonly string[] => routesOf(defined(store.view().services.get("s1"), "s1").spec).map(printRoute);
   const served = table().then(routes);
   await settled(8);
-  for (const report of taskReport([], await lostTable(LOCKED))) await send({ report });
+  for (const report of await lostReport(LOCKED)) await send({ report });
   assert.deepEqual(await served, [LOCKED]);
   assert.deepEqual(assigned, [["saved", TaskState.RUNNING, TaskState.RUNNING]]);
-});
-
-test("without a hold, the restoring manager gets no table until a router has reported or all are down", async () => {
-  const clock = new ManualClock();
-  const store = memoryStore(clock);
-  await addCluster(store);
-  await addService(store, "s1");
-  await addOpenRoute(store);
-  await addNode(store, "m1");
-  for (const id of ["n1", "n2"]) await addNode(store, id, { mayRejoin: true });
-  const routers = new ReturningRouters(store.view(), clock);
-  const waiting = (): readonly string[] => ["m1", "n1", "n2"].filter((id) => routers.withholdsTable(store.view(), id));
-  assert.deepEqual(waiting(), ["m1", "n1", "n2"]);
-  const alone = new ReturningRouters(store.view(), clock);
-  routers.noteReport("n1");
-  assert.deepEqual(waiting(), ["n2"]);
-  await store.update((tx) => {
-    for (const node of tx.nodes.all())
-      tx.nodes.update({ ...node, status: { ...node.status, state: NodeStatus_State.DOWN } });
-  });
-  assert.equal(alone.withholdsTable(store.view(), "m1"), false);
 });
 
 test("a router's report does not undo a password that was set after the restore", async (t) => {
@@ -168,7 +148,7 @@ test("a router's report does not undo a password that was set after the restore"
   });
   await clock.advance(1_000);
   await store.update((tx) => addVersion(tx, "secret", version("newest")));
-  for (const report of taskReport([], await lostTable(LOCKED))) await send({ report });
+  for (const report of await lostReport(LOCKED)) await send({ report });
   assert.equal(resourcesOf(store.view(), parseRoute(LOCKED))?.htpasswd, passwordFile("newest"));
 });
 

@@ -5,6 +5,7 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 import { newKeyAndRequest } from "../../../../agent/identity/csr.ts";
 import { encodeBackup } from "../../../../manager/backup/format.ts";
+import { addNode } from "../../../support/manager/cluster-state.ts";
 import { restoreGroup } from "../../../../manager/backup/restore.ts";
 import { nodeCaHandlers } from "../../../../manager/ca/handlers.ts";
 import { rotateTokens } from "../../../../manager/ca/tokens.ts";
@@ -131,6 +132,17 @@ test("a restore revokes the backup's tokens", async () => {
   const request = { backup, nodeId: "m1", availability: 0 as const, csrPem: (await newKeyAndRequest()).csrPem };
   const { draft } = await restoreGroup({ clock, random, advertiseAddr: "192.0.2.1:2377" }, request);
   await assert.rejects(join(token, { store: draft }), /was revoked by a restore from a backup/);
+  await join(workerToken, { store: draft });
+});
+
+test("after a restore of a backup in clear, no host joins until it is known whether to encrypt", async () => {
+  const { clock, clusterId, join, random, store, workerToken } = await cluster();
+  await addNode(store, "lost");
+  const backup = Readable.from([...encodeBackup({ clusterId, index: 2, createdAtMs: 1 }, store.save())]);
+  const request = { backup, nodeId: "m1", availability: 0 as const, csrPem: (await newKeyAndRequest()).csrPem };
+  const { draft } = await restoreGroup({ clock, random, advertiseAddr: "192.0.2.1:2377" }, request);
+  await assert.rejects(join(workerToken, { store: draft }), /--encrypt-data-path.* or remove the lost nodes/);
+  for (const { id } of store.view().nodes.all()) await draft.update((tx) => tx.nodes.remove(id));
   await join(workerToken, { store: draft });
 });
 

@@ -29,6 +29,14 @@ test("--status lists tasks and nodes, warns of lost secrets, and names the comma
   assert.match(err, /service db .* will not come back until 'tsswarm secret set' fills password/);
 });
 
+test("--status names the routers that routes wait for, and the routes that are open or closed", async () => {
+  const status = RestoreStatus.create({ awaitedRouters: ["w1"], openRoutes: ["a.test"], closedRoutes: ["b.test"] });
+  const control = { getRestore: () => Promise.resolve(status) };
+  const { err, out } = await runCommand(["system", "restore", "--status"], { control });
+  assert.match(out, /No route is served until .*: w1\. .*node rm --force/);
+  assert.match(err, /open to everybody: a\.test\.\n.*admit nobody .*: b\.test\./);
+});
+
 test("--apply returns when the hold has ended, and succeeds when there is none", async () => {
   const answers = [HELD, { ...HELD, applying: true }];
   const next = (): Promise<RestoreStatus> => Promise.resolve(answers.shift() ?? RestoreStatus.create());

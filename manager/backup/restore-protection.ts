@@ -1,0 +1,39 @@
+// Gives a backup's state the protection that this host knew in the lost cluster, and records which nodes may know more.
+// It runs before the state becomes the new cluster's log, so that nothing is ever served without it.
+
+import type { ProtectionInUse } from "../../proto/gen/dispatcher.ts";
+import { hasLeftCluster } from "../../proto/model/monitoring/conditions.ts";
+import { keepEncryption } from "../dispatcher/restore/encryption.ts";
+import { isNews, routeWrites } from "../dispatcher/restore/route-writes.ts";
+import type { Store } from "../store/store.ts";
+import { replacedNodes } from "./restore-hold.ts";
+
+export async function restoreProtection(
+  draft: Store,
+  self: { readonly nodeId: string; readonly advertiseAddr: string; readonly protection?: ProtectionInUse | undefined },
+  backupAtMs: number,
+): Promise<void> {
+  const { clusters, nodes } = draft.view();
+  const own = clusters.get(self.protection?.clusterId ?? "") === undefined ? undefined : self.protection;
+  const newer = own !== undefined && isNews(own.changedAtMs, { knownAtMs: backupAtMs }) ? own : undefined;
+  const former = nodes.get(own?.nodeId ?? "");
+  // A host that left the cluster before the backup knows nothing about the time after it.
+  const isCurrent = newer !== undefined || (former !== undefined && !hasLeftCluster(former.status));
+  const gone = new Set([self.nodeId, own?.nodeId, ...replacedNodes(nodes.all(), self).map(({ id }) => id)]);
+  const wasRouter = isCurrent && own !== undefined && own.routes.length > 0;
+  const unreportedNodeIds = nodes.all().flatMap(({ id }) => (gone.has(id) ? [] : id));
+  await draft.update((tx) => {
+    const restoredProtection = {
+      knownAtMs: Math.max(backupAtMs, wasRouter ? own.changedAtMs : 0),
+      unreportedNodeIds,
+      routesReportedAtMs: wasRouter ? tx.atMs : 0,
+      isEncryptionKnown: isCurrent,
+      hasOptedOut: false,
+      restoredAtMs: tx.atMs,
+    };
+    for (const cluster of tx.clusters.all()) tx.clusters.update({ ...cluster, restoredProtection });
+  });
+  if (newer === undefined) return;
+  if (newer.encryption !== undefined) await draft.update(keepEncryption(newer.encryption));
+  for (const write of routeWrites(draft.view(), newer.routes, "replace")) await draft.update(write);
+}
