@@ -4,7 +4,7 @@ import { unavailable } from "../proto/base/errors.ts";
 import type { NetworkEntry } from "../proto/gen/networks.ts";
 import type { RouterEntry, RouterReport } from "../proto/gen/routes.ts";
 import { withKeptRoutes } from "./kept-routes.ts";
-import type { Connectivity, Router, RoutingTable, SendReport } from "./router/types.ts";
+import type { Connectivity, PortsListener, Router, RoutingTable, SendReport } from "./router/types.ts";
 
 interface Table extends Pick<RoutingTable, "sequence" | "endpoints"> {
   readonly networks: ReadonlyMap<string, NetworkEntry>;
@@ -15,12 +15,17 @@ interface Table extends Pick<RoutingTable, "sequence" | "endpoints"> {
   };
 }
 
+type OpenRouter = (send: SendReport, onPorts: PortsListener) => Router;
+
 export class RouterLink {
-  readonly #open: (send: SendReport) => Router;
+  readonly #open: OpenRouter;
   readonly #openPorts: (ports: readonly number[]) => void;
   #router: Router | undefined;
   #send: SendReport | undefined;
   #last: RoutingTable | undefined;
+  #opensFirewall = false;
+  /** Undefined until the router has checked them. */
+  #ports: readonly number[] | undefined;
   /**
    * The leader's sequence starts again with each stream. The router gets it with this added, so that an old table is
    * never mistaken for a new one.
@@ -28,7 +33,7 @@ export class RouterLink {
   #offset = 0;
 
   /** `open` is called once for each cluster that the node joins. `openPorts` opens ports in the host's firewall. */
-  constructor(open: (send: SendReport) => Router, openPorts: (ports: readonly number[]) => void = () => undefined) {
+  constructor(open: OpenRouter, openPorts: (ports: readonly number[]) => void = () => undefined) {
     this.#openPorts = openPorts;
     this.#open = open;
   }
@@ -42,8 +47,9 @@ export class RouterLink {
   /** `table` must come from the leader, because a saved one has no routes. */
   take(table: Table): void {
     const [router] = table.routing.router.values();
-    const config = router?.opensFirewall === true ? router.config : undefined;
-    this.#openPorts(config === undefined ? [] : [config.httpPort, config.httpsPort]);
+    if (router === undefined) this.#ports = undefined;
+    this.#opensFirewall = router?.opensFirewall === true;
+    this.#followPorts();
     if (router === undefined && this.#last !== undefined && this.#last.router === undefined) return;
     const endpoints =
       router === undefined ? [] : table.endpoints.entries().filter(([, { http }]) => http !== undefined);
@@ -73,14 +79,30 @@ export class RouterLink {
   async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
     // An earlier daemon may have left HAProxy running.
     const router = options.remove ? this.#opened() : this.#router;
-    if (options.remove) this.#openPorts([]);
+    this.#opensFirewall = false;
+    this.#ports = undefined;
+    if (options.remove) this.#followPorts();
     this.#router = undefined;
     this.#last = undefined;
     await router?.stop(options, signal);
   }
 
   #opened(): Router {
-    return (this.#router ??= this.#open((report, signal) => this.#report(report, signal)));
+    return (this.#router ??= this.#open(
+      (report, signal) => this.#report(report, signal),
+      (ports) => {
+        // A daemon that stops leaves HAProxy running, and its ports open.
+        if (this.#router === undefined) return;
+        this.#ports = ports;
+        this.#followPorts();
+      },
+    ));
+  }
+
+  /** A port that the router cannot take stays closed, because the firewall may be hiding the program that has it. */
+  #followPorts(): void {
+    const ports = this.#opensFirewall ? this.#ports : [];
+    if (ports !== undefined) this.#openPorts(ports);
   }
 
   async #report(report: RouterReport, signal: AbortSignal): Promise<void> {

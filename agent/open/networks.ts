@@ -53,10 +53,11 @@ export function createNetworks(options: SubsystemOptions): NetworkComponents {
   const traffic = new TrafficMeter(clock);
   const routerOptions = { clock, logger: logger.child("router") };
   const router = new RouterLink(
-    (report) =>
+    (report, onPorts) =>
       openRouter({
         ...routerOptions,
         report,
+        onPorts,
         reaches: (addr, until) => mayBeReachable(addr, clock, until),
         disconnect: (addrs) => abortConnections(bridge.worker, addrs),
         process: openHaproxyProcess({ ...routerOptions, runDir, haproxyPath: options.haproxyPath }),

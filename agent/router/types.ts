@@ -22,10 +22,14 @@ export type SendReport = (report: RouterReport, signal: AbortSignal) => Promise<
 /** Called after each measurement, and empty when the router stops. `serviceNames` is keyed by ID, and has every routed service. */
 export type TrafficListener = (samples: readonly TrafficSample[], serviceNames: ReadonlyMap<string, string>) => void;
 
+/** Called before HAProxy binds its ports, and empty if it cannot, because another program has one of them. */
+export type PortsListener = (ports: readonly number[]) => void;
+
 export interface RouterOptions {
   readonly process: HaproxyProcess;
   readonly report: SendReport;
   readonly onTraffic?: TrafficListener | undefined;
+  readonly onPorts?: PortsListener;
   /** Whether anything responds at a task's host:port, if only by refusing the connection. */
   readonly reaches: (addr: string, signal: AbortSignal) => Promise<boolean>;
   /** Aborts every worker's connections to these host:port addresses. */

@@ -164,6 +164,8 @@ export class Reconciler {
     const settings = settingsOf(table.router?.config, { addresses, confinement, dashboard: dashboardOf(table) });
     const own = this.#state?.layout;
     const portInUse = await portProblem(settings, own);
+    const bound = portInUse === undefined ? settings : own;
+    this.#options.onPorts?.(bound === undefined ? [] : [bound.httpPort, bound.httpsPort]);
     if (portInUse === undefined) return { settings, portInUse };
     if (own === undefined) throw preconditionError(portInUse);
     return { settings: { ...settings, httpPort: own.httpPort, httpsPort: own.httpsPort }, portInUse };

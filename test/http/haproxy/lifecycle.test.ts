@@ -40,6 +40,7 @@ test("a port in use is reported and retried, and tasks are followed on the old p
   assert.match(report.error, new RegExp(`^port ${first.port} is in use; .*--router-http-port`));
   assert.equal(report.failing, true);
   assert.equal(report.appliedSequence, 0);
+  assert.deepEqual(f.openPorts, []);
   first.server.close();
   await f.untilReport(({ appliedSequence, error }) => appliedSequence === sequence && error === "");
 
@@ -47,9 +48,11 @@ test("a port in use is reported and retried, and tasks are followed on the old p
   await f.serve({ routes, endpoints, config: { httpPort: second.port } }, /is in use/);
   assert.equal(f.reports.at(-1)?.failing, false);
   assert.equal((await f.http("a.test", "/", { port: first.port })).body, "task");
+  assert.deepEqual(f.openPorts, [first.port, f.ports.httpsPort]);
   second.server.close();
   await f.untilReport(({ error }) => error === "");
   assert.equal((await f.http("a.test", "/", { port: second.port })).body, "task");
+  assert.deepEqual(f.openPorts, [second.port, f.ports.httpsPort]);
 });
 
 test("after a failed reload, the old worker serves on and follows the tasks", async (t) => {

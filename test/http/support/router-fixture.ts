@@ -39,6 +39,8 @@ export class RouterFixture {
   readonly ports: { httpPort: number; httpsPort: number };
   /** The host:port of tasks that health checks do not reach. */
   readonly unreachable: Set<string> = new Set();
+  /** The ports that a firewall would open. */
+  openPorts: readonly number[] | undefined;
   router: Router;
   #sequence = 0;
 
@@ -129,6 +131,7 @@ export class RouterFixture {
       process: this.process,
       report,
       reaches,
+      onPorts: (ports) => (this.openPorts = ports),
       disconnect,
       listenAddresses: ["127.0.0.1", "::1"],
       clock,

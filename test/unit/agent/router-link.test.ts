@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Withdrawals } from "../../../agent/network/withdrawals.ts";
 import { RouterLink } from "../../../agent/router-link.ts";
-import type { RoutingTable, SendReport } from "../../../agent/router/types.ts";
+import type { PortsListener, RoutingTable, SendReport } from "../../../agent/router/types.ts";
 import { SwarmError } from "../../../proto/base/errors.ts";
 import { RouterReport } from "../../../proto/gen/routes.ts";
 import { ManualClock, settled } from "../../support/time/manual-clock.ts";
@@ -45,6 +45,34 @@ test("a table of an earlier stream is never reported as served, and later messag
     tables.map(({ router }) => router !== undefined),
     [true, true, false],
   );
+});
+
+test("the firewall opens only the ports that the router could take, and only while the leader says so", async () => {
+  const cluster = await RoutingCluster.open();
+  const opened: string[] = [];
+  let onPorts: PortsListener = () => assert.fail("the router is not open");
+  const link = new RouterLink(
+    (_send, given) => {
+      onPorts = given;
+      return { update: () => undefined, checkHealth: done, drain: done, stop: done };
+    },
+    (ports) => opened.push(ports.join()),
+  );
+  const { table } = await cluster.follow("n1");
+  const take = (opensFirewall: boolean): void => {
+    const router = new Map(table.routing.router.entries().map(([id, entry]) => [id, { ...entry, opensFirewall }]));
+    const { endpoints, networks, routing, sequence } = table;
+    link.take({ endpoints, networks, sequence, routing: { ...routing, router } });
+  };
+  take(true);
+  assert.deepEqual(opened, [], "a previous daemon's rules stay");
+  onPorts([]);
+  onPorts([80, 443]);
+  take(false);
+  onPorts([80, 443]);
+  take(true);
+  await link.stop({ remove: true }, cluster.signal);
+  assert.deepEqual(opened, ["", "80,443", "", "", "80,443", ""]);
 });
 
 test("a drain continues with the next leader, and happens once", async () => {
