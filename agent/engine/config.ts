@@ -22,6 +22,7 @@ import {
   limitValuesOf,
   whyUnenforced,
 } from "../../proto/base/limit-kinds.ts";
+import { BYPASS_FIREWALL_LABEL } from "../../proto/model/network/firewall.ts";
 import { METADATA_LABEL } from "../../proto/model/network/metadata.ts";
 
 export function normalizeConfig(config: ContainerConfig): NormalizedConfig {
@@ -36,7 +37,7 @@ export function withImage(spec: ContainerSpec, image: ImageConfig): ContainerSpe
   const command = hasCommand ? spec.command : (image.Entrypoint ?? []);
   const set = new Set(spec.env.map(variableOf));
   // Tools that recreate a container pass its labels back as their own.
-  const { [METADATA_LABEL]: _allowed, ...labels } = image.Labels ?? {};
+  const { [METADATA_LABEL]: _allowed, [BYPASS_FIREWALL_LABEL]: _bypasses, ...labels } = image.Labels ?? {};
   return {
     ...spec,
     command: command.length === 1 && command[0] === "" ? [] : command,

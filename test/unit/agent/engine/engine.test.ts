@@ -48,6 +48,11 @@ test("the request overrides the image, and an entrypoint clears the image's comm
   assert.deepEqual(merged({ labels: { a: "2" } }).labels, { a: "2", b: "1" });
 });
 
+test("an image's labels name no exception, which a tool that recreates the container would request", () => {
+  const Labels = { a: "1", "tsswarm.allow-metadata": "true", "tsswarm.bypass-firewall": "true" };
+  assert.deepEqual(withImage(ContainerSpec.create(), { Labels }).labels, { a: "1" });
+});
+
 test("listeners get events from the call on, the latest are retained, and a lagging listener is notified", async () => {
   const bus = new EventBus(systemClock);
   const publish = (id: string): void => bus.publish({ type: "container", action: "start", id, attributes: {} });
