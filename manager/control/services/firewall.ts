@@ -10,6 +10,7 @@ import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
+import { DYNAMIC } from "../../allocator/ports.ts";
 import { opensFirewall, routerConfigOf } from "../../routing/entries.ts";
 import { isRouter } from "../../routing/stored-routes.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
@@ -21,12 +22,29 @@ export function withKeptOpenPorts(
   before: NormalizedServiceSpec | undefined,
 ): NormalizedServiceSpec {
   const { endpoint } = spec;
-  const open = new Set(before?.endpoint.ports.filter(({ keptOpen }) => keptOpen === true).map(reachKey));
+  const open = keptOpenKeys(spec, before);
   const ports = endpoint.ports.map((port) => {
     const isKept = endpoint.bypassFirewall === undefined && (port.keptOpen === true || open.has(reachKey(port)));
     return { ...port, keptOpen: isKept || undefined, behindFirewall: undefined };
   });
   return { ...spec, endpoint: { ...endpoint, ports } };
+}
+
+/**
+ * Returns the `reachKey` of the ports that may stay open. `migrate` stores the number that Docker chose, which the
+ * allocator keeps for a file that names none.
+ */
+export function keptOpenKeys(
+  spec: NormalizedServiceSpec,
+  before: NormalizedServiceSpec | undefined,
+): ReadonlySet<string> {
+  const open = before?.endpoint.ports.filter(({ keptOpen }) => keptOpen === true) ?? [];
+  const requested = new Set(spec.endpoint.ports.map(reachKey));
+  const unnamed = open
+    .filter((port) => isIngressPort(port) && !requested.has(reachKey(port)))
+    .filter(({ publishedPort }) => publishedPort >= DYNAMIC.first && publishedPort <= DYNAMIC.last)
+    .map((port) => ({ ...port, publishedPort: 0 }));
+  return new Set([...open, ...unnamed].map(reachKey));
 }
 
 export function firewallWarnings(view: ReadTx, spec: NormalizedServiceSpec): WarningText[] {

@@ -24,6 +24,7 @@ import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { DEFAULT_BRIDGE, isOnNetwork } from "../../../proto/model/task/networks.ts";
 import { hasHostnamesOn } from "../../../proto/model/network/discovery.ts";
 import { poolsOf } from "../../addresses/subnets.ts";
+import { keptOpenKeys } from "../../control/services/firewall.ts";
 import { DYNAMIC } from "../../allocator/ports.ts";
 import { withServiceName } from "./names.ts";
 import { type Rules, type Scope, type ServiceScope, applyRules, each, fields } from "./rules.ts";
@@ -136,8 +137,7 @@ const PORT_RULES: Rules<PortConfig> = {
 /** The grant for a port does not override the firewall, with which admins limit who reaches it. */
 function startsBypassing(port: PortConfig, { before, spec }: ServiceScope): boolean {
   if (isLoopbackPort(port) || obeysFirewall(port, spec.endpoint)) return false;
-  const isOpen = (old: PortConfig): boolean => old.keptOpen === true && reachKey(old) === reachKey(port);
-  return before?.endpoint.ports.some(isOpen) !== true;
+  return !keptOpenKeys(spec, before).has(reachKey(port));
 }
 
 export function checkPort(port: PortConfig, scope: ServiceScope): void {

@@ -7,6 +7,7 @@ import { migrateState } from "../../../../manager/migrations/run.ts";
 import { routerConfigOf, routerEntry } from "../../../../manager/routing/entries.ts";
 import { Cluster } from "../../../../proto/gen/objects.ts";
 import type { StackSpec } from "../../../../proto/gen/stacks.ts";
+import { keptOpen } from "../../../../proto/model/network/firewall.ts";
 import { normalizeCluster } from "../../../../proto/model/objects.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
 import { shop } from "../../deploy/docker/compose/support/project.ts";
@@ -54,6 +55,22 @@ test("an upgrade keeps ports open and replaces no task, and only later ports are
   assert.deepEqual(state(bench), { task, closed: [8082], listed: 1 });
   const ended = await deploy(bench, file(PORTS, false));
   assert.deepEqual({ ...ended, task }, { task, closed: [8080, 8081], listed: 0 });
+});
+
+test("a port that Docker chose stays open when the file, which names no port, is deployed after migrate", async () => {
+  const bench = await Bench.open();
+  setLevel(bench, 5);
+  const moved = file(["30005:80"]);
+  const services = moved.services.map(({ spec = assert.fail(), ...rest }) => ({
+    ...rest,
+    spec: { ...spec, endpoint: { mode: 0, ports: keptOpen(spec.endpoint?.ports ?? []) } },
+  }));
+  await deploy(bench, { ...moved, services });
+  bench.allow("port=*");
+  await bench.submit(file(["80"]));
+  bench.finish();
+  const { closed } = state(bench);
+  assert.deepEqual([bench.service("shop_web").endpoint?.ports[0]?.publishedPort, closed], [30_005, []]);
 });
 
 test("routers open their ports, except in a cluster that had routes before the upgrade", async () => {
