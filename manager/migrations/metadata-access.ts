@@ -18,7 +18,7 @@ export const METADATA_ACCESS: Migration = {
     if (names.length > 0)
       yield {
         id: "metadata-not-blocked",
-        detail: `services from before 0.5.0 can still fetch their node's cloud credentials: ${shortList(names, NAMES_MAX)}`,
+        detail: `services from Docker or from before 0.5.0 can still fetch their node's cloud credentials: ${shortList(names, NAMES_MAX)}`,
         remedy:
           'run "tsswarm service update --allow-metadata=false SERVICE", or --allow-metadata if it uses an instance role',
       };

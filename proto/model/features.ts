@@ -104,7 +104,7 @@ export const FEATURES: readonly Feature[] = [
   {
     level: 5,
     what: "blocking metadata services",
-    fields: ["Service.inheritsMetadata?", "Task.blocksMetadata?"],
+    fields: ["Service.inheritsMetadata?", "Task.blocksMetadata?", "DeploymentStep.inheritsMetadata?"],
     otherwise: "refuse",
   },
   { level: 5, what: "inherited registry credentials", fields: ["RegistryCredential.inherited"], otherwise: "refuse" },

@@ -51,6 +51,7 @@ import { checkNotSwitched } from "./data-changes.ts";
 import { renewForService } from "../stack/expiry.ts";
 import { withFirstVolumes } from "./first-volumes.ts";
 import { halted } from "./halted.ts";
+import { keepsMetadataAccess } from "./from-docker.ts";
 import { isOneOff } from "../../../proto/model/service/one-off.ts";
 
 export interface ServiceDeps extends RollbackDeps {
@@ -108,7 +109,8 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
     checkNotSwitched(tx, { spec });
     renewForService(tx, spec);
     const revision = { id: newId(deps.random), author: authorOf(tx, context, deps.leaderId), action: "create" };
-    const created = normalizeService(Service.create({ id, spec, specVersion: 1 }));
+    const inheritsMetadata = keepsMetadataAccess(tx, request.halted);
+    const created = normalizeService(Service.create({ id, spec, specVersion: 1, inheritsMetadata }));
     tx.services.create(addRevision(tx, request.halted === true ? halted(created) : created, revision));
     const service = findService(tx, id);
     addServiceCredentials(tx, service, logins);

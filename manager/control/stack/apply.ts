@@ -27,7 +27,8 @@ export function applyStep(writer: Writer, step: NormalizedStep): void {
 function written(writer: Writer, step: NormalizedStep): Partial<NormalizedStep> {
   const { tx } = writer;
   if (isRemoval(step)) {
-    const remembered = { ...withRollbackSpec(tx, step), maintenance: liveService(tx, step.objectId)?.maintenance };
+    const { inheritsMetadata, maintenance } = liveService(tx, step.objectId) ?? {};
+    const remembered = { ...withRollbackSpec(tx, step), inheritsMetadata, maintenance };
     removeObject(tx, step);
     return remembered;
   }

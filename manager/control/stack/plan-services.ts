@@ -4,18 +4,19 @@
 import { equalValues } from "../../../proto/base/equal.ts";
 import { asWarning, labeled } from "../../../proto/base/warning.ts";
 import { Mount_Type } from "../../../proto/gen/specs.ts";
-import type { StackService } from "../../../proto/gen/stacks.ts";
+import type { DeployOptions, StackService } from "../../../proto/gen/stacks.ts";
 import { fileReferences } from "../../../proto/model/secrets/files.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { checkRoom, surplusOf, surplusWarning } from "../../../proto/model/service/surplus.ts";
-import { Action, StepKind } from "../../../proto/model/service/stack.ts";
+import { Action, type NormalizedStep, StepKind } from "../../../proto/model/service/stack.ts";
 import { deployedServices, liveServiceNamed } from "../../store/lookups.ts";
 import { currentWrites, overlapsOf } from "../../volumes/shared-data.ts";
 import { mapReferences } from "../secrets/references.ts";
 import { compareText } from "../text.ts";
 import { backupWarnings, removalWarnings } from "../backups/schedule.ts";
 import { aliasWarnings } from "../services/alias-warnings.ts";
+import { keepsMetadataAccess } from "../services/from-docker.ts";
 import { resolveReferences } from "../services/references.ts";
 import { warningsOf } from "../services/prepare.ts";
 import type { Draft } from "./draft.ts";
@@ -35,7 +36,7 @@ const kind = StepKind.SERVICE;
 export async function planServices(
   draft: Draft,
   services: readonly StackService[],
-  { prune }: { readonly prune: boolean },
+  { isTakeover, prune }: Pick<DeployOptions, "isTakeover" | "prune">,
 ): Promise<void> {
   const ordered = sortByDependencies(services, (warning) => draft.warnings.push(warning));
   const changes = withReruns(draft, await draft.map(ordered, titleOf, (requested) => changeOf(draft, requested)));
@@ -51,6 +52,7 @@ export async function planServices(
     theirs: currentWrites(draft.real, service),
   }));
   const otherWrites = staying.flatMap((service) => currentWrites(draft.real, service));
+  const inheritsMetadata = keepsMetadataAccess(draft.real, isTakeover);
   const positions = new Map<string, number>();
   const remove = ({ id, spec: { name } }: NormalizedService, action: Action, after: readonly number[]): number => {
     const position = positions.get(name) ?? draft.add({ kind, action, name, objectId: id, after });
@@ -69,7 +71,10 @@ export async function planServices(
     );
     const removals = conflicting.map(({ service }) => remove(service, Action.REMOVE_FIRST, after));
     const afterStart = change.afterStart.flatMap((name) => positions.get(name) ?? []);
-    positions.set(change.spec.name, addChange(draft, change, { after: [...after, ...removals], afterStart }));
+    positions.set(
+      change.spec.name,
+      addChange(draft, change, { after: [...after, ...removals], afterStart, inheritsMetadata }),
+    );
   });
   planOtherUsers(draft, staying);
   for (const service of pruned) remove(service, Action.REMOVE, []);
@@ -108,9 +113,9 @@ function titleOf({ spec }: Pick<StackService, "spec">): string {
 function addChange(
   draft: Draft,
   { action, before, differences, spec }: ServiceChange,
-  waits: Readonly<Record<"after" | "afterStart", readonly number[]>>,
+  more: Pick<NormalizedStep, "after" | "afterStart" | "inheritsMetadata">,
 ): number {
-  const info = { kind, action, name: spec.name, objectId: before?.id ?? "", ...waits };
+  const info = { kind, action, name: spec.name, objectId: before?.id ?? "", ...more };
   if (before === undefined) return draft.add({ ...info, service: spec }, { differences });
   if (action !== Action.KEEP) {
     const service = withAddedUserns(draft, spec, before.spec);

@@ -73,7 +73,7 @@ export function writeService(writer: Writer, step: NormalizedStep): NormalizedSt
   const spec = withLateProtection(tx, writer.deployment, { id: step.objectId, spec: planned });
   const before = step.action === Action.CREATE ? undefined : existing(tx, step);
   const remembered = withRollbackSpec(tx, step);
-  const service = before === undefined ? created(writer, spec) : unpaused(tx, withSpec(tx, before, spec));
+  const service = before === undefined ? created(writer, step, spec) : unpaused(tx, withSpec(tx, before, spec));
   takeClaims(writer, service, ({ state }) => state === StepState.WAITING);
   checkAgainstCluster(tx, { id: service.id, spec }, before);
   put(writer, takeMaintenance(tx, writer.deployment.id, service), "stack deploy");
@@ -87,7 +87,7 @@ export function restoreService(writer: Writer, step: NormalizedStep): string {
   const now = step.action === Action.REMOVE_FIRST ? liveService(tx, step.objectId) : existing(tx, step);
   if (now !== undefined && isVersionOf(now.spec, spec)) return now.id;
   // A rollback never runs a job, because an old migration must not run against the new schema.
-  const service = halted(now === undefined ? created(writer, spec) : withEarlierSpec(tx, now, spec));
+  const service = halted(now === undefined ? created(writer, step, spec) : withEarlierSpec(tx, now, spec));
   // The changes of a deployment that has ended stay.
   takeClaims(writer, service, ({ state }) => state < StepState.UNDOING && !hasEnded(writer.deployment));
   // The secrets that hold its certificates are restored later.
@@ -130,10 +130,14 @@ function existing(view: ReadTx, { objectId }: NormalizedStep): NormalizedService
   return service;
 }
 
-function created({ tx, newId }: Writer, spec: NormalizedServiceSpec): NormalizedService {
+function created(
+  { tx, newId }: Writer,
+  { inheritsMetadata }: NormalizedStep,
+  spec: NormalizedServiceSpec,
+): NormalizedService {
   if (liveServiceNamed(tx, spec.name) !== undefined)
     throw new SwarmError("AlreadyExists", "another service of this name was created during the deploy");
-  return normalizeService(Service.create({ id: newId(), spec, specVersion: 1 }));
+  return normalizeService(Service.create({ id: newId(), spec, specVersion: 1, inheritsMetadata }));
 }
 
 /** A deploy applies to all tasks, so it resumes an earlier update that is paused or held by a canary. */

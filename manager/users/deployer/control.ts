@@ -34,7 +34,7 @@ import { confine } from "./confine.ts";
 import { checkWrites, guardedStore } from "./guard.ts";
 import { admitSchedules } from "./quotas/backups.ts";
 import { type Labelled, Review, stackOf } from "./review.ts";
-import { deployOwnStack } from "./stack.ts";
+import { checkNotFromDocker, deployOwnStack } from "./stack.ts";
 import { checkExec, logAccess, ownCapsules } from "./streams.ts";
 import { ownVolumes } from "./volumes.ts";
 import { type RunDeps, runService } from "../../control/one-off/handlers.ts";
@@ -77,8 +77,10 @@ export function deployerControl(unguarded: ControlDeps, user: NormalizedUser): C
     ...intercept(ControlService, () => {
       throw unrestrictedCall(user);
     }),
-    createService: (request, context) =>
-      confined(request, context, (spec, admitted) => admitted.createService({ ...request, spec }, context)),
+    createService: async (request, context) => {
+      checkNotFromDocker(user, request.halted);
+      return confined(request, context, (spec, admitted) => admitted.createService({ ...request, spec }, context));
+    },
     updateService: async (request, context) => {
       const before = service(request.id);
       const requested = request.rollbackTo === undefined ? request.spec : undefined;

@@ -8,7 +8,7 @@ import { FILE_KIND_NAMES } from "../../../proto/model/secrets/files.ts";
 import { Action, type NormalizedStep, StepKind, isRemoval, stepTitle } from "../../../proto/model/service/stack.ts";
 import { isSwarmError } from "../../../proto/base/errors.ts";
 import { type WarningText, labeled } from "../../../proto/base/warning.ts";
-import { requireStack } from "../../../proto/model/users/permissions.ts";
+import { denied, requireStack } from "../../../proto/model/users/permissions.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { receiveStack, stackMessages } from "../../../proto/rpc/stack-messages.ts";
@@ -42,6 +42,7 @@ export async function* deployOwnStack(
   const view = deps.store.view();
   const review = new Review(view, user);
   requireStack(review.user, stack.name);
+  checkNotFromDocker(user, options.isTakeover);
   checkDeclaredFiles(review, stack);
   const warnings: WarningText[] = [];
   const services = stack.services.map((service) => {
@@ -72,6 +73,11 @@ export async function* deployOwnStack(
     context,
   ))
     yield { ...response, warnings: [...warnings.splice(0).slice(0, WARNINGS_MAX), ...response.warnings] };
+}
+
+/** Such a service skips the checks of shared data, and reaches metadata services without a grant. */
+export function checkNotFromDocker(user: NormalizedUser, isFromDocker: boolean | undefined): void {
+  if (isFromDocker === true) throw denied(user, "may not move services from Docker: that requires the admin role");
 }
 
 /** Planning compares contents, so it would tell whether a guess at another stack's secret is right. */

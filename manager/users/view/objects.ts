@@ -213,6 +213,7 @@ export const step: Mask<DeploymentStep> = maskOf<DeploymentStep>()(
     specInterrupted: omitted,
     pauseInterrupted: omitted,
     sharedWith: () => [],
+    inheritsMetadata: omitted,
     maintenance: omitted,
     backups: omitted,
     reach: maskOf<StepReach>()(["obstaclesBefore", "ignoresThose"], {}),
