@@ -2,16 +2,13 @@
 // that specify none.
 
 import { type PortConfig, PortConfig_PublishMode } from "../../proto/gen/specs.ts";
-import { printPort } from "../../proto/model/network/port.ts";
+import { DYNAMIC, printPort } from "../../proto/model/network/port.ts";
 import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
 import { routerPorts } from "../../proto/model/routes/defaults.ts";
 import { reservedPortsOf } from "../addresses/reserved-ports.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { earlierPorts, liveTasks } from "./task-ports.ts";
-
-/** The same range as in Docker and Kubernetes. */
-export const DYNAMIC: { readonly first: number; readonly last: number } = { first: 30_000, last: 32_767 };
 
 /** Services and tasks read per `sync`, which takes a few milliseconds. */
 const READS_MAX = 4_000;

@@ -4,13 +4,12 @@ import type { WarningText } from "../../../proto/base/warning.ts";
 import { PortConfig } from "../../../proto/gen/specs.ts";
 import { isMigrated } from "../../../proto/model/migrated.ts";
 import { closedPortWarnings } from "../../../proto/model/network/firewall-commands.ts";
-import { obeysFirewall, reachKey } from "../../../proto/model/network/firewall.ts";
+import { obeysFirewall, reachKey, wasKeptOpen } from "../../../proto/model/network/firewall.ts";
 import { isIngressPort } from "../../../proto/model/network/port.ts";
 import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { routesOf } from "../../../proto/model/routes/routes.ts";
-import { DYNAMIC } from "../../allocator/ports.ts";
 import { opensFirewall, routerConfigOf } from "../../routing/entries.ts";
 import { isRouter } from "../../routing/stored-routes.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
@@ -22,29 +21,12 @@ export function withKeptOpenPorts(
   before: NormalizedServiceSpec | undefined,
 ): NormalizedServiceSpec {
   const { endpoint } = spec;
-  const open = keptOpenKeys(spec, before);
+  const change = { before: before?.endpoint.ports, after: endpoint.ports };
   const ports = endpoint.ports.map((port) => {
-    const isKept = endpoint.bypassFirewall === undefined && (port.keptOpen === true || open.has(reachKey(port)));
+    const isKept = endpoint.bypassFirewall === undefined && (port.keptOpen === true || wasKeptOpen(port, change));
     return { ...port, keptOpen: isKept || undefined, behindFirewall: undefined };
   });
   return { ...spec, endpoint: { ...endpoint, ports } };
-}
-
-/**
- * Returns the `reachKey` of the ports that may stay open. `migrate` stores the number that Docker chose, which the
- * allocator keeps for a file that names none.
- */
-export function keptOpenKeys(
-  spec: NormalizedServiceSpec,
-  before: NormalizedServiceSpec | undefined,
-): ReadonlySet<string> {
-  const open = before?.endpoint.ports.filter(({ keptOpen }) => keptOpen === true) ?? [];
-  const requested = new Set(spec.endpoint.ports.map(reachKey));
-  const unnamed = open
-    .filter((port) => isIngressPort(port) && !requested.has(reachKey(port)))
-    .filter(({ publishedPort }) => publishedPort >= DYNAMIC.first && publishedPort <= DYNAMIC.last)
-    .map((port) => ({ ...port, publishedPort: 0 }));
-  return new Set([...open, ...unnamed].map(reachKey));
 }
 
 export function firewallWarnings(view: ReadTx, spec: NormalizedServiceSpec): WarningText[] {

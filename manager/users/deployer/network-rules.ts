@@ -18,14 +18,12 @@ import {
   OVERLAY_DRIVER,
 } from "../../../proto/model/network/driver.ts";
 import { printPools } from "../../../proto/model/network/pools.ts";
-import { isLoopbackPort, obeysFirewall, reachKey } from "../../../proto/model/network/firewall.ts";
-import { isIngressPort, protocolName } from "../../../proto/model/network/port.ts";
+import { isLoopbackPort, obeysFirewall, wasKeptOpen } from "../../../proto/model/network/firewall.ts";
+import { DYNAMIC, isIngressPort, protocolName } from "../../../proto/model/network/port.ts";
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { DEFAULT_BRIDGE, isOnNetwork } from "../../../proto/model/task/networks.ts";
 import { hasHostnamesOn } from "../../../proto/model/network/discovery.ts";
 import { poolsOf } from "../../addresses/subnets.ts";
-import { keptOpenKeys } from "../../control/services/firewall.ts";
-import { DYNAMIC } from "../../allocator/ports.ts";
 import { withServiceName } from "./names.ts";
 import { type Rules, type Scope, type ServiceScope, applyRules, each, fields } from "./rules.ts";
 
@@ -137,7 +135,7 @@ const PORT_RULES: Rules<PortConfig> = {
 /** The grant for a port does not override the firewall, with which admins limit who reaches it. */
 function startsBypassing(port: PortConfig, { before, spec }: ServiceScope): boolean {
   if (isLoopbackPort(port) || obeysFirewall(port, spec.endpoint)) return false;
-  return !keptOpenKeys(spec, before).has(reachKey(port));
+  return !wasKeptOpen(port, { before: before?.endpoint.ports, after: spec.endpoint.ports });
 }
 
 export function checkPort(port: PortConfig, scope: ServiceScope): void {

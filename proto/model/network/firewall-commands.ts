@@ -4,7 +4,7 @@ import { shortList } from "../../base/text.ts";
 import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { NodeFirewall } from "../../gen/objects.ts";
 import type { PortConfig } from "../../gen/specs.ts";
-import { PROTOCOL_NUMBER, protocolName } from "./port.ts";
+import { DYNAMIC, PROTOCOL_NUMBER, protocolName } from "./port.ts";
 
 type Port = Pick<PortConfig, "protocol" | "publishedPort">;
 
@@ -35,8 +35,7 @@ export function closedPortWarnings(
 }
 
 function isAllowed({ allowed }: NodeFirewall, { protocol, publishedPort }: Port): boolean {
-  // Ports are chosen from 30000 upward.
-  const port = publishedPort || 30_000;
+  const port = publishedPort || DYNAMIC.first;
   const number = PROTOCOL_NUMBER[protocolName(protocol)];
   return allowed.some((range) => (range.protocol ?? number) === number && range.first <= port && port <= range.last);
 }

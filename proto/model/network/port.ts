@@ -8,6 +8,9 @@ export const PORTS_MAX = 1_024;
 /** Up to this many ports, a spec is limited only by its encoded size. */
 export const FEW_PORTS_MAX = 256;
 
+/** Where ingress ports are chosen from, as in Docker and Kubernetes. */
+export const DYNAMIC: { readonly first: number; readonly last: number } = { first: 30_000, last: 32_767 };
+
 /** IP protocol numbers. */
 export const PROTOCOL_NUMBER = { tcp: 6, udp: 17, sctp: 132 } as const;
 

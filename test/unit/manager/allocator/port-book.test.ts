@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AllocatePass } from "../../../../manager/allocator/allocate.ts";
-import { DYNAMIC, PortBook } from "../../../../manager/allocator/ports.ts";
+import { PortBook } from "../../../../manager/allocator/ports.ts";
+import { DYNAMIC } from "../../../../proto/model/network/port.ts";
 import { createdEvent } from "../../../../manager/store/events.ts";
 import { Tables } from "../../../../manager/store/tables.ts";
 import { Transactions } from "../../../../manager/store/transaction.ts";
