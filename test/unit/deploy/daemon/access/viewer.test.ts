@@ -98,7 +98,7 @@ test("a viewer sees the state, with hidden values marked", async () => {
 test("a viewer's diff names the hidden fields that changed", async () => {
   const [page] = await Array.fromAsync(gate.local.diffPast({ sinceMs: earlierMs }, as.viewer));
   const { change, fields } = defined(
-    page?.objects.find(({ type }) => type === "service"),
+    page?.objects.find(({ name, type }) => type === "service" && name === "shop_web"),
     "the service",
   );
   assert.equal(change, "changed");
