@@ -262,6 +262,9 @@ test("a backup from a follower restores to a single-manager cluster with all the
     nodes.map((node) => [node.id, node.role]).filter(([, role]) => role === NodeRole.MANAGER),
     [[machine.nodeId, NodeRole.MANAGER]],
   );
+  // The backup does not encrypt, so nodes join only once the lost ones, which may have, are removed.
+  for (const { id } of nodes.filter((node) => node.id !== machine.nodeId))
+    await again.settle(manager.control.removeNode({ ref: id, force: true }, LOCAL));
   await again.addManager();
   await again.close();
 });
