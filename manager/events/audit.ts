@@ -68,7 +68,7 @@ function serviceLogins({ author, events, view }: HistoricalCommit): readonly Ent
   });
 }
 
-function describe({ action, attributes, type }: ClusterEvent, secrets: readonly string[]): Entry {
+function describe({ action, attributes, id, type }: ClusterEvent, secrets: readonly string[]): Entry {
   const { by = "", name = "", operation, stack } = attributes;
   const changed = [attributes["changed"] ?? [], secrets].flat().join(" ");
   const facts = Object.entries(attributes).flatMap(([key, now]) => {
@@ -81,7 +81,8 @@ function describe({ action, attributes, type }: ClusterEvent, secrets: readonly 
   return {
     ...splitAuthor(by),
     action: type === "stack" && action === "started" ? (operation ?? action) : action,
-    target: `${type} ${name}`.trim(),
+    // A node that joins has no host name yet.
+    target: `${type} ${name === "" && type === "node" ? id : name}`.trim(),
     detail: [...created, ...facts, ...(changed === "" ? [] : [`changed ${changed}`])].join(", "),
     isInStack: stack !== undefined || type === "stack",
   };

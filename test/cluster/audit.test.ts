@@ -22,6 +22,11 @@ async function as(node: string, line: string, env: Record<string, string>): Prom
   assert.equal(code, 0, `${line}: ${stderr}`);
 }
 
+test("a join names the new node", async () => {
+  const id = (await run("node inspect -f {{.ID}} w1")).trim();
+  assert.match((await audit(`target=${id}`)).join(), /^somebody at \S+\|\|create\|node \w+\|$/);
+});
+
 test("a deployer's changes and sign-in are recorded once each, without values", async () => {
   const context = await run(`user create --role deployer --stack shop --endpoint ${lab.address("m2")} ci`);
   const ci = (line: string) => as("w1", line, { TSSWARM_CONTEXT_DATA: context });
