@@ -52,8 +52,8 @@ export class ProtectionFile {
   note(table: KnownNetworks): void {
     if (this.#member === undefined) return;
     const next = { ...this.#member, routes: servedRoutes(table), encryption: encryptionInUse(table), changedAtMs: 0 };
-    const isEmpty = next.routes.length === 0 && next.encryption === undefined;
-    if (this.#last === undefined ? isEmpty : equalValues(next, { ...this.#last, changedAtMs: 0 })) return;
+    // Even an empty one is saved, because it tells a restore on this host that there is nothing to wait for.
+    if (equalValues(next, { ...this.#last, changedAtMs: 0 })) return;
     if (this.#unsaved === undefined) this.#writing = this.#writing.then(() => this.#write());
     this.#unsaved = this.#last = { ...next, changedAtMs: this.#options.clock.now() };
   }
