@@ -108,7 +108,7 @@ test("a new manager loads the images, a new worker runs them, and the deployer b
   }
   const restored = await lab.run("system", "restore", "--apply", "--from", ...LOCATION);
   assert.ok(restored.includes(`Loaded image ${running}`), restored);
-  await lab.run("node", "rm", "--force", "w1");
+  await lab.run("node", "rm", "--force", "m2", "w1");
   await on("w1", /swarm join --token .*/.exec(await lab.run("swarm", "join-token", "worker"))?.[0].split(" ") ?? []);
   await lab.untilRunning("shop_web", 1);
   assert.equal(await lab.run("run", "--rm", "--pull", "never", "tool:1", "cat", "/note"), "tool\n");
