@@ -2,7 +2,7 @@
 // one broken service. Each finished deploy must leave either its complete release or the complete last good one.
 
 import assert from "node:assert/strict";
-import { deploymentOf } from "../../manager/control/stack/deployments.ts";
+import { DEPLOY_TIMEOUT_MS, deploymentOf } from "../../manager/control/stack/deployments.ts";
 import { getStackVersions } from "../../manager/control/stack/versions.ts";
 import type { ReadTx } from "../../manager/store/tx.ts";
 import { SwarmError } from "../../proto/base/errors.ts";
@@ -14,12 +14,13 @@ import { LOCAL } from "../support/clusters/network-control.ts";
 import { SHOP, assertRelease, shop } from "../support/fixtures/shop.ts";
 import type { Running } from "./machine.ts";
 
+const TIMEOUT_MS = 90_000;
 const NEWEST = { stack: "shop", requestId: "" };
 
 export class Releases {
-  /** The duration of the fault phase, and the time allowed for the last deploy after it. */
   static readonly FAULTS_MS = 150_000;
-  static readonly END_MS = 400_000;
+  /** The time allowed for the last deploy after the faults: its own timeout, and then that of its rollback. */
+  static readonly END_MS: number = TIMEOUT_MS + DEPLOY_TIMEOUT_MS;
   readonly #random: Random;
   readonly #trace: (line: string) => void;
   readonly #broken = new Set<number>();
@@ -44,7 +45,7 @@ export class Releases {
     const images = broken === undefined ? {} : { [broken]: random.float() < 0.8 ? "bad" : "stuck" };
     const messages = stackMessages(shop(release, images), {
       requestId: String(release),
-      timeoutMs: 90_000,
+      timeoutMs: TIMEOUT_MS,
       source: Buffer.from(String(release)),
     });
     try {
