@@ -1,7 +1,7 @@
 // Under 0.4.0, the registry credentials of the latest successful deploy served every service. Each service that may
 // rely on them gets a copy of its own, and then they stop being shared.
 
-import { createHash } from "node:crypto";
+import { sha256Hex } from "../../proto/base/sha256.ts";
 import { registriesOf } from "../../proto/model/image/mounted-images.ts";
 import {
   CredentialState,
@@ -50,7 +50,7 @@ function* missingCopies(view: ReadTx): Generator<NormalizedRegistryCredential> {
         const hasNewer = own.some((one) => hasSucceeded(one) && one.meta.createdAtMs >= meta.createdAtMs);
         if (hasNewer || [...own, ...shared].some((one) => isSameCredential(one.spec, spec))) continue;
         yield {
-          id: createHash("sha256").update(`${id} ${service.id}`).digest("hex").slice(0, id.length),
+          id: sha256Hex(`${id} ${service.id}`).slice(0, id.length),
           meta,
           spec,
           serviceId: service.id,

@@ -1,6 +1,7 @@
 // Finds the grants with which a deployer can become root on the nodes.
 
 import { DEFAULT_CAPABILITIES } from "../../base/capabilities.ts";
+import { isWithin } from "../../base/path.ts";
 
 /** These act only on the container's own namespaces, processes and memory. */
 const CONTAINED_CAPABILITIES: ReadonlySet<string> = new Set([
@@ -43,8 +44,4 @@ function otherReason(kind: string, value: string): string | undefined {
   if (kind === "network" && value === "host") return "it reaches the node's own services and traffic";
   if (kind === "metadata") return "it reads the node's cloud credentials, which can often control the node";
   return kind === "build" && value === "*" ? "it can replace the image of any service" : undefined;
-}
-
-function isWithin(path: string, directory: string): boolean {
-  return directory === "/" || `${path}/`.startsWith(`${directory}/`);
 }
