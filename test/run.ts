@@ -1,11 +1,13 @@
 // The test runner (docs/internals/testing.md). Every job runs even if an earlier one failed, and a summary follows.
 
 import { setMaxListeners } from "node:events";
+import { availableParallelism } from "node:os";
 import { parseArguments } from "./runner/arguments.ts";
 import { type Result, execute } from "./runner/execute.ts";
 import { setupJob } from "./runner/jobs.ts";
 import { Journal, currentRevision } from "./runner/journal.ts";
 import { schedule } from "./runner/schedule.ts";
+import { hasSpareCpu } from "./runner/spare-cpu.ts";
 import { summarize, verdictOf } from "./runner/summary.ts";
 import { cachePath } from "./support/setup-cache.ts";
 
@@ -27,7 +29,9 @@ async function runPending(): Promise<void> {
   for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => interrupt.abort());
   await schedule(pending, {
     signal,
-    width: options.jobs,
+    // With more busy jobs than CPUs, daemons miss their heartbeats.
+    width: options.jobs ?? availableParallelism(),
+    hasSpareCpu: options.jobs === undefined ? hasSpareCpu : undefined,
     setUp: async (profile) => {
       const result = await execute(setupJob(profile), signal);
       if (result.failed > 0 && !signal.aborted) results.push(result);

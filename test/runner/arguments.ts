@@ -1,6 +1,5 @@
 // Turns the test runner's arguments into jobs.
 
-import { availableParallelism } from "node:os";
 import { Command } from "commander";
 import { PARTS } from "../parts.ts";
 import { wholeNumber } from "../support/whole-number.ts";
@@ -13,7 +12,7 @@ const SELECTIONS: Readonly<Record<string, Scope>> = { everything: "full", rest: 
 
 interface Options {
   readonly without: readonly string[];
-  readonly jobs: number;
+  readonly jobs?: number;
   readonly list?: boolean;
   readonly resume?: boolean;
 }
@@ -31,13 +30,7 @@ export function parseArguments(args: readonly string[]): Request {
   const command: Command = new Command("npm test --")
     .argument("[part...]", `${known.join(", ")}, or: changed [BASE]`)
     .option("--without <part...>", "Parts to omit", [])
-    // With more jobs than CPUs, daemons miss their heartbeats.
-    .option(
-      "--jobs <number>",
-      "Jobs to run side by side",
-      (text) => wholeNumber("--jobs", text, 1),
-      availableParallelism(),
-    )
+    .option("--jobs <number>", "Jobs to run side by side", (text) => wholeNumber("--jobs", text, 1))
     .option("--list", "Print the jobs without running them")
     .option("--resume", "With everything: skip the jobs that passed, even if files have changed since")
     .parse(args, { from: "user" });

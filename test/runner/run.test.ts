@@ -20,10 +20,10 @@ function result(name: string, failed = 0) {
 }
 
 /** Returns a function that ends a job or an installation, and returns what runs afterwards. */
-function start(jobs: readonly Job[], signal: AbortSignal) {
+function start(jobs: readonly Job[], signal: AbortSignal, hasSpareCpu?: () => Promise<boolean>) {
   const running = new Map<string, () => void>();
   const setUp = (name: string) => new Promise<void>((resolve) => void running.set(name, resolve));
-  void schedule(jobs, { width: 2, signal, setUp, run: ({ name }) => setUp(name) });
+  void schedule(jobs, { width: 2, hasSpareCpu, signal, setUp, run: ({ name }) => setUp(name) });
   return async (name = "") => {
     running.get(name)?.();
     running.delete(name);
@@ -41,6 +41,20 @@ test("jobs wait for their profile and for room, and only background jobs overlap
   assert.equal(await end("a"), "b c sim");
   assert.equal(await end("b"), "c sim");
   assert.equal(await end("c"), "sim vm");
+});
+
+test("one more job starts only while there is spare CPU time, and ends before one that runs alone", async (t) => {
+  let sample = Promise.withResolvers<boolean>();
+  const jobs = [job("vm", { lane: "alone" }), ...["a", "b", "c", "d"].map((name) => job(name))];
+  const end = start(jobs, t.signal, () => (sample = Promise.withResolvers()).promise);
+  sample.resolve(false);
+  assert.equal(await end(), "a b");
+  sample.resolve(true);
+  assert.equal(await end(), "a b c");
+  assert.equal(await end("a"), "b c d");
+  assert.equal(await end("b"), "c d");
+  assert.equal(await end("d"), "c");
+  assert.equal(await end("c"), "vm");
 });
 
 test("no job starts after an interruption", async () => {

@@ -5,6 +5,8 @@ import type { Job } from "./jobs.ts";
 interface Options {
   /** How many `parallel` jobs run at once. */
   readonly width: number;
+  /** Takes a moment. If it is set, one more `parallel` job starts whenever it resolves to true. */
+  readonly hasSpareCpu?: (() => Promise<boolean>) | undefined;
   readonly run: (job: Job) => Promise<void>;
   /** Installs a profile. Called once for each, and for one at a time, because apt holds a lock. */
   readonly setUp: (profile: string) => Promise<void>;
@@ -13,7 +15,8 @@ interface Options {
 }
 
 /** Jobs start in order, as soon as their lane has room and their profile is installed. */
-export async function schedule(jobs: readonly Job[], { run, setUp, signal, width }: Options): Promise<void> {
+export async function schedule(jobs: readonly Job[], options: Options): Promise<void> {
+  const { hasSpareCpu, run, setUp, signal, width } = options;
   const installed = new Map<string | undefined, Promise<void>>();
   let installing = Promise.resolve();
   for (const profile of new Set(jobs.flatMap(({ setup }) => setup ?? []))) {
@@ -27,6 +30,10 @@ export async function schedule(jobs: readonly Job[], { run, setUp, signal, width
     }
   };
   const { alone = [], background = [], parallel = [] } = Object.groupBy(jobs, ({ lane }) => lane);
-  const sideBySide = Promise.all([installing, ...Array.from({ length: width }, () => drain(parallel))]);
+  const fillSpare = async (): Promise<void> => {
+    while (hasSpareCpu !== undefined && parallel.length > 0 && !signal.aborted)
+      if (await hasSpareCpu()) await drain(parallel.splice(0, 1));
+  };
+  const sideBySide = Promise.all([installing, ...Array.from({ length: width }, () => drain(parallel)), fillSpare()]);
   await Promise.all([sideBySide.then(() => drain(alone)), drain(background)]);
 }
