@@ -3,7 +3,7 @@
 import type { Logger } from "../../proto/base/log.ts";
 import { METADATA_ENTITLEMENT, METADATA_LABEL } from "../../proto/model/network/metadata.ts";
 import type { EngineOptions } from "../engine/deps.ts";
-import type { EventBus } from "../engine/events.ts";
+import { type EventBus, containerEvent } from "../engine/events.ts";
 import type { ContainerView } from "../engine/types.ts";
 import type { NetworkGuard } from "../container/guard/guard.ts";
 import type { LocalNetworks } from "../network/local/local-networks.ts";
@@ -34,8 +34,5 @@ export function reportBlockedMetadata(
     container: container?.name ?? "",
     hint,
   });
-  if (container === undefined) return;
-  const { config, id, name } = container;
-  const attributes = { ...config.container.labels, image: config.container.image, name, hint };
-  events.publish({ type: "container", action: "metadata_blocked", id, attributes });
+  if (container !== undefined) events.publish(containerEvent(container, "metadata_blocked", { hint }));
 }

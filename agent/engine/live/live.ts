@@ -9,6 +9,7 @@ import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { CLEANUP_TIMEOUT_MS } from "../../container/unit.ts";
 import { noSuchContainer } from "../errors.ts";
+import { containerEvent } from "../events.ts";
 import { type EngineDeps, longId } from "../deps.ts";
 import type {
   Attachment,
@@ -141,9 +142,7 @@ export class LiveContainer {
   }
 
   publish(action: string, more: Readonly<Record<string, string>> = {}): void {
-    const { config, id, name } = this.#view();
-    const attributes = { ...config.container.labels, image: config.container.image, name, ...more };
-    this.#deps.events.publish({ type: "container", action, id, attributes });
+    this.#deps.events.publish(containerEvent(this.#view(), action, more));
   }
 
   publishNetwork(action: string, { name, networkId }: { readonly name: string; readonly networkId: string }): void {
