@@ -6,7 +6,7 @@ import { isWithin } from "../../base/path.ts";
 /** These act only on the container's own namespaces, processes and memory. */
 const CONTAINED_CAPABILITIES: ReadonlySet<string> = new Set([
   ...DEFAULT_CAPABILITIES.map((name) => name.replace("CAP_", "")),
-  ...["IPC_LOCK", "IPC_OWNER", "LEASE", "NET_ADMIN", "NET_BROADCAST", "SYS_NICE", "SYS_PTRACE"],
+  ...["IPC_LOCK", "IPC_OWNER", "LEASE", "NET_BROADCAST", "SYS_NICE", "SYS_PTRACE"],
 ]);
 
 /** Root runs or trusts what is in these directories. A bind of one, of a part of one or of a parent can change it. */
@@ -40,6 +40,8 @@ function bindReason(path: string, binds: readonly string[]): string | undefined 
 }
 
 function otherReason(kind: string, value: string): string | undefined {
+  if (kind === "capability" && value === "NET_ADMIN")
+    return "it can send with the addresses of other containers, and so pass for one that may read cloud credentials";
   if (kind === "capability" && !CONTAINED_CAPABILITIES.has(value)) return "it acts on the node's kernel";
   if (kind === "network" && value === "host") return "it reaches the node's own services and traffic";
   if (kind === "metadata") return "it reads the node's cloud credentials, which can often control the node";

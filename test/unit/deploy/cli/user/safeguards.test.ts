@@ -61,6 +61,7 @@ for (const grants of [
   ...["bind=/", "bind=/etc/nginx", "bind=/var", "bind=/srv/../root", "bind=/var/run/docker.sock", "bind=/home/ann"],
   ...["bind=/home/ann/.ssh", "bind=/srv/*", "bind=*", "bind=/srv bind=/srv/shop", "network=host", "build=*"],
   ...["capability=SYS_ADMIN", "capability=cap_sys_module", "capability=ALL", "capability=*", "metadata=shop_web"],
+  "capability=net_admin",
 ])
   test(`${grants} is refused without consent`, async () => {
     const { spec, user } = await open();

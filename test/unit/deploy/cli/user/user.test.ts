@@ -87,7 +87,9 @@ test("ls shows each user's role, stacks, status and expiry", async () => {
 test("update edits lists and limits in their stored form, and a new role drops a deployer's settings", async () => {
   const user = await userCommand();
   const grants = "--allow port=80/tcp --allow capability=cap_net_admin --allow image=docker.io/library/nginx";
-  await user(`create ci --role deployer --stack a ${grants} --limit-cpu 1.5 --limit-replicas 9 --endpoint Example.com`);
+  await user(
+    `create ci --role deployer --stack a ${grants} --yes --limit-cpu 1.5 --limit-replicas 9 --endpoint Example.com`,
+  );
   const edits = "--stack-add b --stack-rm a --allow-rm capability=NET_ADMIN --allow-add bind=/srv//x/../y/* --yes";
   await user(`update ci ${edits} --limit-cpu unlimited --limit-memory 1g --exclude-managers --require-userns`);
   const edited = {
