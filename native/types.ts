@@ -21,6 +21,8 @@ export interface ContainerOptions {
    * values are redacted in the log.
    */
   readonly secretEnv?: readonly string[] | undefined;
+  /** More KEY=VALUE pairs, whose values only an exec with `isRedacted` hides. They are not variables. */
+  readonly privateValues?: readonly string[] | undefined;
   /** The container's name. A secret value that is part of it counts as common. */
   readonly title?: string | undefined;
   /** The read-only layer directories, topmost first. */
@@ -113,7 +115,7 @@ export interface ExecOptions {
   readonly outlivesSession?: boolean;
   /** End the session when the command exits, even if one of its children keeps the output open. */
   readonly ignoresChildren?: boolean;
-  /** Redact the values of the container's `secretEnv` in the output. */
+  /** Redact the values of the container's `secretEnv` and `privateValues` in the output. */
   readonly isRedacted?: boolean;
 }
 

@@ -89,6 +89,7 @@ export async function createContainer(options: CreateContainerOptions, signal: A
         runDir: deps.runDir,
         spec: deps.storage?.trees === undefined ? runtimeSpec : withClonedImages(runtimeSpec, dir),
         secretEnv: request.secretEnv,
+        privateValues: request.privateValues,
         title: request.title,
         layers: image.layers,
         log: request.isTrial === true ? DISCARD_LOG : await prepareLog(options, runtimeSpec),

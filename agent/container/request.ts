@@ -21,6 +21,8 @@ export interface ContainerRequest {
   readonly variables: Readonly<Record<string, string>>;
   /** KEY=VALUE pairs that only the runtime may see. */
   readonly secretEnv?: readonly string[];
+  /** KEY=VALUE pairs to mask in the output of health checks and pre-backup commands, which errors quote. */
+  readonly privateValues?: readonly string[];
   readonly annotations: Readonly<Record<string, string>>;
   readonly network: NetworkRequest;
   /**

@@ -29,7 +29,8 @@ enum plan_op {
     PLAN_OUTLIVE = 12,       /* (empty): an exec keeps running without its client */
     PLAN_NO_WAIT = 13,       /* (empty): an exec is done when its command exits, even if children still write */
     PLAN_USERNS = 14,        /* host UID and GID of root, number of IDs, path of an existing namespace to join */
-    PLAN_REDACT = 15,        /* text... to hide in the log; empty for an exec, to hide the same in its output */
+    PLAN_REDACT = 15,        /* text... to hide in the log; empty for an exec, to hide PLAN_REDACT_EXEC's */
+    PLAN_REDACT_EXEC = 16,   /* text... to hide in the output of an exec that has PLAN_REDACT */
     /* Steps that build the root, applied in order. */
     PLAN_HOSTNAME = 32,         /* name */
     PLAN_OVERLAY = 33,          /* target, upper, work, lower... (topmost first) */

@@ -18,6 +18,7 @@ export const PLAN_OP = {
   NO_WAIT: 13,
   USERNS: 14,
   REDACT: 15,
+  REDACT_EXEC: 16,
   HOSTNAME: 32,
   OVERLAY: 33,
   BIND_ROOT: 34,

@@ -9,7 +9,7 @@ import { type Bundle, addHooks } from "./hooks.ts";
 import { addMounts, addWritableRoot, rootPropagation } from "./plan-mounts.ts";
 import { PlanWriter } from "./plan-records.ts";
 import { addUserNamespace, idMapOf, withHostIds } from "./plan-userns.ts";
-import { redactedTexts } from "./redacted-texts.ts";
+import { redactedTexts, shortestTexts } from "./redacted-texts.ts";
 import type { NamespaceType, RuntimeSpec, SpecMount, SpecProcess } from "./runtime-spec.ts";
 import type { ExecOptions, LogOptions } from "../types.ts";
 
@@ -19,6 +19,7 @@ export const STDIN_ANNOTATION = "tsswarm.stdin";
 export interface PlanOptions extends Bundle {
   readonly spec: RuntimeSpec;
   readonly secretEnv?: readonly string[] | undefined;
+  readonly privateValues?: readonly string[] | undefined;
   readonly title?: string | undefined;
   /** Topmost first. If empty, `spec.root.path` is used directly as the root. */
   readonly layers: readonly string[];
@@ -198,13 +199,17 @@ function addProcess(plan: PlanWriter, process: SpecProcess, filter: Uint8Array |
 
 function addSecretEnv(
   plan: PlanWriter,
-  { secretEnv: pairs = [], title = "" }: Pick<PlanOptions, "secretEnv" | "title">,
+  { privateValues = [], secretEnv: pairs = [], title = "" }: Pick<PlanOptions, "privateValues" | "secretEnv" | "title">,
 ): void {
   // The error of `add` would quote the value.
   if (pairs.some((pair) => pair.includes("\0"))) throw invalid("a secret variable contains a NUL byte");
   for (const pair of pairs) plan.add("ENV", pair);
-  const texts = redactedTexts(pairs, title);
-  if (texts.length > 0) plan.bytes("REDACT", Buffer.from(`${texts.join("\0")}\0`));
+  const redact = (op: "REDACT" | "REDACT_EXEC", values: readonly string[]): void => {
+    const texts = redactedTexts(values, title);
+    if (texts.length > 0) plan.bytes(op, Buffer.from(`${texts.join("\0")}\0`));
+  };
+  redact("REDACT", pairs);
+  redact("REDACT_EXEC", [...pairs, ...shortestTexts(privateValues)]);
 }
 
 function limit(value: number): bigint {

@@ -3,6 +3,7 @@
 
 const LENGTH_MIN = 4;
 const NAME_LENGTH_MAX = 40;
+const TEXTS_LENGTH_MAX = 65_536;
 const CREDENTIAL_VARIABLE = /PASS|PWD?(?![A-Z])|SECRET|TOKEN|KEY|AUTH|CRED|SALT/i;
 /** A word is pronounceable, unlike most generated passwords. */
 const WORD = /^(?!.*[^aeiouyAEIOUY]{6})(?:[A-Z]?[a-z]{1,13}|[A-Z]{1,13})$/;
@@ -24,6 +25,13 @@ export function redactedTexts(pairs: readonly string[], title: string): readonly
       });
   });
   return [...new Set(texts)];
+}
+
+/** A plan's size is limited, and passwords are short, so long and binary values give way. `pairs` are KEY=VALUE. */
+export function shortestTexts(pairs: readonly string[]): readonly string[] {
+  const texts = pairs.filter((pair) => pair.includes("=") && !pair.includes("\0"));
+  let length = 0;
+  return texts.sort((a, b) => a.length - b.length).filter((pair) => (length += pair.length) <= TEXTS_LENGTH_MAX);
 }
 
 /** Such as a host, a path or a region. */

@@ -167,8 +167,8 @@ int proc_spawn_exec(struct proc *proc, const struct plan *container, const struc
     child.init = init->pid;
     proc->outlives = plan_find(plan, PLAN_OUTLIVE, &record);
     proc->no_wait = plan_find(plan, PLAN_NO_WAIT, &record);
-    if (plan_find(plan, PLAN_REDACT, &record))
-        proc->secrets = init->secrets;
+    if (plan_find(plan, PLAN_REDACT, &record) && plan_find(container, PLAN_REDACT_EXEC, &record))
+        proc->secrets = record;
     int result = sync_pair(&proc->sync, &child.sync, err);
     if (result == 0)
         result = open_streams(proc, &child, plan_find(plan, PLAN_STDIN, &record), err);

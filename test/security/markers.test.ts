@@ -78,9 +78,14 @@ function writeStack(): void {
     crash: {
       ...common,
       image: DEMO,
-      command: ["sh", "-c", "echo $$PASSWORD; sleep 1; exit 3"],
+      command: ["sh", "-c", "echo $$PASSWORD; sleep 1d"],
+      secrets: ["key"],
       deploy: { ...on("w1"), replicas: 0, restart_policy: { condition: "none" } },
-      healthcheck: { test: "echo $$PASSWORD", interval: "200ms" },
+      healthcheck: {
+        test: "read KEY </run/secrets/key; echo denied: $$PASSWORD $$KEY; exit 1",
+        interval: "200ms",
+        retries: 1,
+      },
     },
   };
   const secrets = { key: { file: "./key" }, users: { file: "./users" } };
@@ -98,13 +103,13 @@ async function sendTraffic(): Promise<void> {
   await eventually(async () => (await lab.on("m1", login)).stdout === "served" || undefined);
 }
 
-/** Runs a task that prints the variable and fails, and waits until Redis has this many capsules of such tasks. */
+/** Runs a task that prints the variable and fails its health check, and waits until Redis has this many capsules of such tasks. */
 async function crash(count: number): Promise<string> {
   await run("service scale -d bank_crash=1");
   const dump = await eventually(async () => {
     const all = await redis.cli("default", "eval", DUMP, "0");
     // A capsule is stored twice, in the list and in full.
-    return (all.match(/^exit\n3$/gm)?.length ?? 0) >= 2 * count ? all : undefined;
+    return (all.match(/^exit\n137$/gm)?.length ?? 0) >= 2 * count ? all : undefined;
   });
   await run("service scale -d bank_crash=0");
   return dump;
@@ -169,6 +174,7 @@ test("Redis has events and capsules, and no marker", async () => {
   const dump = await crash(1);
   for (const part of [/:events:cluster:/, /:events:containers:/, /bank_web/]) assert.match(dump, part);
   assert.deepEqual(markersIn(dump), []);
+  assert.match(await run("service ps --no-trunc bank_crash"), /denied: \*{3} \*{3}/);
 });
 
 test("backups have no marker, key or token, and none is written without a passphrase", async () => {

@@ -18,6 +18,7 @@ export interface TaskFile {
   readonly mode: number;
   readonly access?: SecretAccess | undefined;
   readonly data: Uint8Array;
+  readonly isSecret?: boolean;
 }
 
 /** Throws InvalidArgument if a template cannot be expanded. */
@@ -53,6 +54,7 @@ export function contentsOf(
           uid: Number(uid),
           gid: Number(gid),
           mode,
+          isSecret: noun === "secret",
           ...(access && { access }),
           data: templateDriver === "" ? data : renderFileTemplate({ noun, name, data }, sources),
         };

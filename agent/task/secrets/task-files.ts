@@ -44,7 +44,8 @@ export class TaskFiles {
   async provide<T>(task: NormalizedTask, { image, make, report }: Making<T>, signal: AbortSignal): Promise<T> {
     const { node, runDir, userns } = this.#deps;
     const idMap = idMapFor(task.spec.container.usernsMode, userns);
-    const request = { ...requestOf(task, node), idMap };
+    const plain = requestOf(task, node);
+    const request = { ...plain, idMap, privateValues: plain.spec.env };
     const { id, spec } = request;
     if (fileReferences(spec).length === 0) return make(request);
     return this.#slots.run(async () => {
@@ -59,7 +60,11 @@ export class TaskFiles {
           const owned = withHostOwner(idMap, await withPrivateAccess(file, spec, image));
           mounts.push(await writeTaskFile(join(dir, String(index)), owned));
         }
-        return await make({ ...request, secretEnv, spec: { ...spec, mounts } });
+        const secrets = files.flatMap(({ data, isSecret }) =>
+          isSecret ? `SECRET=${Buffer.from(data).toString()}` : [],
+        );
+        const privateValues = [...request.privateValues, ...secrets];
+        return await make({ ...request, privateValues, secretEnv, spec: { ...spec, mounts } });
       } finally {
         await removeTmpfs(dir);
       }

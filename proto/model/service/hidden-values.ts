@@ -10,11 +10,13 @@ export interface ValueOptions {
 }
 
 const FREE_TEXT =
-  /(^|\.)((env|command|args|test)(\[|$)|labels\[(?!com\.docker\.)|(log|log_config|volume|driver|default_log)[._]options\b)/;
+  /(^|\.)((env|command|args|test)(\[|$)|labels\[(?!com\.docker\.)|(log|log_config|volume|driver|default_log)[._]options\b)|^(ipam_)?options\.(?!com\.docker\.|encrypted$)/;
 const VARIABLE = /(^|\.)env(\[\d+\])?$/;
 
 /** The free text within a mount, a network attachment or a backup schedule. It may have commas, so the rest goes too. */
-const INNER_TEXT = /(\b(?:volume|driver)_options=(?:(?:size|replicas|type)=[\w.]+(?:,|$))*|(?:after|with) (?=\[)).*/s;
+const OPTIONS = String.raw`\b(?:volume|driver)_options=(?:(?:size|replicas|type)=[\w.]+(?:,|$))*`;
+const LABELS = String.raw`\bvolume_labels=(?:com\.docker\.[\w.]+=[\w.-]*(?:,|$))*`;
+const INNER_TEXT = new RegExp(String.raw`(${OPTIONS}(?:${LABELS})?|${LABELS}|(?:after|with) (?=\[)).*`, "s");
 /** A route's fields are CSV, so they are quoted if they have a comma. */
 const ROUTE_TEXT = String.raw`(?:request|response)-header=[^:]*:|forward-auth=[^,?]*\?`;
 const ROUTE_FIELD = new RegExp(`(?<=")(${ROUTE_TEXT})(?:[^"]|"")*|(${ROUTE_TEXT})[^,]*`, "g");

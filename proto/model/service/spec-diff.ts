@@ -125,9 +125,9 @@ function withReadableFiles(mount: Mount): object {
   if (files === undefined) {
     const seed = mount.volumeSeed?.files;
     const version = isBoundFile(mount) ? seed?.content.slice(0, 12) : undefined;
-    // The options come last, because a line is hidden from them to its end.
-    const { volumeOptions, ...others } = mount;
-    return { ...others, volumeSeed: seed?.path, version, volumeOptions };
+    // The options and labels come last, because a line is hidden from them to its end.
+    const { volumeLabels, volumeOptions, ...others } = mount;
+    return { ...others, volumeSeed: seed?.path, version, volumeOptions, volumeLabels };
   }
   const { privateCopy } = files;
   const version = digest === PLANNED_DIGEST ? "new" : digest.replace("sha256:", "").slice(0, 12);
