@@ -20,6 +20,7 @@ import type { Store } from "../../store/store.ts";
 import type { WriteTx } from "../../store/tx.ts";
 import type { MemberInfo } from "../nodes/members.ts";
 import { fieldError } from "../validate/fields.ts";
+import { checkNeedsNoSafeguards } from "./old-clients.ts";
 import { resolveUser } from "./users.ts";
 import { checkEndpointTotal, checkMatchersUnique, requireViewerLimit, validUserSpec } from "./validate.ts";
 
@@ -62,6 +63,7 @@ export async function createUser(deps: CredentialDeps, request: CreateUserReques
         `user ${spec.name} already exists; \`tsswarm user rotate ${spec.name}\` prints a new context file for it`,
       );
     if (tx.users.count() >= USERS_MAX) throw exhausted(`the cluster already has ${USERS_MAX} users; remove one first`);
+    if (request.hasSafeguards !== true) checkNeedsNoSafeguards(tx, { spec });
     requireViewerLimit(tx, spec);
     tx.users.create(normalizeUser({ ...User.create({ id }), spec, credentials: key ? [newCredential(tx, key)] : [] }));
     if (tx.userCas.count() === 0) tx.userCas.create(withMeta({ ...root, id: newId(deps.random), meta: undefined }));

@@ -13,6 +13,7 @@ import { compareText } from "../text.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";
 import { updateAfterPruning } from "./identities.ts";
+import { checkNeedsNoSafeguards } from "./old-clients.ts";
 import { checkEndpointTotal, checkMatchersUnique, requireViewerLimit, validUserSpec } from "./validate.ts";
 
 /** A user with the most grants, stacks and matchers takes about 300 kB. */
@@ -48,6 +49,7 @@ export async function updateUser(store: Store, request: UpdateUserRequest): Prom
     checkVersion({ found: user.meta.version, requested: request.version });
     if (spec.name !== user.spec.name) throw fieldError("name", `user ${user.spec.name} cannot be renamed`);
     if (request.allStacks !== true) checkStillLimited(user.spec, spec);
+    if (request.hasSafeguards !== true) checkNeedsNoSafeguards(tx, { before: user.spec, spec });
     requireViewerLimit(tx, spec);
     const { suspended } = request;
     tx.users.update({ ...user, spec, ...(suspended !== undefined && { suspended, unconfirmed: false }) });

@@ -42,7 +42,10 @@ export async function createTestUser(
 ): Promise<TestUser> {
   const { privateKey, publicKey } = newUserKey();
   const spec = UserSpec.create({ ...rest, role: ROLES[role] });
-  return testUser(await control.createUser({ spec, credential: { publicKey, lifetimeMs } }, LOCAL), privateKey);
+  return testUser(
+    await control.createUser({ spec, credential: { publicKey, lifetimeMs }, hasSafeguards: true }, LOCAL),
+    privateKey,
+  );
 }
 
 export async function rotateTestUser(

@@ -32,7 +32,7 @@ export async function createUser(
   reportLabeled(onProgress, warnings);
   const control = await client.control();
   const create = (credential?: CredentialRequest): Promise<IssuedCredential> =>
-    control.createUser({ spec, credential }, { signal: client.signal });
+    control.createUser({ spec, credential, hasSafeguards: true }, { signal: client.signal });
   if (lifetimeMs === undefined) return create().then(() => undefined);
   return issue(name, onProgress, (publicKey) => create({ publicKey, lifetimeMs }));
 }

@@ -32,6 +32,7 @@ export async function updateUser(
       suspended,
       replacesQuotas: true,
       replacesSso: true,
+      hasSafeguards: true,
       ...(change.allStacks === true && { allStacks: true }),
     };
     const warnings = await patternWarnings(client, spec.name, change.stackAdd);

@@ -38,7 +38,12 @@ function spec(name: string, more: object = {}): ServiceSpec {
 
 async function changeUser(name: string, change: Partial<UserSpec>, more: object = {}): Promise<void> {
   const user = await control.getUser({ ref: name }, as.admin);
-  const request = UpdateUserRequest.create({ ref: name, version: user.meta?.version ?? 0, ...more });
+  const request = UpdateUserRequest.create({
+    ref: name,
+    version: user.meta?.version ?? 0,
+    hasSafeguards: true,
+    ...more,
+  });
   await control.updateUser({ ...request, spec: { ...defined(user.spec, name), ...change } }, as.admin);
 }
 
