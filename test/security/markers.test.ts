@@ -78,12 +78,13 @@ function writeStack(): void {
     crash: {
       ...common,
       image: DEMO,
-      command: ["sh", "-c", "echo $$PASSWORD; sleep 1d"],
+      command: ["sh", "-c", "trap 'exit 3' TERM; echo $$PASSWORD; sleep 1d & wait"],
+      stop_grace_period: "10s",
       secrets: ["key"],
       deploy: { ...on("w1"), replicas: 0, restart_policy: { condition: "none" } },
       healthcheck: {
         test: "read KEY </run/secrets/key; echo denied: $$PASSWORD $$KEY; exit 1",
-        interval: "200ms",
+        interval: "500ms",
         retries: 1,
       },
     },
@@ -109,8 +110,10 @@ async function crash(count: number): Promise<string> {
   const dump = await eventually(async () => {
     const all = await redis.cli("default", "eval", DUMP, "0");
     // A capsule is stored twice, in the list and in full.
-    return (all.match(/^exit\n137$/gm)?.length ?? 0) >= 2 * count ? all : undefined;
+    return (all.match(/^exit\n3$/gm)?.length ?? 0) >= 2 * count ? all : undefined;
   });
+  const tasks = async (): Promise<string> => run("service ps --no-trunc bank_crash");
+  assert.match(await eventually(async () => /denied: .*/.exec(await tasks())?.[0]), /^denied: \*{3} \*{3}/);
   await run("service scale -d bank_crash=0");
   return dump;
 }
@@ -174,7 +177,6 @@ test("Redis has events and capsules, and no marker", async () => {
   const dump = await crash(1);
   for (const part of [/:events:cluster:/, /:events:containers:/, /bank_web/]) assert.match(dump, part);
   assert.deepEqual(markersIn(dump), []);
-  assert.match(await run("service ps --no-trunc bank_crash"), /denied: \*{3} \*{3}/);
 });
 
 test("backups have no marker, key or token, and none is written without a passphrase", async () => {
