@@ -85,6 +85,11 @@ export class VolumeTool {
     await this.run(["unmount", target], signal);
   }
 
+  /** Also removes the copies that containers have, so that the file system's device is free at once. */
+  async unmountEverywhere(target: string, signal: AbortSignal): Promise<void> {
+    await this.run(["unmount", target, "everywhere"], signal);
+  }
+
   /** Runs a command of native/volume/main.c. */
   async run(
     args: readonly [command: string, ...string[]],

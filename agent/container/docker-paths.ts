@@ -11,6 +11,7 @@ import type { WarningText } from "../../proto/base/warning.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { dockerPathOf, literalWarning } from "../../proto/model/volume/docker-paths.ts";
 import { BOOKKEEPING_DIRS } from "../volume/local.ts";
+import { followingHost } from "./spec/mounts.ts";
 
 /** What there is of Docker on this node. */
 export interface DockerHost {
@@ -84,22 +85,16 @@ function redirected(
   const { isFree, paths } = context;
   const found = dockerPathOf(mount);
   if (found === undefined) return [mount];
-  // A slave sees volumes that are mounted later, and the mounts below it cannot hide anything on the host. It can also
-  // write to them, so a read-only bind is a slave only if it names the volumes, which a backup would else find empty.
-  const propagation = mount.bindPropagation || (mount.readOnly && found.dir !== "volumes" ? "rprivate" : "rslave");
-  const bindPropagation = propagation.endsWith("private") ? propagation : "rslave";
   // The daemon writes to the logs' directories as root, and would follow a symlink that a container put there.
   const readOnly = mount.readOnly || found.dir !== "volumes";
-  const bind = { ...mount, bindPropagation, bindCreateSrc: false, readOnly };
+  // The mounts below a slave cannot hide anything on the host.
+  const bindPropagation = mount.bindPropagation.replace(/^r?(?:shared|slave)$/, "rslave");
+  const written = { ...mount, bindPropagation, bindCreateSrc: false, readOnly };
+  const bind = bindPropagation === "" ? followingHost(written) : written;
   const below = (name: string): string => posix.join(mount.target, name);
   if (found.dir === "root") {
     const parts = ["volumes", "containers"].filter((name) => isFree(below(name)));
-    const binds = parts.map((name) => ({
-      ...mount,
-      bindPropagation,
-      source: posix.join(mount.source, name),
-      target: below(name),
-    }));
+    const binds = parts.map((name) => ({ ...mount, source: posix.join(mount.source, name), target: below(name) }));
     return [{ ...bind, source: paths.root }, ...binds.flatMap((each) => redirected(each, context))];
   }
   const source = paths[found.dir];

@@ -16,6 +16,8 @@ const ATTRIBUTES: Readonly<Record<string, number>> = {
   rro: 0x1,
   // Our extension, for a recursive bind whose submounts stay writable.
   "top-ro": 0x1,
+  // Our extension, for a recursive bind that gets the host's later mounts as read-only too.
+  "follow-ro": 0x1,
   nosuid: 0x2,
   nodev: 0x4,
   noexec: 0x8,
@@ -136,7 +138,8 @@ function addBind(plan: PlanWriter, mount: SpecMount, options: MountOptions, stor
     throw invalid(`the bind mount on ${mount.destination} has unknown options: ${unknown.join(", ")}`);
   }
   // See bind_scope in native/shim/mounts.h.
-  const scope = !options.recursive ? 0 : mount.options?.includes("top-ro") === true ? 2 : 1;
+  const has = (option: string): boolean => mount.options?.includes(option) === true;
+  const scope = !options.recursive ? 0 : has("top-ro") ? 2 : has("follow-ro") ? 3 : 1;
   const below = options.data.map((option) => option.slice(SUBPATH.length));
   const fields = [mount.source, mount.destination, options.attributes, scope, options.propagation];
   const tree = mount.writableDir === undefined ? mount.layers?.[0] : writableTree(mount.writableDir);

@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "../common/util.h"
+#include "follow.h"
 #include "shim.h"
 #include "view.h"
 
@@ -105,6 +106,7 @@ static int set_up(struct shim *shim, const char *plan, struct error *err) {
     survive_oom();
     if (oom_open(&shim->oom, &shim->plan, err) < 0)
         return -1;
+    follow_prepare(&shim->plan);
     return proc_spawn_container(&shim->container, &shim->plan, err);
 }
 

@@ -101,18 +101,24 @@ static int set_read_only(int tree, unsigned int flags) {
     return mount_setattr(tree, "", AT_EMPTY_PATH | flags, &attributes, sizeof attributes);
 }
 
-int mount_bind_source(const struct record *record, struct error *err) {
+int mount_open_source(const struct record *record, struct error *err) {
     const char *source = record_text(record, 0), *below = record_text(record, 5);
-    bool whole = below[0] == '\0';
     bool is_image = record->op == PLAN_IMAGE || record_field(record, 6) != NULL;
-    cleanup_close int found = whole ? -1 : open_below(source, below, is_image ? "image" : "volume", err);
-    if (!whole && found < 0)
-        return -1;
-    const unsigned int flags = OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | recursion_of(record);
-    int tree = whole ? open_tree(AT_FDCWD, source, flags) : open_tree(found, "", flags | AT_EMPTY_PATH);
-    if (tree < 0 && errno == ENOENT)
+    if (below[0] != '\0')
+        return open_below(source, below, is_image ? "image" : "volume", err);
+    /* Without OPEN_TREE_CLONE, this is like O_PATH but triggers an automount. */
+    int found = open_tree(AT_FDCWD, source, OPEN_TREE_CLOEXEC);
+    if (found < 0 && errno == ENOENT)
         return error_make(err, 0, "bind source path does not exist: %s", source);
-    return tree < 0 ? error_make(err, errno, "bind source %s", source) : tree;
+    return found < 0 ? error_make(err, errno, "bind source %s", source) : found;
+}
+
+int mount_bind_source(const struct record *record, struct error *err) {
+    cleanup_close int found = mount_open_source(record, err);
+    if (found < 0)
+        return -1;
+    int tree = open_tree(found, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | recursion_of(record));
+    return tree < 0 ? error_make(err, errno, "bind source %s", record_text(record, 0)) : tree;
 }
 
 int mount_bind(int root, const struct record *record, int source, const struct userns *userns, struct error *err) {

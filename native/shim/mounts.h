@@ -13,10 +13,13 @@ enum bind_scope {
     BIND_ALONE = 0,         /* without the mounts below the source */
     BIND_RECURSIVE = 1,     /* with them, all with the attributes */
     BIND_TOP_READ_ONLY = 2, /* with them, and only the top mount is made read-only */
+    BIND_FOLLOWING = 3,     /* as BIND_RECURSIVE, and with later ones (follow.h) */
 };
 
 /* PLAN_MOUNT. Mounts a new file system. */
 int mount_filesystem(int root, const struct record *record, struct error *err);
+/* PLAN_BIND. Opens the host file or directory with O_PATH. */
+int mount_open_source(const struct record *record, struct error *err);
 /* PLAN_BIND. Clones a host file or directory as a detached mount. */
 int mount_bind_source(const struct record *record, struct error *err);
 /* Attaches and closes the result of mount_bind_source. Fails if that call failed. */

@@ -13,6 +13,7 @@
 #include "../common/sync.h"
 #include "../common/util.h"
 #include "exit-record.h"
+#include "follow.h"
 #include "shim.h"
 #include "terminal.h"
 
@@ -120,6 +121,10 @@ static void on_message(struct shim *shim, struct proc *proc, const struct sync_m
         }
         break;
     case SYNC_READY:
+        if (follow_binds(&shim->plan, proc, &proc->failure) < 0) {
+            proc_kill(proc, SIGKILL);
+            break;
+        }
         proc->state = PROC_CREATED;
         hold_root(shim);
         report_ready(shim, "");

@@ -10,8 +10,8 @@
  *   mount SOURCE TARGET TYPE FLAGS
  *     Does nothing if TARGET is already a mount point. File system options are passed in $MOUNT_DATA, because they can
  *     contain passwords and other users can see arguments.
- *   unmount TARGET
- *     Removes all mounts from TARGET, also in other mount namespaces.
+ *   unmount TARGET [everywhere]
+ *     Removes all mounts from TARGET, optionally also in other mount namespaces.
  *   subvolume ..., copy ..., remove ...
  *     See tree.h.
  *   project-check ..., project-limit ..., qgroup-enable ..., qgroup-limit ..., qgroup-sweep ...
@@ -123,7 +123,8 @@ static int mount_on(char **args, struct error *err) {
 
 /*
  * A private bind of a parent directory keeps its own copy of a mount, and so the device in use. The kernel removes such
- * copies when their mount point is replaced. That fails if it has files, which then stay.
+ * copies when their mount point is replaced. That fails if it has files, which then stay. A bind of the mount point
+ * itself gets no mount after that.
  */
 static void release_copies(const char *target) {
     char fresh[PATH_MAX];
@@ -140,7 +141,7 @@ static int unmount(char **args, struct error *err) {
     for (; (mounted = is_mounted(args[0], err)) > 0; count++)
         if (umount2(args[0], MNT_DETACH | UMOUNT_NOFOLLOW) < 0)
             return error_make(err, errno, "unmounting %s", args[0]);
-    if (mounted == 0 && count > 0)
+    if (mounted == 0 && count > 0 && args[1] != NULL)
         release_copies(args[0]);
     return mounted;
 }

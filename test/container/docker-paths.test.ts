@@ -11,6 +11,7 @@ import { openCgroups } from "../../native/index.ts";
 import { systemClock } from "../../proto/base/clock.ts";
 import { silentLogger as logger } from "../../proto/base/log.ts";
 import { ContainerSpec, Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { untilPasses } from "../support/time/until-passes.ts";
 import { storage } from "../support/storage-driver.ts";
 import { NEVER, exec, logOf, openEngine } from "./support/engine.ts";
 import { makeTestBed } from "./support/tiny-root.ts";
@@ -59,15 +60,29 @@ test("/var/lib/docker has the node's volumes, including later ones, its logs and
   assert.match(await sh("touch /d/volumes/data/_data/x"), /Read-only/);
 });
 
-test("a read-only bind gets later mounts only if it names the volumes or is a slave", async () => {
-  const propagations = async (below: string, bindPropagation = ""): Promise<string> => {
-    const mounts = await withDockerPaths([{ ...bind(below), bindMapped: true, readOnly: true, bindPropagation }], deps);
-    return mounts.flatMap((mount) => (mount.type === Mount_Type.BIND ? mount.bindPropagation : [])).join();
-  };
-  assert.equal(await propagations(""), "rprivate,rprivate,rprivate");
-  assert.equal(await propagations("", "rslave"), "rslave,rslave,rslave");
-  assert.equal(await propagations("/containers"), "rprivate");
-  assert.equal(await propagations("/volumes"), "rslave");
+test("a read-only bind sees a volume that is mounted later, and cannot write to it", async (t) => {
+  const options = { type: "tmpfs", device: "tmpfs" };
+  const { mountpoint } = await volumes.create({ name: "mounted", driver: "", labels: {}, options }, NEVER);
+  const binds = [
+    bind("", "/a"),
+    bind("/volumes", "/b/volumes"),
+    bind("/volumes/mounted/_data", "/c/volumes/mounted/_data"),
+    Mount.create({ source: state, target: "/d" }),
+    Mount.create({ source: dockerPaths.volumes, target: "/e/volumes" }),
+  ];
+  const mounts = binds.map((mount) => ({ ...mount, readOnly: true }));
+  const backup = await run("exec sleep 600", { container: { mounts } });
+  const own = Mount.create({ type: Mount_Type.VOLUME, source: "mounted", target: "/v" });
+  const writer = await run("exec sleep 600", { container: { mounts: [own] } });
+  t.after(async () => {
+    for (const each of [backup, writer]) await each.remove({ force: true, volumes: true });
+    await volumes.remove("mounted", NEVER);
+  });
+  await exec(writer, "sh", "-c", "echo row > /v/file");
+  const sh = (script: string): Promise<string> => exec(backup, "sh", "-c", script);
+  await untilPasses(async () => assert.equal(await sh("cat /?/volumes/mounted/_data/file | wc -l"), "0 5"));
+  await sh("for d in /?/volumes/mounted/_data; do touch $d/written; done");
+  assert.deepEqual(readdirSync(mountpoint), ["file"]);
 });
 
 test("its subdirectories and paths in them are mapped, also for copying from a stopped container", async () => {

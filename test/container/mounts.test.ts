@@ -9,6 +9,7 @@ import { readCreateRequest } from "../../deploy/docker/json/container/read-creat
 import { Fields } from "../../deploy/docker/json/fields.ts";
 import { openCgroups } from "../../native/index.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
+import { untilPasses } from "../support/time/until-passes.ts";
 import { NEVER, exec, logOf, openEngine } from "./support/engine.ts";
 import { makeTestBed } from "./support/tiny-root.ts";
 
@@ -47,7 +48,7 @@ test("nothing is mounted below a bind on /dev, so the container sees the host's 
   assert.match((await logOf(terminal)).join(), /^terminal/);
 });
 
-test("a bind that contains the daemon's state follows the host's mounts, unless it is private or read-only", async () => {
+test("a bind that contains the daemon's state follows the host's mounts, as a slave if it is writable", async () => {
   const mounts = [
     Mount.create({ source: bed.base, target: "/host" }),
     Mount.create({ source: bed.base, target: "/readonly", readOnly: true }),
@@ -57,9 +58,9 @@ test("a bind that contains the daemon's state follows the host's mounts, unless 
   const container = await run("exec sleep 600", { container: { mounts } });
   mountTmpfs(join(media, "disk"));
   writeFileSync(join(media, "disk/file"), "");
-  assert.equal(
-    await exec(container, "sh", "-c", "ls /*/media/disk/* /media/disk"),
-    "0 /host/media/disk/file\n\n/media/disk:",
+  const list = (): Promise<string> => exec(container, "sh", "-c", "ls /*/media/disk/* /media/disk");
+  await untilPasses(async () =>
+    assert.equal(await list(), "0 /host/media/disk/file\n/readonly/media/disk/file\n\n/media/disk:"),
   );
   assert.deepEqual(
     container.view().mounts.map(({ mount }) => mount.bindPropagation),
@@ -67,26 +68,38 @@ test("a bind that contains the daemon's state follows the host's mounts, unless 
   );
 });
 
-test("a read-only bind cannot write to nested or later mounts, unless it is a slave", async () => {
-  mountTmpfs(join(media, "nested"));
+test("a read-only bind gets later mounts and unmounts, and can write to them only as a slave", async () => {
+  for (const name of ["nested", "hidden"]) mountTmpfs(join(media, name));
   const mounts = [
-    Mount.create({ source: bed.base, target: "/host", readOnly: true }),
+    Mount.create({ source: "/", target: "/host", readOnly: true }),
+    Mount.create({ type: Mount_Type.TMPFS, target: `/host${media}/hidden`, readOnly: true }),
     Mount.create({ source: bed.base, target: "/monitor", readOnly: true, bindPropagation: "rslave" }),
   ];
   const container = await run("exec sleep 600", { container: { mounts } });
-  mountTmpfs(join(media, "later"));
-  await exec(container, "sh", "-c", "for d in host monitor; do touch /$d/media/nested/$d /$d/media/later/$d; done");
-  assert.deepEqual([readdirSync(join(media, "nested")), readdirSync(join(media, "later"))], [[], ["monitor"]]);
+  const sh = (script: string): Promise<string> => exec(container, "sh", "-c", `cd /host${media}; ${script}`);
+  for (const name of ["hidden/more", "later on", "later on/deeper"]) mountTmpfs(join(media, name));
+  writeFileSync(join(media, "later on/deeper/file"), "data");
+  await untilPasses(async () => assert.equal(await sh("cat later*/deeper/file"), "0 data"));
+  assert.equal(await sh("ls -A hidden"), "0");
+  await sh('for d in nested later* later*/deeper; do touch "$d/host" "/monitor/media/$d/monitor"; done');
+  assert.deepEqual(globSync("**/{host,monitor}", { cwd: media }).sort(), [
+    "later on/deeper/monitor",
+    "later on/monitor",
+  ]);
+  execFileSync("umount", ["--recursive", ...["nested", "hidden", "later on"].map((name) => join(media, name))]);
+  const left = `grep -o '/host${media}/[a-z]*' /proc/mounts`;
+  await untilPasses(async () => assert.doesNotMatch(await sh(left), /nested|later/));
+  assert.match(await sh(`grep '/host${media}/hidden' /proc/mounts`), /^0 .*noexec(?!.*\/more)/s, "its own mount stays");
 });
 
-test("a read-only bind does not keep a volume mounted that the node has unmounted", async () => {
+test("a private bind does not keep a volume mounted that the node has unmounted", async () => {
   const target = join(media, "_data");
   mountTmpfs(target);
-  const mounts = [Mount.create({ source: bed.base, target: "/host", readOnly: true })];
+  const mounts = [Mount.create({ source: bed.base, target: "/host", readOnly: true, bindPropagation: "rprivate" })];
   const container = await run("exec sleep 600", { container: { mounts } });
   const count = (): Promise<string> => exec(container, "grep", "-c", "/media/_data", "/proc/mounts");
   assert.equal(await count(), "0 1");
-  execFileSync(`${import.meta.dirname}/../../native/build/tsswarm-volume`, ["unmount", target]);
+  execFileSync(`${import.meta.dirname}/../../native/build/tsswarm-volume`, ["unmount", target, "everywhere"]);
   assert.equal(await count(), "1 0");
   assert.deepEqual(globSync(`${target}*`), [target]);
 });

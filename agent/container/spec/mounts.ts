@@ -3,6 +3,7 @@
 import { posix } from "node:path";
 import type { SpecMount } from "../../../native/index.ts";
 import { type SwarmError, invalid } from "../../../proto/base/errors.ts";
+import { isWithin } from "../../../proto/base/path.ts";
 import { type Mount, Mount_Type } from "../../../proto/gen/specs.ts";
 import type { ContainerRequest } from "../request.ts";
 import { systemMounts } from "./system-mounts.ts";
@@ -14,6 +15,8 @@ export interface ResolvedMount extends Mount {
   readonly writableDir?: string | undefined;
   /** A volume that is a bind mount of a directory on the host. */
   readonly isHostDirectory?: boolean;
+  /** A read-only bind that gets the host's later mounts as read-only too. */
+  readonly followsHost?: boolean;
 }
 
 const TMPFS_MODE = 0o1777;
@@ -94,13 +97,20 @@ function withoutHostPropagation(mount: SpecMount, provided: readonly SpecMount[]
 }
 
 /**
- * As in Docker, a bind that contains the daemon's state is a slave by default. A private one would keep volumes mounted
- * after the host has unmounted them. A read-only bind stays private, because the mounts that reach a slave are writable.
- * `dir` is the container's directory.
+ * As in Docker, a bind that contains the daemon's state follows the host's mounts by default, and so does one of the
+ * volumes. A private one would find later volumes empty. `dir` is the container's directory.
  */
 export function withDefaultPropagation(mount: Mount, dir: string): Mount {
-  if (mount.type !== Mount_Type.BIND || mount.bindPropagation !== "" || mount.readOnly) return mount;
-  return dir.startsWith(posix.join(mount.source, "/")) ? { ...mount, bindPropagation: "rslave" } : mount;
+  if (mount.type !== Mount_Type.BIND || mount.bindPropagation !== "") return mount;
+  const source = posix.resolve(mount.source);
+  const showsVolumes = isWithin(dir, source) || isWithin(source, posix.resolve(dir, "../../volumes"));
+  return showsVolumes ? followingHost(mount) : mount;
+}
+
+/** The mounts that reach a slave are writable, so the shim copies them into a read-only bind instead. */
+export function followingHost(mount: Mount): ResolvedMount {
+  const staysReadOnly = mount.readOnly && !mount.bindReadOnlyNonRecursive;
+  return staysReadOnly ? { ...mount, followsHost: true } : { ...mount, bindPropagation: "rslave" };
 }
 
 /** A shared or slave mount propagates only if the container's root is shared or a slave too. */
@@ -139,7 +149,8 @@ function bind(mount: ResolvedMount, destination: string): SpecMount {
     );
   const isRecursive = !mount.bindNonRecursive;
   // "rro" also makes submounts read-only.
-  const readOnly = mount.readOnly ? [!isRecursive ? "ro" : mount.bindReadOnlyNonRecursive ? "top-ro" : "rro"] : [];
+  const nested = mount.bindReadOnlyNonRecursive ? "top-ro" : mount.followsHost === true ? "follow-ro" : "rro";
+  const readOnly = mount.readOnly ? [isRecursive ? nested : "ro"] : [];
   const below = mount.volumeSubpath === "" ? [] : [`subpath=${mount.volumeSubpath}`];
   const options = [isRecursive ? "rbind" : "bind", propagation, ...readOnly, ...below];
   return { destination, type: "bind", source: posix.resolve(mount.source), options };

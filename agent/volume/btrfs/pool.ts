@@ -210,6 +210,6 @@ export class Pool {
   }
 
   async #unmount(path: string, signal: AbortSignal): Promise<void> {
-    if (await isMountPoint(path)) await new VolumeTool(this.#deps).unmount(path, signal);
+    if (await isMountPoint(path)) await new VolumeTool(this.#deps).unmountEverywhere(path, signal);
   }
 }
