@@ -247,6 +247,30 @@ test("under an address rule, names are checked when dialed, and git uses only HT
   await assert.rejects(copy(`ADD ${BASE}/r.git#plain /`, { forbids }), /'git' not allowed/);
 });
 
+test("git sends plain http through a proxy that denies CONNECT", async (t) => {
+  const seen = new Set<string>();
+  const proxy = createServer((request, response) => {
+    const { origin, pathname, search } = new URL(request.url ?? "");
+    seen.add(`${origin} ${request.headers["proxy-authorization"]}`);
+    void answer(Object.assign(request, { url: pathname + search }), response);
+  });
+  proxy.on("connect", (_, socket) => socket.end("HTTP/1.1 403 Forbidden\r\n\r\n"));
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const before = process.env;
+  const url = `http://anna:a@127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  process.env = { ...before, HTTP_PROXY: url, HTTPS_PROXY: url, NO_PROXY: "other.test" };
+  t.after(() => {
+    process.env = before;
+    proxy.close().closeAllConnections();
+  });
+  const options = { forbids: isNodeLocal };
+  for (const host of ["git.test", "git.test:3000"])
+    assert.equal(await copied(`ADD http://${host}/r.git#v1 /`, options), "a=1");
+  assert.deepEqual([...seen], ["http://git.test Basic YW5uYTph", "http://git.test:3000 Basic YW5uYTph"]);
+  await assert.rejects(copy("ADD https://git.test/r.git /", options), /did not connect to git.test:443: status 403/);
+  await assert.rejects(copy("ADD http://git.test/inner.git /", options), /loopback or link-local/);
+});
+
 test("an admin's fetch from the node's own address needs the host's network", async () => {
   const checks = { isLocal: (address: string): boolean => address === "127.0.0.2" };
   const modules = blob(`[submodule "s"]\npath=s\nurl=http://${INNER}/r.git\n`);

@@ -2,21 +2,28 @@
 // and submodules, so the address rule sees each address that is dialed.
 
 import { once } from "node:events";
-import { request as httpRequest } from "node:http";
+import {
+  type ClientRequest,
+  type OutgoingHttpHeaders,
+  type RequestOptions,
+  createServer as createHttpServer,
+  request as httpRequest,
+} from "node:http";
 import { request as httpsRequest } from "node:https";
-import { type AddressInfo, type Socket, connect, createServer, isIPv6 } from "node:net";
+import { type AddressInfo, type Socket, connect, createServer, isIP, isIPv6 } from "node:net";
+import { pipeline } from "node:stream/promises";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText, invalid } from "../../../proto/base/errors.ts";
 import { type AddressRule, checkHost, guardedLookup } from "../../image/registry/address-rule.ts";
-import { proxyFor } from "../../image/registry/proxy.ts";
+import { bareHost, proxyFor } from "../../image/registry/proxy.ts";
 import { type SocksTarget, readBytes, socksConnect } from "../../image/registry/socks.ts";
 import { basicAuthOf } from "./source-url.ts";
 
 export interface GitProxy extends Disposable {
   /** Overrides git's proxy settings. */
   readonly env: Readonly<Record<string, string>>;
-  /** Why the last connection failed. git only reports that the proxy did not connect. */
+  /** Why the last connection failed. git only reports that it was closed. */
   failure(): string | undefined;
 }
 
@@ -27,7 +34,8 @@ interface Dialing {
 }
 
 const CONNECTIONS_MAX = 16;
-const reply = (code: number): Buffer => Buffer.from([5, code, 0, 1, 0, 0, 0, 0, 0, 0]);
+const CONNECTED = Buffer.from([5, 0, 0, 1, 0, 0, 0, 0, 0, 0]);
+const TLS_HANDSHAKE = 0x16;
 
 export async function openGitProxy(options: Omit<Dialing, "signal">): Promise<GitProxy> {
   const closing = new AbortController();
@@ -40,7 +48,7 @@ export async function openGitProxy(options: Omit<Dialing, "signal">): Promise<Gi
     relay(client, { ...options, signal }).catch((error: unknown) => {
       if (signal.aborted) return;
       failure = errorText(error);
-      client.end(reply(2));
+      client.destroy();
     });
   });
   server.maxConnections = CONNECTIONS_MAX;
@@ -61,14 +69,45 @@ export async function openGitProxy(options: Omit<Dialing, "signal">): Promise<Gi
   };
 }
 
+/** Uses the daemon's own proxy, if it has one. That depends on the scheme, which only git's first byte shows. */
 async function relay(client: Socket, dialing: Dialing): Promise<void> {
-  const { signal } = dialing;
-  const upstream = await dial(await abortable(readTarget(client), signal), dialing);
+  const { forbids, signal } = dialing;
+  const target = await abortable(readTarget(client), signal);
+  client.write(CONNECTED);
+  const first = await abortable(readBytes(client, 1), signal);
+  client.unshift(first);
+  const origin = new URL(`${first[0] === TLS_HANDSHAKE ? "https" : "http"}://${authorityOf(target)}`);
+  const proxy = URL.parse(proxyFor(origin, process.env) ?? "") ?? undefined;
+  await checkHost(target.host, { forbids, isProxied: proxy !== undefined });
+  if (origin.protocol === "http:" && proxy?.protocol.startsWith("http") === true)
+    return forward(client, { origin, proxy }, signal);
+  const upstream = await dial(target, proxy, dialing);
   upstream.on("error", () => client.destroy());
   if (signal.aborted) upstream.destroy();
   signal.addEventListener("abort", () => upstream.destroy());
-  client.write(reply(0));
   client.pipe(upstream).pipe(client);
+}
+
+/** Passes on plain requests one by one, because proxies commonly allow CONNECT only to port 443. */
+async function forward(
+  client: Socket,
+  { origin, proxy }: Readonly<Record<"origin" | "proxy", URL>>,
+  signal: AbortSignal,
+): Promise<void> {
+  const failed = Promise.withResolvers<never>();
+  const server = createHttpServer((request, response) => {
+    const { method, url = "" } = request;
+    const headers = { ...request.headers, host: origin.host };
+    const sent = requestTo(proxy, { method, path: `${origin.origin}/${url.slice(1)}`, headers, signal });
+    sent.on("error", failed.reject).on("response", (answer) => {
+      response.writeHead(answer.statusCode ?? 502, answer.headers);
+      pipeline(answer, response).catch(failed.reject);
+    });
+    request.pipe(sent);
+  });
+  server.emit("connection", client);
+  client.resume();
+  await abortable(failed.promise, signal);
 }
 
 async function readTarget(client: Socket): Promise<SocksTarget> {
@@ -83,24 +122,33 @@ async function readTarget(client: Socket): Promise<SocksTarget> {
   return { host: type === 3 ? bytes.toString() : address, port: (await readBytes(client, 2)).readUInt16BE() };
 }
 
-/** Uses the daemon's own proxy, if it has one. Only the port hints at the scheme. */
-async function dial({ host, port }: SocksTarget, { clock, forbids, signal }: Dialing): Promise<Socket> {
-  const authority = `${isIPv6(host) ? `[${host}]` : host}:${port}`;
-  const proxy = proxyFor(new URL(`${port === 80 ? "http" : "https"}://${authority}`), process.env);
-  await checkHost(host, { forbids, isProxied: proxy !== undefined });
+async function dial(target: SocksTarget, proxy: URL | undefined, { clock, forbids, signal }: Dialing): Promise<Socket> {
   if (proxy === undefined) {
-    const socket = connect({ host, port, signal, lookup: guardedLookup(forbids) });
+    const socket = connect({ ...target, signal, lookup: guardedLookup(forbids) });
     await once(socket, "connect");
     return socket;
   }
-  const url = new URL(proxy);
-  if (url.protocol.startsWith("socks")) return socksConnect(url, { host, port }, clock);
-  const login = basicAuthOf(url);
-  const headers = { host: authority, ...(login === undefined ? {} : { "proxy-authorization": login }) };
-  const send = url.protocol === "https:" ? httpsRequest : httpRequest;
-  const tunnel = send(url.origin, { method: "CONNECT", path: authority, headers, signal, agent: false }).end();
+  if (proxy.protocol.startsWith("socks")) return socksConnect(proxy, target, clock);
+  const authority = authorityOf(target);
+  const tunnel = requestTo(proxy, { method: "CONNECT", path: authority, headers: { host: authority }, signal }).end();
   const [{ statusCode }, socket] = (await once(tunnel, "connect")) as [{ statusCode: number }, Socket];
   if (statusCode === 200) return socket;
   socket.destroy();
-  throw invalid(`the proxy ${url.host} did not connect to ${authority}: status ${statusCode}`);
+  throw invalid(`the proxy ${proxy.host} did not connect to ${authority}: status ${statusCode}`);
+}
+
+function requestTo(
+  proxy: URL,
+  options: Omit<RequestOptions, "headers"> & { readonly headers: OutgoingHttpHeaders },
+): ClientRequest {
+  const login = basicAuthOf(proxy);
+  const headers = { ...options.headers, ...(login === undefined ? {} : { "proxy-authorization": login }) };
+  const servername = isIP(bareHost(proxy.hostname)) === 0 ? proxy.hostname : "";
+  // Otherwise the proxy's certificate is checked against the Host header.
+  if (proxy.protocol === "https:") return httpsRequest(proxy.origin, { ...options, headers, servername, agent: false });
+  return httpRequest(proxy.origin, { ...options, headers, agent: false });
+}
+
+function authorityOf({ host, port }: SocksTarget): string {
+  return `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 }
