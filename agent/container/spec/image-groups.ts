@@ -4,6 +4,7 @@
 import { lstat, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { errnoOf, invalid } from "../../../proto/base/errors.ts";
+import { cleanPath } from "../../../proto/base/path.ts";
 
 const GROUP_ID_MAX = 0x7fffffff;
 const FILE_BYTES_MAX = 1_048_576;
@@ -46,6 +47,24 @@ export async function userIds(
   const [, , uid = user, primary = "0"] = (await find("passwd", user)) ?? [];
   const gid = group === "" ? primary : ((await find("group", group))?.[2] ?? group);
   return isNumber(uid) && isNumber(gid) ? { uid: Number(uid), gid: Number(gid) } : undefined;
+}
+
+/** The IDs of the only user other than root who owns any of the image's VOLUME directories. */
+export async function volumeOwner(paths: readonly string[], layers: readonly string[]): ReturnType<typeof userIds> {
+  const owners = new Set(await Promise.all(paths.map((path) => ownerOf(path, layers))));
+  owners.delete(0);
+  return owners.size === 1 ? userIds([...owners].join(), layers) : undefined;
+}
+
+/** Returns 0 if there is no such directory. It follows no symlink, which could point outside the image. */
+async function ownerOf(path: string, layers: readonly string[]): Promise<number> {
+  for (const layer of layers) {
+    let [at, found] = [layer, await kindOf(layer)];
+    for (const name of cleanPath(path).split("/"))
+      if (found?.isDirectory() === true) found = await kindOf((at = join(at, name)));
+    if (found !== undefined) return found.isDirectory() ? Number(found.uid) : 0;
+  }
+  return 0;
 }
 
 function isNumber(text: string): boolean {

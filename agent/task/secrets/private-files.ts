@@ -3,7 +3,7 @@
 import { containerCapabilities } from "../../../native/index.ts";
 import type { ContainerSpec } from "../../../proto/gen/specs.ts";
 import type { ContainerImage } from "../../container/deps.ts";
-import { userIds } from "../../container/spec/image-groups.ts";
+import { userIds, volumeOwner } from "../../container/spec/image-groups.ts";
 import type { TaskFile } from "./contents.ts";
 
 const GROUP_READ = 0o040;
@@ -16,7 +16,7 @@ export async function withPrivateAccess(
 ): Promise<TaskFile> {
   const { access } = file;
   if (access === undefined || access.privateMode === 0) return file;
-  const { Env, User } = image.config.config ?? {};
+  const { Env, User, Volumes } = image.config.config ?? {};
   const user = await userIds(container.user || (User ?? ""), image.layers);
   if (user === undefined) return file;
   const { privateMode, setsGid, setsMode, setsUid, sourceGid, sourceUid } = access;
@@ -29,8 +29,12 @@ export async function withPrivateAccess(
   const owned = { ...file, uid: keepsUid ? file.uid : owner.uid, gid: setsGid ? file.gid : owner.gid };
   if (setsMode) return owned;
   if (!readsAll && owned.uid !== user.uid) return file;
-  // Images such as MongoDB's and WordPress's start as root, and read such a file as a user that only they know.
   const isNamed = [...container.env, ...(Env ?? [])].some((pair) => pair.endsWith(`_FILE=${file.path}`));
-  if (isRoot && isNamed && !setsUid && !setsGid) return file;
-  return { ...owned, mode: (privateMode & (readsAll ? 0o770 : 0o700)) | 0o400 | (setsGid ? GROUP_READ : 0) };
+  const mode = (privateMode & (readsAll ? 0o770 : 0o700)) | 0o400;
+  if (!isRoot || !isNamed || setsUid || setsGid) return { ...owned, mode: mode | (setsGid ? GROUP_READ : 0) };
+  // Images such as MongoDB's and WordPress's start as root, and read such a file as the user that owns their data.
+  const reader = await volumeOwner(Object.keys(Volumes ?? {}), image.layers);
+  if (reader === undefined) return file;
+  const needsOwner = owner.uid !== reader.uid && (owner.uid !== 0 || !readsAll);
+  return needsOwner ? { ...owned, gid: reader.gid, mode: mode | GROUP_READ } : { ...file, ...reader, mode };
 }

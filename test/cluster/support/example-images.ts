@@ -35,7 +35,7 @@ export function postgresStandIn(): StandIn {
     ...programFiles("/", PERL),
     ...accountFiles({ user: "postgres", home: "/" }),
     { path: "var/run/postgresql", type: "5", mode: 0o1777 },
-    { path: DATA_DIR.slice(1), type: "5" },
+    { path: DATA_DIR.slice(1), type: "5", uid: 999, gid: 999 },
     { path: "bin/perl", type: "2", linkPath: "/usr/bin/perl" },
     file("bin/entrypoint", POSTGRES_ENTRYPOINT),
   ]);

@@ -1,7 +1,7 @@
 // The owner and mode of a stack's secret, from its source file through the managers to the node.
 
 import assert from "node:assert/strict";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { after, test } from "node:test";
 import { withPrivateAccess } from "../../../../agent/task/secrets/private-files.ts";
@@ -31,10 +31,18 @@ function referenceTo(mode: number, use: FileUse = {}, uid = 1000): FileReference
   return fileReferences("secret", { secrets: [{ source: "key", ...use }] }, scope)[0] ?? assert.fail("no reference");
 }
 
-async function written(reference: FileReference, container: Partial<ContainerSpec> = {}, User = ""): Promise<string> {
+async function written(
+  reference: FileReference,
+  container: Partial<ContainerSpec> = {},
+  User = "",
+  volumes: readonly string[] = [],
+): Promise<string> {
   const { access, gid, mode = 0, uid } = reference;
   const file = { path: "/run/secrets/key", uid: Number(uid), gid: Number(gid), mode, access, data: Buffer.alloc(0) };
-  const image = { config: { config: { User } }, layers: [dir] };
+  const image = {
+    config: { config: { User, Volumes: Object.fromEntries(volumes.map((path) => [path, {}])) } },
+    layers: [dir],
+  };
   const result = await withPrivateAccess(file, ContainerSpec.create(container), image);
   return `${result.uid}:${result.gid} ${result.mode.toString(8)}`;
 }
@@ -56,6 +64,26 @@ test("a container that starts as root can still switch to the user that reads th
   assert.equal(await written(referenceTo(0o600), { env, user: "app" }), "70:71 600");
   assert.equal(await written(referenceTo(0o600, { uid: "999", gid: "9" }), { env }), "999:9 640");
 });
+
+test(
+  "a file that a variable names is private if the image's volumes show who reads it",
+  { skip: process.getuid?.() !== 0 },
+  async () => {
+    for (const [path, uid] of Object.entries({ "var/db": 70, "var/log": 70, "var/www": 33, "var/tmp": 0 })) {
+      mkdirSync(`${dir}/${path}`, { recursive: true });
+      chownSync(`${dir}/${path}`, uid, 0);
+    }
+    symlinkSync(`${dir}/var`, `${dir}/link`);
+    const env = ["MONGO_INITDB_ROOT_PASSWORD_FILE=/run/secrets/key"];
+    const of = (sourceUid: number, ...volumes: readonly string[]): Promise<string> =>
+      written(referenceTo(0o600, {}, sourceUid), { env }, "", volumes);
+    assert.equal(await of(0, "/var/db", "/var/log/", "/var/tmp", "/missing"), "70:71 600");
+    assert.equal(await of(70, "/var/db"), "70:71 600");
+    assert.equal(await of(1000, "/var/db"), "1000:71 640", "as with Compose, the source's owner can read it too");
+    for (const volumes of [["/var/tmp"], ["/var/db", "/var/www"], ["/link/db"]])
+      assert.equal(await of(0, ...volumes), "0:0 444");
+  },
+);
 
 test("an explicit owner, group or mode applies", async () => {
   assert.equal(await written(referenceTo(0o600, { mode: 0o444 }), { user: "app" }), "0:0 444");
