@@ -28,6 +28,7 @@ export { ImagePeers } from "./image/peers/peers.ts";
 export { newestFirst } from "./image/store/describe.ts";
 export { receiveImage } from "./image/peers/receive.ts";
 export { fetchPackageImage, removePackageImages } from "./image/peers/packages.ts";
+export { checkReferrals } from "./image/registry/check-referrals.ts";
 export { runTestContainer } from "./engine/test-container.ts";
 export { serveWorkloads } from "./engine/workloads.ts";
 export { RegistryClient, type RegistryClientOptions } from "./image/registry/client.ts";

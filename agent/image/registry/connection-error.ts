@@ -28,6 +28,7 @@ export function connectionError(error: unknown, method: string, url: URL, referr
     status: 0,
     code: isPlainHttpResponse(error) ? PLAIN_ANSWER : code,
     isTransient: BROKEN.has(code),
+    isUnlistedReferral: referrer !== url.host && (UNKNOWN_AUTHORITY.has(code) || /^(?:ERR_TLS_)?CERT_/.test(code)),
     cause: error,
   });
 }

@@ -17,6 +17,8 @@ export interface RegistryErrorOptions {
   readonly retryAfterMs?: number;
   /** The blobs that the registry reports as missing. */
   readonly digests?: readonly string[];
+  /** A server that the registry refers to was rejected, and --insecure-registry would allow it. */
+  readonly isUnlistedReferral?: boolean;
   readonly cause?: unknown;
 }
 
@@ -27,6 +29,7 @@ export class RegistryError extends Error {
   readonly isTransient: boolean;
   readonly retryAfterMs: number | undefined;
   readonly digests: readonly string[];
+  readonly isUnlistedReferral: boolean;
 
   constructor(message: string, options: RegistryErrorOptions) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
@@ -35,6 +38,7 @@ export class RegistryError extends Error {
     this.isTransient = options.isTransient;
     this.retryAfterMs = options.retryAfterMs;
     this.digests = options.digests ?? [];
+    this.isUnlistedReferral = options.isUnlistedReferral ?? false;
   }
 }
 

@@ -109,7 +109,12 @@ export class Transport {
       if (!(error instanceof RegistryError) || error.code !== FORBIDDEN_ADDRESS) throw error;
       if (this.#rule(call) === REMOTE_ONLY) {
         const message = `${error.message}. To allow that, start tsswarmd with --insecure-registry ${call.url.host}`;
-        throw new RegistryError(message, { status: 0, code: FORBIDDEN_ADDRESS, isTransient: false });
+        throw new RegistryError(message, {
+          status: 0,
+          code: FORBIDDEN_ADDRESS,
+          isTransient: false,
+          isUnlistedReferral: isRemote,
+        });
       }
       if (isRemote || isTrusted === undefined) throw error;
       if (!(await isTrusted(signal))) {

@@ -15,6 +15,8 @@ export interface HostDeps {
   readonly systemd: Systemd;
   /** Rejects unless a fresh container runs. */
   readonly verify: (signal: AbortSignal) => Promise<void>;
+  /** Rejects if this release cannot pull the images that are in use, for a reason that the previous one accepted. */
+  readonly checkPulls: (signal: AbortSignal) => Promise<void>;
 }
 
 export interface OrderResult {

@@ -5,13 +5,14 @@ import { uptime } from "node:os";
 import { join } from "node:path";
 import {
   type AgentComponents,
+  checkReferrals,
   fetchPackageImage,
   removePackageImages,
   runTestContainer,
 } from "../../../agent/index.ts";
 import { withDeadline } from "../../../proto/base/abort.ts";
 import { AssertionError } from "../../../proto/base/assert.ts";
-import { errorText, preconditionError } from "../../../proto/base/errors.ts";
+import { errorText, preconditionError, unlessCode } from "../../../proto/base/errors.ts";
 import type { PackageInfo } from "../../../proto/gen/maintenance.ts";
 import type { NodeLock } from "../autolock/node-lock.ts";
 import type { DaemonContext } from "../components.ts";
@@ -31,7 +32,7 @@ interface HostContext extends DaemonContext {
 }
 
 export function openHost({ clock, components, installed, lock, logger, options, random }: HostContext): Host {
-  const { engine, images, peers } = components;
+  const { engine, executor, images, loginsFor, peers, registries } = components;
   const { stateDir } = options;
   // Lab nodes share a kernel, so tests give each a directory with its own boot ID and reboot-required file.
   const root = process.env["TSSWARM_TEST_HOST_ROOT"] ?? "/";
@@ -58,5 +59,14 @@ export function openHost({ clock, components, installed, lock, logger, options, 
         if (error instanceof AssertionError) throw error;
         throw preconditionError(`a test container failed: ${errorText(error)}`);
       }),
+    checkPulls: async (signal) => {
+      const ids = [...executor.imagesInUse(engine.imagesInUse()).keys()];
+      const found = await Promise.all(ids.map((id) => images.inspect(id).catch(unlessCode("NotFound"))));
+      await checkReferrals(
+        found.filter((image) => image !== undefined),
+        { clock, loginsFor, registries },
+        signal,
+      );
+    },
   });
 }

@@ -73,6 +73,7 @@ export async function advanceUpgrade(deps: HostDeps, order: HostOrder, signal: A
   requireRunning(deps, record.prepared?.next);
   if (action === Action.CONFIRM) return (await installer.confirm()) ? { progress: Progress.CONFIRMED } : RESTARTING;
   await deps.verify(signal);
+  await deps.checkPulls(signal);
   return { progress: Progress.VERIFIED };
 }
 

@@ -6,6 +6,7 @@ import { type TestContext, test } from "node:test";
 import { createSecureContext } from "node:tls";
 import { isNodeLocal } from "../../../../agent/image/registry/address-rule.ts";
 import { Certificates } from "../../../../agent/image/registry/certificates.ts";
+import { checkReferrals } from "../../../../agent/image/registry/check-referrals.ts";
 import type { RegistryClientOptions } from "../../../../agent/image/registry/client.ts";
 import { connectionError } from "../../../../agent/image/registry/connection-error.ts";
 import { Endpoints } from "../../../../agent/image/registry/endpoints.ts";
@@ -155,4 +156,27 @@ test("the error for a token server names the directory and the flag that make it
     const { message } = connectionError(Object.assign(new Error("bad"), { code }), "GET", new URL(access.realm));
     assert.match(message, /--insecure-registry r.test:8443$/);
   }
+});
+
+test("an upgrade's check fails only for a token server or storage that needs its own flag", async (t) => {
+  const other = await serve(t, { tls });
+  const access = { kind: "token", username: "anna", password: "a", realm: "https://r.test:8443/token" } as const;
+  const [withTokens, withStorage, plain] = [await serve(t, { access }), await serve(t), await serve(t)];
+  withStorage.change(/blobs/, (_, { path }) => reply(307, { location: `https://storage.test${path}` }), 99);
+  const environment = await remote(t, other.port);
+  const id = `sha256:${"0".repeat(64)}`;
+  const check = (host: string, insecure: readonly string[] = []): Promise<void> => {
+    const { client: registries } = testClient({ environment, settings: { mirrors: [], insecure } });
+    const deps = { registries, clock: registries.options.clock, loginsFor: () => Promise.resolve([]) };
+    return checkReferrals(
+      [{ id: image.blobs[0]?.digest ?? "", repoDigests: [`${host}/library/web@${id}`] }],
+      deps,
+      signal,
+    );
+  };
+  await assert.rejects(check(withTokens.host), /this release cannot pull .*--insecure-registry r.test:8443$/);
+  await assert.rejects(check(withStorage.host), /--insecure-registry storage.test$/);
+  await check(withStorage.host, ["storage.test"]);
+  await check(plain.host);
+  await check("untrusted.test");
 });

@@ -114,6 +114,7 @@ class TestHost {
       needsReboot: () => Promise.resolve(existsSync(`${dir}/reboot-required`)),
       needsUnlock: () => Promise.resolve(false),
       verify: () => Promise.resolve(void this.calls.push("verify")),
+      checkPulls: () => Promise.resolve(void this.calls.push("pulls")),
       systemd: { runsDaemon: () => Promise.resolve(true), reboot: enter("reboot") },
       packages: new PackageStore({ dir: `${dir}/packages`, programs: dir, fetchImage, removeImages: async () => {} }),
       installer: {
@@ -138,7 +139,7 @@ test("holds the state's level until the upgrade is finished, and then ignores it
   await raiseStateLevel(node.dir, LEVEL + 1);
   for (const stale of [Action.PREPARE, Action.INSTALL, Action.ROLL_BACK])
     await (await node.restart(NEW)).expect(stale, Progress.FINISHED);
-  assert.deepEqual(node.calls, ["install", "verify", "confirm", "finish"]);
+  assert.deepEqual(node.calls, ["install", "verify", "pulls", "confirm", "finish"]);
   await node.untilKeeps("2");
 });
 
@@ -148,7 +149,7 @@ test("a node that went back by itself does not install again", async (t) => {
   assert.match(await node.expect(Action.CONFIRM, Progress.FAILED), /runs 2 instead of 1/);
   for (let start = 0; start < 2; start++)
     assert.equal(await (await node.restart()).expect(Action.INSTALL, Progress.ROLLED_BACK), "cause");
-  assert.deepEqual(node.calls, ["install", "verify", "finish"]);
+  assert.deepEqual(node.calls, ["install", "verify", "pulls", "finish"]);
   await node.expect(Action.PREPARE, Progress.PREPARED, { maintenanceId: "u2", previous: undefined });
 });
 
