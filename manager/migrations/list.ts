@@ -13,6 +13,7 @@ import { STATUS_REASONS } from "./status-reasons.ts";
 import { TASK_LOGS } from "./task-logs.ts";
 import { PLAIN_LOGINS } from "./plain-logins.ts";
 import { PLAIN_VOLUMES } from "./plain-volumes.ts";
+import { UNLIMITED_PIDS } from "./unlimited-pids.ts";
 
 export const MIGRATIONS: readonly Migration[] = [
   // Level 5
@@ -32,4 +33,5 @@ export const MIGRATIONS: readonly Migration[] = [
   PLAIN_LOGINS,
   METADATA_ACCESS,
   SHARED_CREDENTIALS,
+  UNLIMITED_PIDS,
 ];

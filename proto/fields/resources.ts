@@ -31,6 +31,7 @@ const LIMITS_ROWS = {
     compose: "custom",
     pretty: "Pids",
   },
+  inheritsPids: { flag: null, docker: null, compose: null, pretty: null },
   // The managers reject it. It is read so that it is not dropped silently.
   generic: { flag: null, docker: "custom", compose: null, pretty: null },
 } as const;
@@ -54,6 +55,7 @@ const RESERVATIONS_ROWS = {
   },
   memorySwapBytes: { flag: null, docker: null, compose: null, pretty: null },
   memorySwappiness: { flag: null, docker: null, compose: null, pretty: null },
+  inheritsPids: { flag: null, docker: null, compose: null, pretty: null },
   // The managers reject it. It is read so that it is not dropped silently.
   pids: { flag: null, docker: "custom", compose: null, pretty: null },
   generic: { flag: "custom", docker: "custom", compose: "custom", pretty: "custom" },

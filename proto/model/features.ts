@@ -155,6 +155,12 @@ export const FEATURES: readonly Feature[] = [
     isUsedBy: ({ task }) => task?.limits?.pids === -1,
     otherwise: "refuse",
   },
+  {
+    level: 5,
+    what: "an inherited process limit",
+    fields: ["Service.unlimitedVersion?", "TaskSpec.limits.inheritsPids?"],
+    otherwise: "leave out at first",
+  },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
   // An older manager drops them, and the node reports them again in its next session.
   {

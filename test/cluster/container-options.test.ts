@@ -128,7 +128,7 @@ test("updates the limits of a running container, and stats and top report on it"
   assert.match(await api.refusal(`POST /containers/${id}/update`, { NanoCpus: 1e9 }), /^409 /);
   await api.ok(`POST /containers/${id}/update`, { CpuQuota: -1 });
   assert.partialDeepStrictEqual(await api.ok(`GET /containers/${id}/json`), {
-    HostConfig: { PidsLimit: 0, CpuQuota: -1 },
+    HostConfig: { PidsLimit: -1, CpuQuota: -1 },
   });
   const stats = await api.ok<{ pids_stats: object; cpu_stats: { cpu_usage: { total_usage: number } } }>(
     `GET /containers/${id}/stats?stream=0&one-shot=1`,

@@ -10,6 +10,8 @@ const IMAGE = "tsswarm/demo:1";
 const SLEEP = ["sleep", "600"];
 const daemons = await openDaemons("change");
 
+const SHOWS_NO_PIDS_LIMIT = { "no process limit differs from the default": [/\.PidsLimit: -1, not (null|0)$/] };
+
 type Json = Readonly<Record<string, unknown>>;
 
 /** The fields that these tests read. Each response has some of them. */
@@ -86,7 +88,10 @@ compare(
     }
     return seen;
   },
-  { "the default swap limit follows the memory limit": [/"Memory":100663296\}\.MemorySwap: 201326592/] },
+  {
+    "the default swap limit follows the memory limit": [/"Memory":100663296\}\.MemorySwap: 201326592/],
+    ...SHOWS_NO_PIDS_LIMIT,
+  },
 );
 
 compare(
@@ -137,18 +142,22 @@ compare("only shareable IPC can be joined", async (api) => {
   return seen;
 });
 
-compare("a task's container reads back its service's settings", async (api) => {
-  const seen: Record<string, Json> = {};
-  for (const [Init, Pids] of [
-    [undefined, 30],
-    [false, -1],
-  ]) {
-    const id = await createService(api, `init-${Init}`, { Init }, { Resources: { Limits: { Pids } } });
-    const { TaskTemplate } = (await api.ok<Answer>(`GET /services/init-${Init}`)).Spec;
-    seen[String(Init)] = { ...(await hostConfig(api, id, ["Init", "PidsLimit"])), resources: TaskTemplate.Resources };
-  }
-  return seen;
-});
+compare(
+  "a task's container reads back its service's settings",
+  async (api) => {
+    const seen: Record<string, Json> = {};
+    for (const [Init, Pids] of [
+      [undefined, 30],
+      [false, -1],
+    ]) {
+      const id = await createService(api, `init-${Init}`, { Init }, { Resources: { Limits: { Pids } } });
+      const { TaskTemplate } = (await api.ok<Answer>(`GET /services/init-${Init}`)).Spec;
+      seen[String(Init)] = { ...(await hostConfig(api, id, ["Init", "PidsLimit"])), resources: TaskTemplate.Resources };
+    }
+    return seen;
+  },
+  SHOWS_NO_PIDS_LIMIT,
+);
 
 compare("an update that changes nothing raises the version and replaces no task", async (api) => {
   const container = await createService(api, "same", {});

@@ -29,6 +29,7 @@ const EXPECTED = {
   ],
   "tsswarm has its own runtime and storage": [/\.Runtime: "tsswarm", not "runc"/, /\.GraphDriver\.Data\./],
   "containers get their own cgroup namespace on cgroup v1 too": [/\.CgroupnsMode: "private", not "host"/],
+  "no process limit differs from the default": [/\.PidsLimit: -1, not null$/],
   "a lab node has its own host name": [/\.Hostname: "m1", not /, /\.DNSNames: .*"m1"\], not /],
   "the host name that inspect reports is accepted back": [/: "created", not "400 conflicting options: hostname and /],
   "harmless requests are accepted": [

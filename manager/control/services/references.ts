@@ -1,8 +1,9 @@
-// Resolves the networks, secrets and configs that a service spec refers to by name.
+// Resolves the networks, secrets and configs that a service spec refers to by name, and the settings that it inherits.
 
 import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { withFileVersions } from "../secrets/references.ts";
+import { withInheritedPids } from "./inherited-pids.ts";
 import { withNetworkIds } from "./networks.ts";
 
 /**
@@ -14,5 +15,5 @@ export function resolveReferences(
   spec: NormalizedServiceSpec,
   before?: NormalizedServiceSpec,
 ): NormalizedServiceSpec {
-  return withNetworkIds(view, withFileVersions(view, spec, before));
+  return withNetworkIds(view, withFileVersions(view, withInheritedPids(view, spec), before));
 }

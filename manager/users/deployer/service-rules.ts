@@ -31,6 +31,7 @@ import { isFixedPort } from "../../../proto/model/network/port.ts";
 import { isPaused, isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
 import { specsOf } from "../../../proto/model/service/working-spec.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
+import { inheritsNoPidsLimit } from "../../control/services/inherited-pids.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 
 /** limits.ts checks the totals. */
@@ -39,6 +40,7 @@ const resources = fields<Resources>({
   memoryBytes: "any",
   pids: (pids, { before, review }) => {
     if (pids === 0 || pids === before?.task.limits.pids) return;
+    if (pids === -1 && inheritsNoPidsLimit(review.original.services.all().find(({ spec }) => spec === before))) return;
     // A node reports its default limit, or 0 if it has none.
     const isAbove = ({ description }: NormalizedNode): boolean => pids > (description.resources?.pids || Infinity);
     if (pids < 0 || review.view.nodes.all().some(isAbove))
@@ -49,6 +51,7 @@ const resources = fields<Resources>({
   },
   memorySwapBytes: "any",
   memorySwappiness: "any",
+  inheritsPids: "any",
 });
 
 const updateConfig = fields<UpdateConfig>({

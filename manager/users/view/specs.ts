@@ -29,7 +29,7 @@ export const genericResources: Mask<readonly Specs.GenericResource[]> = each(
 );
 
 export const resources: Mask<Specs.Resources> = maskOf<Specs.Resources>()(
-  ["nanoCpus", "memoryBytes", "pids", "memorySwapBytes", "memorySwappiness"],
+  ["nanoCpus", "memoryBytes", "pids", "memorySwapBytes", "memorySwappiness", "inheritsPids"],
   { generic: genericResources },
 );
 

@@ -15,7 +15,17 @@ import { progressText, taskError, reasonMask } from "./text.ts";
 import type { ImageVolumes } from "../../../proto/gen/specs.ts";
 
 export const service: Mask<Objects.Service> = maskOf<Objects.Service>()(
-  ["id", "specVersion", "pendingDelete", "revision", "movesLeft", "movedAtMs", "spreadVolumes", "inheritsMetadata"],
+  [
+    "id",
+    "specVersion",
+    "pendingDelete",
+    "revision",
+    "movesLeft",
+    "movedAtMs",
+    "spreadVolumes",
+    "inheritsMetadata",
+    "unlimitedVersion",
+  ],
   {
     meta,
     spec: serviceSpec,

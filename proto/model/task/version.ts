@@ -76,6 +76,7 @@ function comparable(spec: NormalizedTaskSpec): object {
     ...spec,
     container: { ...spec.container, mounts, secrets, imageDigest, pinsLater: undefined },
     networks,
+    limits: spec.limits.inheritsPids === true ? { ...spec.limits, pids: 0, inheritsPids: undefined } : spec.limits,
     placement: spec.placement.follows,
   };
 }

@@ -252,11 +252,13 @@ function resourceChanges(): readonly Change[] {
   return [
     ...each("task.limits.", { nanoCpus: 1e9, memoryBytes: 128 * MIB, pids: 200 }),
     ...each("task.limits.", { memorySwapBytes: 128 * MIB, memorySwappiness: 0 }),
+    { path: "task.limits.inheritsPids", value: true, with: { "task.limits.pids": -1 } },
     ...each("task.reservations.", { nanoCpus: 1e7, memoryBytes: 8 * MIB }),
     { path: `${generic}kind`, value: "gpu", with: { [`${generic}count`]: 1 } },
     { path: `${generic}count`, value: 2 },
     // These have no effect.
     ...each("task.", { "reservations.pids": 1, "limits.generic.0.kind": "gpu", "limits.generic.0.names": ["a"] }),
+    { path: "task.reservations.inheritsPids", value: true },
     { path: "task.limits.generic.0.count", value: 1, with: { "task.limits.generic.0.names": [] } },
     ...each("task.networks.0.", { driverOptions: { color: "red" } }),
   ];

@@ -94,7 +94,8 @@ function limitsJson({ limits, options, restart }: UpdatableConfig): JsonObject {
     MemorySwap: limits.memorySwapBytes ?? 2 * limits.memoryBytes,
     MemorySwappiness: limits.memorySwappiness ?? null,
     OomKillDisable: options.oomKillDisable,
-    PidsLimit: limits.pids > 0 ? limits.pids : null,
+    // Docker shows -1 as null, which a client that recreates the container would turn into the node's default.
+    PidsLimit: limits.pids || null,
     ...Object.fromEntries(UNSUPPORTED_NUMBERS.map((key) => [key, 0])),
     ...Object.fromEntries(UNSUPPORTED_LISTS.map((key) => [key, []])),
   };

@@ -83,7 +83,7 @@ export function updatedDescription(config: ContainerConfig, update: Fields): str
   const { verbatim, ...requested } = requestedConfigOf(config);
   if (verbatim === undefined) return config.description;
   const lifted = {
-    ...(update.has("PidsLimit") && { PidsLimit: 0 }),
+    ...(update.has("PidsLimit") && { PidsLimit: update.integer("PidsLimit") < 0 ? -1 : 0 }),
     ...(update.integer("CpuQuota") < 0 && { CpuQuota: -1 }),
   };
   return JSON.stringify({ ...requested, verbatim: { ...verbatim, host: { ...verbatim.host, ...lifted } } });

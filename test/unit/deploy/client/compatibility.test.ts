@@ -61,6 +61,7 @@ const REQUESTS: Record<string, Call[]> = {
   "applying the nodes' firewalls to published ports": service({ endpoint: { ports: [{ behindFirewall: true }] } }),
   "private secret files": container({ secrets: [{ access: {} }] }),
   "a process limit of -1": service({ task: { limits: { pids: -1 } } }),
+  "an inherited process limit": service({ task: { limits: { inheritsPids: true } } }),
   "converting a plain volume": mount({ volumeStaysPlain: true }),
   "the mount option shared-storage": mount({ sharedStorage: true }),
   "pinning an image to its first pull": container({ pinsLater: true }),

@@ -83,6 +83,7 @@ test("an update changes the fields that it specifies", () => {
   const { config } = read(HOST);
   const updated = withLimits(config, Fields.of({ Memory: 0, PidsLimit: -1, RestartPolicy: { Name: "" } }));
   assert.deepEqual(updated, { ...config, limits: { ...config.limits, pids: -1 } });
+  assert.equal(hostConfigJson(updated, requestedConfigOf(config))["PidsLimit"], -1, "a client can write it back");
 });
 
 test("rejects or warns about unsupported fields by name", () => {
