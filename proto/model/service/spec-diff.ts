@@ -106,7 +106,12 @@ function comparable(spec: ServiceSpec, nameOf: typeof imageWithDigest): Readonly
     localImage: undefined,
     pinsLater: undefined,
   };
-  const task = { ...normalized.task, container: image, placement: { ...placement, imagePlatforms: [] } };
+  const task = {
+    ...normalized.task,
+    container: image,
+    limits: { ...normalized.task.limits, inheritsPids: undefined },
+    placement: { ...placement, imagePlatforms: [] },
+  };
   const routes = routesOf(spec).map(printRoute);
   const backups = backupSchedulesOf(spec).map(printBackupSchedule);
   return {
