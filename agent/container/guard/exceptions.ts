@@ -19,16 +19,18 @@ export function managesNetwork(spec: ContainerSpec, isPrivileged: boolean): bool
   );
 }
 
-/** Yields the addresses (CIDR) and the access of each container in these directories that has not exited. */
-export async function* recordedAccess(
-  dirs: readonly string[],
-): AsyncGenerator<{ readonly addresses: readonly string[]; readonly metadata: MetadataAccess }> {
+/** Yields the addresses (CIDR) and the access of each container in these directories that has not exited. 0.4.0 recorded no access. */
+export async function* recordedAccess(dirs: readonly string[]): AsyncGenerator<{
+  readonly id: string;
+  readonly addresses: readonly string[];
+  readonly metadata: MetadataAccess | undefined;
+}> {
   for (const dir of dirs)
     for (const id of await namesIn(dir)) {
       // A record that cannot be read is reported when its container is adopted.
       const record = existsSync(join(dir, id, "exit.json"))
         ? undefined
         : await readRecord(join(dir, id)).catch(() => undefined);
-      if (typeof record === "object") yield { addresses: record.addresses, metadata: record.metadata ?? "inherited" };
+      if (typeof record === "object") yield { id, addresses: record.addresses, metadata: record.metadata };
     }
 }

@@ -14,7 +14,7 @@ import type { NetworkAttachRequest } from "../../network/request.ts";
 import { dropTable } from "../../network/rule-helpers.ts";
 import { recordedAccess } from "./exceptions.ts";
 import { isFiltered } from "../../network/guard/source-filter.ts";
-import { SOURCE_TABLE, ownAddressMessages } from "../../network/guard/source-rules.ts";
+import { SOURCE_TABLE, metadataBlockMessages, ownAddressMessages } from "../../network/guard/source-rules.ts";
 
 export interface NetworkGuardOptions {
   readonly worker: NetworkWorker;
@@ -43,6 +43,10 @@ export class NetworkGuard {
   readonly #holders: Map<string, Holder> = new Map();
   /** The namespaces that containers with the exception have joined, by their IDs. */
   readonly #joined: Map<string, string | undefined> = new Map();
+  /** The containers that 0.4.0 started, which have no source filter yet. Their PIDs are known once they are resumed. */
+  readonly #unfiltered: Map<string, number | undefined> = new Map();
+  /** The namespaces that containers with an exemption from the filter were in, as long as some are unfiltered. */
+  readonly #managed: Set<string | undefined> = new Set();
   #lacksHook: Promise<boolean> | undefined;
 
   constructor(options: NetworkGuardOptions) {
@@ -59,12 +63,15 @@ export class NetworkGuard {
   /** Call this before networking starts, so that running containers never lose their access. */
   async open(containerDirs: readonly string[], signal: AbortSignal): Promise<void> {
     const unclaimed = { id: "", namespace: undefined, isAllowed: true, isReported: true };
-    for await (const { addresses, metadata } of recordedAccess(containerDirs))
-      if (this.#allows(metadata)) for (const address of addresses.map(plain)) this.#holders.set(address, unclaimed);
+    for await (const { addresses, id, metadata } of recordedAccess(containerDirs)) {
+      if (metadata === undefined) this.#unfiltered.set(id, undefined);
+      if (this.#allows(metadata ?? "inherited"))
+        for (const address of addresses.map(plain)) this.#holders.set(address, unclaimed);
+    }
     await this.#publish();
-    if (this.#holders.size === 0) return;
+    if (this.#holders.size + this.#unfiltered.size === 0) return;
     // After a kernel error, the filter's next check catches up.
-    const expire = (): void => void this.#release(unclaimed.id).catch(() => undefined);
+    const expire = (): void => void Promise.allSettled([this.#release(unclaimed.id), this.#adoptFilters()]);
     signal.addEventListener("abort", this.#options.clock.after(ADOPTION_MS, expire), { once: true });
   }
 
@@ -79,11 +86,14 @@ export class NetworkGuard {
       reconcile: (ids, signal) => network.reconcile(ids, signal),
       attach: async (request, signal) => {
         const addresses = addressesOf(request);
+        this.#unfiltered.delete(request.containerId);
         await this.#beginFilter(request, addresses.map(plain));
         await this.#claim(request, addresses.map(plain));
         await network.attach(request, signal);
       },
       resume: async (request, signal) => {
+        if (this.#unfiltered.has(request.containerId)) this.#unfiltered.set(request.containerId, request.pid);
+        if (request.network.managesNetwork === true) this.#noteManaged(request.pid);
         await Promise.all([this.#claim(request, addressesOf(request).map(plain)), network.resume(request, signal)]);
       },
       detach: async (id, signal) => {
@@ -104,13 +114,34 @@ export class NetworkGuard {
   async #beginFilter({ network, pid }: NetworkAttachRequest, addresses: readonly string[]): Promise<void> {
     if (namespaceOf(pid) === namespaceOf("self")) return;
     if (network.managesNetwork === true) {
+      this.#noteManaged(pid);
       // It may have joined another container's namespace, as a VPN's sidecar does.
       if (await isFiltered(this.#space, pid)) await this.#space.nft({ pid }, dropTable(SOURCE_TABLE));
       return;
     }
     if (network.isSidecar === true || network.standalone?.mode.startsWith("container:") === true) return;
     if (await (this.#lacksHook ??= lacksEgressHook(this.#options.worker))) return;
-    await this.#space.nft({ pid }, ownAddressMessages(addresses));
+    const block = this.#allows(network.metadata) ? [] : metadataBlockMessages();
+    await this.#space.nft({ pid }, [...ownAddressMessages(addresses), ...block]);
+  }
+
+  #noteManaged(pid: number): void {
+    if (this.#unfiltered.size > 0) this.#managed.add(namespaceOf(pid));
+  }
+
+  /** Runs when all containers are resumed, because any of them may have joined a namespace to manage it. */
+  async #adoptFilters(): Promise<void> {
+    if (this.#unfiltered.size === 0 || (await (this.#lacksHook ??= lacksEgressHook(this.#options.worker)))) return;
+    const { adoptFilter } = await import("../../network/guard/adopt.ts");
+    for (const [id, pid] of this.#unfiltered) {
+      const own = [...this.#holders].flatMap(([address, holder]) => (holder.id === id ? address : []));
+      const isExempt =
+        pid === undefined || [undefined, namespaceOf("self"), ...this.#managed].includes(namespaceOf(pid));
+      // The container may exit meanwhile. After another failure, the next daemon tries again.
+      if (!isExempt && own.length > 0) await adoptFilter(this.#space, pid, own).catch(() => undefined);
+    }
+    this.#unfiltered.clear();
+    this.#managed.clear();
   }
 
   #claim({ containerId: id, network, pid }: NetworkAttachRequest, addresses: readonly string[]): Promise<void> {

@@ -133,7 +133,7 @@ function vethName(mac: string): string {
   return `${VETH}${mac.split(":").slice(2).join("")}`;
 }
 
-async function addressesIn(space: NamespaceClient, pid: number): Promise<readonly rtnetlink.LinkAddress[]> {
+export async function addressesIn(space: NamespaceClient, pid: number): Promise<readonly rtnetlink.LinkAddress[]> {
   const families = [rtnetlink.AF.INET, rtnetlink.AF.INET6];
   const lists = families.map((family) => space.list({ pid }, rtnetlink.dumpAddresses(family)));
   return (await Promise.all(lists)).flatMap(rtnetlink.addressesOf);

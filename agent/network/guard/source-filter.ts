@@ -1,7 +1,8 @@
 // Applies the source filter in a container's namespace. Only CAP_NET_ADMIN can change it there, the host's firewall does
 // not affect it, and it ends with the namespace. Whether its table exists is the only record of whether it applies.
 
-import { nftables } from "../../../native/index.ts";
+import { nftables, rtnetlink } from "../../../native/index.ts";
+import { unavailable } from "../../../proto/base/errors.ts";
 import type { NamespaceClient } from "../mesh/namespace-client.ts";
 import { type FilteredInterface, SOURCE_TABLE, interfaceMessages } from "./source-rules.ts";
 
@@ -11,6 +12,14 @@ export async function isFiltered(space: NamespaceClient, pid: number): Promise<b
 }
 
 /** Call this before a new interface is up. */
-export async function filterInterface(space: NamespaceClient, pid: number, device: FilteredInterface): Promise<void> {
-  if (await isFiltered(space, pid)) await space.nft({ pid }, interfaceMessages(device));
+export async function filterInterface(
+  space: NamespaceClient,
+  pid: number,
+  device: Omit<FilteredInterface, "index">,
+): Promise<void> {
+  const [hasFilter, list] = await Promise.all([isFiltered(space, pid), space.list({ pid }, rtnetlink.dumpLinks())]);
+  if (!hasFilter) return;
+  const index = rtnetlink.linksOf(list).find(({ name }) => name === device.name)?.index;
+  if (index === undefined) throw unavailable(`interface ${device.name} was deleted while it was being created`);
+  await space.nft({ pid }, interfaceMessages({ ...device, index }));
 }

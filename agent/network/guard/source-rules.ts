@@ -3,15 +3,30 @@
 // Pure.
 
 import { expressions, nftables, nftablesSets, statements } from "../../../native/index.ts";
-import { ipBytes } from "../../../proto/base/ip.ts";
-import { type Expression, type Message, R, type TableName } from "../rule-helpers.ts";
+import { familyOf, ipBytes } from "../../../proto/base/ip.ts";
+import { METADATA_SUBNETS } from "../../../proto/model/network/metadata.ts";
+import { PROTOCOL_NUMBER } from "../../../proto/model/network/port.ts";
+import {
+  DESTINATION,
+  type Expression,
+  type Message,
+  R,
+  type TableName,
+  hostU32,
+  ofProtocol,
+  toPort,
+  within,
+} from "../rule-helpers.ts";
 
-const { COMPARE, META, VERDICT, compare, meta, payload, verdict } = expressions;
+const { COMPARE, META, VERDICT, compare, mask, meta, payload, verdict } = expressions;
 const [ACCEPT, DROP] = [verdict(VERDICT.ACCEPT), verdict(VERDICT.DROP)];
 
 export const SOURCE_TABLE: TableName = { family: nftablesSets.FAMILY_NETDEV, table: "tsswarm-sources" };
 /** Accepts the container's addresses on all of its networks, because Linux sends from any of them on any interface. */
 const OWN = "own";
+/** Empty if the container may reach metadata services. */
+const METADATA = "metadata";
+const TCP_FLAGS = { at: 13, syn: 0x02, ack: 0x10 } as const;
 const ETHER_TYPE = { v4: [0x08, 0x00], arp: [0x08, 0x06], wakeOnLan: [0x08, 0x42], v6: [0x86, 0xdd] } as const;
 /** Offsets from the start of the IPv4, ARP or IPv6 header. */
 const AT = { v4: 12, arpSender: 14, nextHeader: 6, hopLimit: 7, v6: 8, icmpType: 40, target: 48 } as const;
@@ -22,6 +37,7 @@ const EXTENSION_HEADERS = [0, 43, 60] as const;
 
 export interface FilteredInterface {
   readonly name: string;
+  readonly index: number;
   readonly mac: string;
   /** Without prefix lengths. */
   readonly addresses: readonly string[];
@@ -38,7 +54,38 @@ export function ownAddressMessages(addresses: readonly string[]): readonly Messa
   return [nftables.addTable(SOURCE_TABLE), ...chainMessages(OWN, rules)];
 }
 
-export function interfaceMessages({ addresses, isOnLan = false, mac, name }: FilteredInterface): readonly Message[] {
+/** Blocks metadata services on physical networks, whose traffic the host's block does not see. */
+export function metadataBlockMessages(): readonly Message[] {
+  const [tcp, udp] = [ofProtocol(PROTOCOL_NUMBER.tcp), ofProtocol(PROTOCOL_NUMBER.udp)];
+  // This hook has no connection tracking, so TCP's flags tell the answers to health probes from new connections.
+  const isAnswer = [
+    payload({ base: "transport", offset: TCP_FLAGS.at, length: 1 }, R.A),
+    mask(R.A, Buffer.from([TCP_FLAGS.syn | TCP_FLAGS.ack])),
+    compare(R.A, Buffer.from([TCP_FLAGS.syn]), COMPARE.NEQ),
+  ];
+  const open = [
+    [...tcp, ...isAnswer],
+    [...tcp, ...toPort(53)],
+    [...udp, ...toPort(53)],
+    [...udp, ...toPort(123)],
+  ];
+  const to = (subnet: string): Rule => [...ofType(familyOf(subnet)), ...within(subnet, DESTINATION)];
+  return [
+    ...chainMessages("cloud", [...open.map((rule) => [...rule, statements.returned()]), [DROP]]),
+    ...chainMessages(
+      METADATA,
+      METADATA_SUBNETS.map((subnet) => [...to(subnet), statements.jump("cloud")]),
+    ),
+  ];
+}
+
+export function interfaceMessages({
+  addresses,
+  index,
+  isOnLan = false,
+  mac,
+  name,
+}: FilteredInterface): readonly Message[] {
   const macBytes = Buffer.from(mac.replaceAll(":", ""), "hex");
   const v6 = [...addresses.filter((each) => each.includes(":")), linkLocalOf(macBytes)];
   const icmp = (type: number): Rule => [...has(AT.nextHeader, [ICMP_V6]), ...has(AT.icmpType, [type])];
@@ -54,15 +101,24 @@ export function interfaceMessages({ addresses, isOnLan = false, mac, name }: Fil
     [...icmp(ND.REDIRECT), DROP],
     ...(isOnLan ? [] : neighbors),
   ];
+  const isNot = (number: number): Expression => compare(R.A, hostU32(number), COMPARE.NEQ);
   const egress = [
+    // Newer kernels apply the chain to a later interface of this name, for which 0.4.0 would not rewrite it after a
+    // rollback. Linux 5.16 reports no index here.
+    [meta(META.OIF, R.A), isNot(0), isNot(index), ACCEPT],
     [payload({ base: "link", offset: 6, length: 6 }, R.A), compare(R.A, macBytes, COMPARE.NEQ), DROP],
+    ...(isOnLan ? [[statements.jump(METADATA)]] : []),
     ...addresses.filter((each) => !each.includes(":")).flatMap(acceptFrom),
     // Receivers accept neighbor discovery only with this hop limit.
     [...ofType("v6"), ...has(AT.hopLimit, [255]), statements.jump(`nd/${name}`)],
     ...(isOnLan ? [[...ofType("v6"), ACCEPT]] : v6.flatMap(acceptFrom)),
     [statements.goto(OWN)],
   ];
-  return [...chainMessages(`nd/${name}`, discovery), ...chainMessages(`egress/${name}`, egress, name)];
+  return [
+    ...(isOnLan ? [nftablesSets.addChain({ ...SOURCE_TABLE, chain: METADATA })] : []),
+    ...chainMessages(`nd/${name}`, discovery),
+    ...chainMessages(`egress/${name}`, egress, name),
+  ];
 }
 
 function chainMessages(name: string, rules: readonly Rule[], device?: string): readonly Message[] {
