@@ -5,7 +5,6 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Clock } from "../../proto/base/clock.ts";
 import { exhausted } from "../../proto/base/errors.ts";
 import { Notifier } from "../../proto/base/notifier.ts";
-import type { ContainerView } from "./types.ts";
 
 export interface EngineEvent {
   /** For example "container", "image", "volume", "network" or "service". */
@@ -17,16 +16,6 @@ export interface EngineEvent {
   readonly scope?: "local" | "swarm";
   /** Unix time, strictly increasing from event to event. */
   readonly atUs: number;
-}
-
-/** Docker's clients filter a container's events by these attributes. */
-export function containerEvent(
-  { config, id, name }: Pick<ContainerView, "config" | "id" | "name">,
-  action: string,
-  more: EngineEvent["attributes"],
-): Omit<EngineEvent, "atUs"> {
-  const attributes = { ...config.container.labels, image: config.container.image, name, ...more };
-  return { type: "container", action, id, attributes };
 }
 
 /** Persists events across daemon restarts. */

@@ -3,7 +3,8 @@
 import type { Logger } from "../../proto/base/log.ts";
 import { METADATA_ENTITLEMENT, METADATA_LABEL } from "../../proto/model/network/metadata.ts";
 import type { EngineOptions } from "../engine/deps.ts";
-import { type EventBus, containerEvent } from "../engine/events.ts";
+import { containerEvent } from "../engine/container-event.ts";
+import type { EventBus } from "../engine/events.ts";
 import type { ContainerView } from "../engine/types.ts";
 import type { NetworkGuard } from "../container/guard/guard.ts";
 import type { LocalNetworks } from "../network/local/local-networks.ts";

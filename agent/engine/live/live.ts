@@ -9,7 +9,7 @@ import { Mount_Type } from "../../../proto/gen/specs.ts";
 import { DEFAULTS } from "../../../proto/model/defaults.ts";
 import { CLEANUP_TIMEOUT_MS } from "../../container/unit.ts";
 import { noSuchContainer } from "../errors.ts";
-import { containerEvent } from "../events.ts";
+import { containerEvent } from "../container-event.ts";
 import { type EngineDeps, longId } from "../deps.ts";
 import type {
   Attachment,
