@@ -3,11 +3,15 @@
 import assert from "node:assert/strict";
 import { type TestContext, after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { nftables } from "../../native/index.ts";
+import { unavailable } from "../../proto/base/errors.ts";
 import { closedPortWarnings } from "../../proto/model/network/firewall-commands.ts";
 import { eventually } from "../cluster/support/timeouts.ts";
 import { BridgeLab, FAMILIES, NODE, OUTSIDE, bound, ports, sh } from "../container/support/bridge-lab.ts";
 import { Peer, call } from "../container/support/network-peer.ts";
 import { inOwnNetwork } from "../container/support/own-network.ts";
+import { cachePath } from "../support/setup-cache.ts";
 import { HostPrograms } from "./support/host-programs.ts";
 
 const GUARDED = ports("8080:80", "8081:80", "8082:80", "8053:80/udp").map((port) => ({
@@ -84,6 +88,32 @@ async function checkInside(t: TestContext): Promise<void> {
   assert.match(await call({ protocol: "tcp", host: "127.0.0.1", port: 8080 }), /^server/);
 }
 
+/** Makes the requests fail that contain such a message. Returns a function that ends that. */
+function failRequests(t: TestContext, fails: (message: object) => boolean): () => void {
+  const { worker } = lab.network;
+  const run = worker.run.bind(worker);
+  const { mock } = t.mock.method(worker, "run", (jobs: Parameters<typeof run>[0]) =>
+    jobs.some(({ messages }) => messages.some(fails)) ? Promise.reject(unavailable("no memory")) : run(jobs),
+  );
+  return () => mock.restore();
+}
+
+/** A container with a new port does not start. */
+async function checkRejected(why: RegExp): Promise<void> {
+  const taskId = "b".repeat(64);
+  await lab.network.reserve({ taskId, ports: ports("8090:80").map((port) => ({ ...port, behindFirewall: true })) });
+  const peer = await Peer.start();
+  try {
+    await assert.rejects(lab.network.attach(taskId, peer.pid, bound()), (error: Error) => {
+      assert.match(error.message, /^cannot publish port 8090\/tcp: .*--bypass-firewall$/);
+      return why.test(error.message);
+    });
+  } finally {
+    await peer.stop();
+    await lab.network.detach(taskId, bound());
+  }
+}
+
 function tests(): void {
   const all = CALLS.map(({ name }) => name).filter((name) => !name.startsWith("9000"));
 
@@ -133,6 +163,31 @@ function tests(): void {
     return checkRouter({ restrict: `iptables -S >/dev/null; ufw ${rule}`, undo: `ufw delete ${rule}; ufw reload` });
   });
 
+  test("the ports close while the firewall's rules cannot be read", async (t) => {
+    const restore = failRequests(t, (each) => isDeepStrictEqual(each, nftables.dumpChains(nftables.FAMILY.IPV4)));
+    await checkRejected(/no memory/);
+    await untilOpen();
+    await checkInside(t);
+    restore();
+    await untilOpen("8080", "8053", "8053v6");
+  });
+
+  test("after a flush, no port is forwarded before the gate is back, or while it cannot be written", async (t) => {
+    const flush = (): string => sh("nft list tables | grep tsswarm | sed 's/^/delete /' | nft -f -");
+    flush();
+    await lab.network.repair();
+    assert.match(sh("nft list tables"), /gate/);
+    const restore = failRequests(t, (each) => JSON.stringify(each).includes("tsswarm-gate"));
+    flush();
+    await lab.network.repair();
+    await checkRejected(/no memory/);
+    await untilOpen();
+    restore();
+    await lab.network.gate.check();
+    await lab.network.repair();
+    await untilOpen("8080", "8053", "8053v6");
+  });
+
   test("the ports stay closed while the daemon restarts, and open when ufw is disabled", async () => {
     watching.abort();
     await lab.network.stop({ remove: false }, bound());
@@ -145,6 +200,21 @@ function tests(): void {
     await host.sh("ufw disable");
     await untilOpen(...all);
     assert.doesNotMatch(sh("nft list tables"), /gate/);
+  });
+
+  test("a ufw on iptables-legacy closes the ports, even if it forwards everything", async () => {
+    const programs = cachePath("firewalls");
+    const libraries = sh(`dirname $(find ${programs} -type d -name xtables)`).trim();
+    const PATH = `${process.env["PATH"]}:${programs}/usr/sbin`;
+    Object.assign(process.env, { PATH, LD_LIBRARY_PATH: libraries, XTABLES_LIBDIR: `${libraries}/xtables` });
+    const use = (kind: string): string =>
+      `for each in /usr/sbin/ip*tables /usr/sbin/ip*tables-restore; do ln -sf xtables-${kind}-multi $each; done`;
+    await host.sh(`${use("legacy")}; ufw default allow routed; ufw --force enable`);
+    await untilOpen();
+    await checkRejected(/switch the host to iptables-nft/);
+    await host.sh(`ufw disable; ${use("nft")}`);
+    await lab.clock.advance(5_000);
+    await untilOpen(...all);
   });
 
   test("firewalld decides with its ports, services, rich rules and address sets", async (t) => {

@@ -217,6 +217,7 @@ export class DefaultBridge {
       await this.#save();
     }
     await this.#guardPorts();
+    await this.gate.admit(reserved.ports);
     this.#attached.add(taskId);
     await this.#kernel.publish(this.#elementsOf(taskId));
     await this.redirectFlows(this.#portsOf(taskId));
@@ -393,6 +394,7 @@ export class DefaultBridge {
 
   async #build(subnet: IpRange): Promise<void> {
     await this.#guardPorts();
+    await this.gate.check();
     await this.#kernel.build(() => this.#wanted(subnet));
     await this.redirectFlows([...this.#attached].flatMap((taskId) => this.#portsOf(taskId)));
   }
@@ -409,7 +411,10 @@ export class DefaultBridge {
 
   #wanted(subnet: IpRange): DesiredBridge {
     const attached = [...this.#reserved].filter(([taskId]) => this.#attached.has(taskId));
-    const elements = attached.flatMap(([taskId]) => this.#elementsOf(taskId));
+    const elements = attached
+      .flatMap(([taskId]) => this.#portsOf(taskId))
+      .filter(({ port }) => !this.gate.withholds("host", port))
+      .flatMap(portElements);
     const veths = new Map(attached.map(([taskId, each]) => [vethName(taskId), this.#addressOf(each)]));
     const reserved = new Set(this.#reserved.values().map(({ address }) => address));
     return { subnets: this.#subnetsOf(subnet), elements, veths, reserved };

@@ -8,20 +8,23 @@ import {
   nftablesSets,
   rtnetlink,
 } from "../../../native/index.ts";
-import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError, unavailable } from "../../../proto/base/errors.ts";
 import type { NodeFirewall } from "../../../proto/gen/objects.ts";
 import { ALLOWED_RANGES_MAX } from "../../../proto/model/network/firewall.ts";
 import { KINDS, type PortKind } from "../counters/rules.ts";
 import { classifyBridges } from "../host/forward-rules.ts";
 import { type Message, dropTable } from "../rule-helpers.ts";
 import { type GatePlan, gateMessages, portSet } from "./gate-rules.ts";
-import { GATE_TABLE, type PortGateOptions } from "./options.ts";
+import { checkNoLegacyFirewall } from "./legacy-firewall.ts";
+import { GATE_TABLE, type PortGateOptions, hasLegacyFilter } from "./options.ts";
 import { openInFirewalld, ownHandles, ufwMessages, unopened } from "./router-ports.ts";
 
 const { INET, IPV4, IPV6 } = nftables.FAMILY;
 /** A reload removes the firewall's rules for a moment, which must not open the ports. */
 const RELOAD_MS = 5_000;
 const FIREWALLD_MS = 60_000;
+/** Each check of iptables-legacy starts a process. */
+const LEGACY_MS = 5_000;
 
 type Ports = GatePlan["ports"];
 type Tools = Awaited<ReturnType<typeof loadInputRules>>;
@@ -38,6 +41,7 @@ export class GateTables {
   /** Identifies the router's ports and their rules in firewalld, as they were before the last successful call. */
   #opened = "";
   #isOpening = false;
+  #legacy: { readonly atMs: number; readonly result: Promise<void> } | undefined;
   #lastError = "";
 
   constructor(options: PortGateOptions) {
@@ -48,7 +52,7 @@ export class GateTables {
     return this.#firewall;
   }
 
-  /** Returns false if it must be called again even if no rule changes. */
+  /** Returns false if it must be called again even if no rule changes. Call `close` if it throws. */
   async update(own: Ports, routerPorts: readonly number[] | undefined): Promise<boolean> {
     const tools = await loadInputRules();
     const tables = nftables.tablesOf(await this.#dump(nftables.dumpTables()));
@@ -56,30 +60,45 @@ export class GateTables {
     this.#inherited ??= await this.#portsIn(existing[0]);
     const ports = new Map([...this.#inherited, ...own]);
     const isSettled = await this.#read(tools);
-    const inputs = ports.values().some((keys) => keys.length > 0) ? this.#inputs : [];
+    const hasPorts = ports.values().some((keys) => keys.length > 0);
+    if (hasPorts && this.#firewall === undefined && hasLegacyFilter()) await this.#checkLegacy();
+    const inputs = hasPorts ? this.#inputs : [];
     const inside = inputs.length === 0 ? [] : await this.#inside();
-    const failures: unknown[] = [];
     for (const input of inputs) {
       const { family } = input.base;
       const plan = { table: { family, table: GATE_TABLE }, inside, ports };
       const state = JSON.stringify([tools.digestOf(input), inside, [...ports]]);
       if (existing.includes(family) && this.#written.get(family) === state) continue;
-      try {
-        const copy = { base: input.base, messages: tools.copyMessages(input, plan.table) };
-        await this.#commit(gateMessages({ ...plan, copy }));
-        this.#written.set(family, state);
-      } catch (error) {
-        if (!isSwarmError(error)) throw error;
-        // The kernel rejects a rule at this hook. It may be the one that protects a port, so all are closed.
-        failures.push(error);
-        this.#written.delete(family);
-        await this.#commit(gateMessages(plan));
-      }
+      const copy = { base: input.base, messages: tools.copyMessages(input, plan.table) };
+      await this.#commit(gateMessages({ ...plan, copy }));
+      this.#written.set(family, state);
     }
     const unused = existing.filter((family) => !inputs.some(({ base }) => base.family === family));
     if (unused.length > 0) await this.#commit(unused.flatMap((family) => dropTable({ family, table: GATE_TABLE })));
-    if (failures.length > 0) throw failures[0];
-    return isSettled && (routerPorts === undefined || (await this.#open(routerPorts, tools)));
+    if (routerPorts === undefined || !isSettled) return isSettled;
+    // A router's ports stay closed after a failure, so it must not close the others.
+    return this.#open(routerPorts, tools).catch((cause: unknown) => {
+      if (!isSwarmError(cause)) throw cause;
+      this.#warn(errorText(cause));
+      return false;
+    });
+  }
+
+  /** Closes the ports until the next update, because the rule that could not be copied may be what protects one. */
+  async close(own: Ports): Promise<void> {
+    // The previous daemon's table may be all that guards its ports.
+    if (this.#inherited === undefined) throw unavailable("the firewall's tables are not read yet");
+    const ports = new Map([...this.#inherited, ...own]);
+    this.#written.delete(INET);
+    const table = { family: INET, table: GATE_TABLE };
+    await this.#commit(gateMessages({ table, inside: await this.#inside(), ports }));
+  }
+
+  #checkLegacy(): Promise<void> {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.#legacy === undefined || nowMs - this.#legacy.atMs >= LEGACY_MS)
+      this.#legacy = { atMs: nowMs, result: checkNoLegacyFirewall() };
+    return this.#legacy.result;
   }
 
   /** Returns false until the firewall has the rules. */

@@ -3,18 +3,21 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { FIREWALLD_TABLE, nftables } from "../../../native/index.ts";
-import { errorText, isSwarmError } from "../../../proto/base/errors.ts";
+import { errorText, isSwarmError, preconditionError } from "../../../proto/base/errors.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import type { NodeFirewall } from "../../../proto/gen/objects.ts";
 import type { PortConfig } from "../../../proto/gen/specs.ts";
-import { protocolName } from "../../../proto/model/network/port.ts";
+import { firewallFailureText } from "../../../proto/model/network/firewall.ts";
+import { printPort, protocolName } from "../../../proto/model/network/port.ts";
 import type { PortKind } from "../counters/rules.ts";
 import { elementKey } from "../rule-helpers.ts";
 import type { GateTables } from "./gate-tables.ts";
-import { GATE_TABLE, type PortGateOptions } from "./options.ts";
+import { GATE_TABLE, type PortGateOptions, hasLegacyFilter } from "./options.ts";
 
 const POLL_MS = 1_000;
 const NEVER = new AbortController().signal;
+
+type NamedPort = Parameters<typeof elementKey>[0];
 
 export class PortGate {
   readonly #options: PortGateOptions;
@@ -27,7 +30,10 @@ export class PortGate {
   /** The kernel's count of nftables transactions before the last complete update. */
   #generation: number | undefined;
   #isStale = false;
-  #lastError = "";
+  /** Why the last check failed. */
+  #error: string | undefined;
+  /** Whether closing the ports failed too. */
+  #isMissing = false;
   #onChange: () => void = () => undefined;
 
   constructor(options: PortGateOptions) {
@@ -42,7 +48,7 @@ export class PortGate {
   /** Checks now, and then every second until the signal aborts. `onChange` follows each change of `firewall`. */
   async start(onChange: () => void, signal: AbortSignal): Promise<void> {
     this.#onChange = onChange;
-    await this.#check();
+    await this.check();
     this.#options.clock.sleep(POLL_MS, signal).then(
       () => void this.start(onChange, signal),
       () => undefined,
@@ -51,15 +57,13 @@ export class PortGate {
 
   /** Replaces the ports of this kind. Call it before a port is published, so that it is never open by accident. */
   async guard(kind: PortKind, ports: readonly PortConfig[]): Promise<void> {
-    const keys = ports
-      .filter(({ behindFirewall }) => behindFirewall === true)
-      .map((port) => elementKey({ protocol: protocolName(port.protocol), port: port.publishedPort }).toString("hex"));
+    const keys = ports.filter(({ behindFirewall }) => behindFirewall === true).map(keyOf);
     const unique = [...new Set(keys)].sort();
     // An earlier call with the same ports may still be writing them.
     if (isDeepStrictEqual(this.#ports.get(kind), unique)) return this.#turn.run(() => Promise.resolve(), NEVER);
     this.#ports.set(kind, unique);
     this.#isStale = true;
-    await this.#check();
+    await this.check();
   }
 
   /** Replaces the TCP ports that are opened for this node's router, with the next check. */
@@ -68,32 +72,57 @@ export class PortGate {
     this.#routerPorts = ports;
   }
 
-  /** Only warns of a failure, because the next check tries again. */
-  #check(): Promise<void> {
+  /** Call it between `guard` and publishing new ports. Throws if the firewall should decide on one, but cannot. */
+  async admit(ports: readonly PortConfig[]): Promise<void> {
+    const port = ports.find(({ behindFirewall }) => behindFirewall === true);
+    if (port === undefined) return;
+    // A read can fail just because the rules changed meanwhile.
+    if (this.#error !== undefined) await this.check();
+    if (this.#error !== undefined)
+      throw preconditionError(`cannot publish port ${printPort(port)}: ${firewallFailureText(this.#error)}`);
+  }
+
+  /** Whether the port must not be forwarded, because the gate can neither filter nor close it. */
+  withholds(kind: PortKind, port: PortConfig | NamedPort): boolean {
+    return this.#isMissing && this.#ports.get(kind)?.includes(keyOf(port)) === true;
+  }
+
+  /** Call it before restoring deleted forwarding rules. A failure closes the ports until a later check succeeds. */
+  check(): Promise<void> {
     return this.#turn.run(async () => {
       const before = this.firewall;
+      if (this.#isStale) this.#generation = undefined;
+      this.#isStale = false;
       try {
-        if (this.#isStale) this.#generation = undefined;
-        this.#isStale = false;
         await this.#update();
-        this.#lastError = "";
+        this.#error = undefined;
+        this.#isMissing = false;
       } catch (cause) {
         if (!isSwarmError(cause)) throw cause;
-        const error = errorText(cause);
-        if (error !== this.#lastError)
-          this.#options.logger.warn("failed to apply the host's firewall to published ports", { error });
-        this.#lastError = error;
+        await this.#close(errorText(cause));
       }
       if (!isDeepStrictEqual(before, this.firewall)) this.#onChange();
     }, NEVER);
+  }
+
+  async #close(error: string): Promise<void> {
+    if (error !== this.#error)
+      this.#options.logger.error("cannot apply the host's firewall to published ports, so they are closed", { error });
+    this.#error = error;
+    this.#generation = undefined;
+    const closing = this.#tables?.close(this.#ports).then(() => true);
+    // The error above is the one to report, and `withholds` now keeps the ports closed.
+    this.#isMissing = (await closing?.catch(() => false)) !== true;
   }
 
   async #update(): Promise<void> {
     const { worker } = this.#options;
     const [answer = []] = await worker.run([{ protocol: "nftables", messages: [nftables.getGeneration()] }]);
     const generation = nftables.generationOf(answer);
-    if (generation === this.#generation) return;
-    if (this.#tables === undefined && (await this.#mayHaveFirewall()))
+    const hasPorts = this.#ports.values().some((keys) => keys.length > 0);
+    const mayBeLegacy = hasPorts && this.#tables?.firewall === undefined && hasLegacyFilter();
+    if (generation === this.#generation && !mayBeLegacy) return;
+    if (this.#tables === undefined && (mayBeLegacy || (await this.#mayHaveFirewall())))
       this.#tables = new (await import("./gate-tables.ts")).GateTables(this.#options);
     if (this.#tables === undefined || (await this.#tables.update(this.#ports, this.#routerPorts)))
       this.#generation = generation;
@@ -109,4 +138,9 @@ export class PortGate {
       nftables.rulesOf(rules).some(({ target }) => target.startsWith("ufw-") || target === "INPUT_ZONES")
     );
   }
+}
+
+function keyOf(port: PortConfig | NamedPort): string {
+  const named = "port" in port ? port : { protocol: protocolName(port.protocol), port: port.publishedPort };
+  return elementKey(named).toString("hex");
 }

@@ -51,6 +51,7 @@ export class Firewall {
   async write(networks: readonly NetworkEntry[]): Promise<void> {
     this.#networks = networks;
     await this.#guard();
+    await this.#host.gate.check();
     const tables = FAMILIES.flatMap((family) => localTable(family, this.#networks));
     await this.#space.nft("host", [...tables, ...portMessages(LOCAL_TABLES, "add", this.#mappings())]);
     await this.#host.counters.repair();
@@ -62,21 +63,29 @@ export class Firewall {
     if (addresses.length > 0 && ports.length > 0) {
       this.#guarded.set(containerId, ports);
       await this.#guard();
+      if (!this.#published.has(containerId)) await this.#host.gate.admit(ports.map(({ port }) => port));
     }
     const before = this.#published.get(containerId)?.addresses ?? [];
     if (addresses.length === 0) this.#published.delete(containerId);
     else this.#published.set(containerId, { addresses, ports });
-    if (before.join() === addresses.join()) return;
+    if (before.join() === addresses.join()) return this.#unguard(containerId);
     try {
-      const old = portMessages(LOCAL_TABLES, "delete", elementsOf({ addresses: before, ports }));
-      await this.#space.nft("host", [...old, ...portMessages(LOCAL_TABLES, "add", elementsOf({ addresses, ports }))]);
+      const old = portMessages(
+        LOCAL_TABLES,
+        "delete",
+        containerPorts({ addresses: before, ports }).flatMap(portElements),
+      );
+      await this.#space.nft("host", [
+        ...old,
+        ...portMessages(LOCAL_TABLES, "add", this.#elementsOf({ addresses, ports })),
+      ]);
     } catch (error) {
       if (!isSwarmError(error)) throw error;
       // The table was modified externally.
       await this.write(this.#networks);
     }
     if (ports.length > 0) await this.#count();
-    if (!this.#published.has(containerId) && this.#guarded.delete(containerId)) await this.#guard();
+    await this.#unguard(containerId);
     await this.#host.redirectFlows(containerPorts({ addresses, ports }));
   }
 
@@ -96,6 +105,10 @@ export class Firewall {
     return true;
   }
 
+  async #unguard(containerId: string): Promise<void> {
+    if (!this.#published.has(containerId) && this.#guarded.delete(containerId)) await this.#guard();
+  }
+
   #guard(): Promise<void> {
     return this.#host.gate.guard(
       "machine",
@@ -113,14 +126,16 @@ export class Firewall {
   }
 
   #mappings(): readonly PortElement[] {
-    return [...this.#published.values()].flatMap(elementsOf);
+    return [...this.#published.values()].flatMap((published) => this.#elementsOf(published));
+  }
+
+  #elementsOf(published: Published): readonly PortElement[] {
+    return containerPorts(published)
+      .filter(({ port }) => !this.#host.gate.withholds("machine", port))
+      .flatMap(portElements);
   }
 }
 
 function containerPorts({ addresses, ports }: Published): readonly ContainerPort[] {
   return ports.map(({ hostIp, port }) => ({ port, hostIp, addresses }));
-}
-
-function elementsOf(published: Published): readonly PortElement[] {
-  return containerPorts(published).flatMap(portElements);
 }

@@ -154,6 +154,7 @@ export class Mesh implements NetworkComponent {
     }
     const before = this.#programs;
     await this.#claimAgain();
+    await this.#options.gate?.check();
     const routed = this.#withoutConflicts(plan);
     if (!isDeepStrictEqual(before, this.#programs)) await this.#kernel.follow(routed);
     const found = await this.#kernel.repair(routed, { keepsUnknown: table.isFromDisk === true });
@@ -197,9 +198,12 @@ export class Mesh implements NetworkComponent {
     return plan === undefined ? undefined : this.#possible(this.#hasV6 ? plan : withoutV6(plan));
   }
 
-  /** Excludes the ports that host processes have bound, and the shared ones that Docker serves. */
+  /** Excludes the ports that host processes have bound, the shared ones that Docker serves, and withheld ones. */
   #withoutConflicts(plan: MeshPlan): MeshPlan {
-    const ports = this.#options.shared?.without(plan.ports, "docker") ?? plan.ports;
+    const { gate, shared } = this.#options;
+    const ports = (shared?.without(plan.ports, "docker") ?? plan.ports).filter(
+      (port) => gate?.withholds("ingress", port) !== true,
+    );
     return { ...plan, ports: withoutPortConflicts(ports, this.#programs) };
   }
 

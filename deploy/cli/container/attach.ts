@@ -6,7 +6,7 @@ import { preconditionError } from "../../../proto/base/errors.ts";
 import { DetachKeys } from "../../docker/json/detach-keys.ts";
 import type { ContainerDetails } from "../../docker/json/responses.ts";
 import type { Hijacked } from "../../client/api/containers.ts";
-import type { Context } from "../context.ts";
+import { type Context, warnAll } from "../context.ts";
 import { addSwitch, validatedBy } from "../options.ts";
 import { checkTerminal } from "../terminal.ts";
 import type { Streams } from "./flags/request.ts";
@@ -99,7 +99,7 @@ async function join(
   const connection = await containers.attach(id, { detachKeys, ...streams });
   const end = starts ? "next-exit" : "not-running";
   const { exitCode } = await containers.wait(id, autoRemove ? "removed" : end);
-  if (starts) await containers.patient().changeState(id, "start");
+  if (starts) warnAll(context, await containers.patient().start(id));
   context.signal.throwIfAborted();
   return { connection, exitCode };
 }

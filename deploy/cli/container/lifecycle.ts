@@ -34,7 +34,8 @@ export async function changeEach(
 ): Promise<void> {
   const containers = await context.containers();
   const act = async (ref: string): Promise<string> => {
-    await containers.changeState(ref, change, options);
+    if (change === "start") warnAll(context, await containers.start(ref));
+    else await containers.changeState(ref, change, options);
     return `${ref}\n`;
   };
   if (change === "start" || change === "restart")

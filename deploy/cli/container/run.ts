@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { invalid, isSwarmError } from "../../../proto/base/errors.ts";
 import { reasonFields } from "../../../proto/base/reason.ts";
-import { type Context, failureText, inform, print } from "../context.ts";
+import { type Context, failureText, inform, print, warnAll } from "../context.ts";
 import { checkTerminal } from "../terminal.ts";
 import { type AttachFlags, addAttachFlags, addDetachKeys, attachmentTo, attachAndWait } from "./attach.ts";
 import { createContainer } from "./create.ts";
@@ -41,7 +41,7 @@ async function run(context: Context, wanted: CreateArguments & { readonly flags:
     (flags.rm === true ? containers.remove(id, { force: true }) : containers.changeState(id, "kill")).catch(
       () => undefined,
     );
-  if (flags.detach === true) await containers.changeState(id, "start");
+  if (flags.detach === true) warnAll(context, await containers.start(id));
   else
     await attachAndWait(context, {
       ...flags,

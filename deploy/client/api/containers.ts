@@ -15,7 +15,7 @@ import type {
 import type { Call, HttpTransport, Route } from "../transport/http.ts";
 import { type Hijacked, hijacked } from "../transport/hijacked.ts";
 import { daemonError } from "../errors.ts";
-import { type TimeRange, containerRef, filtersQuery } from "./query.ts";
+import { OWN_FORM, type TimeRange, containerRef, filtersQuery } from "./query.ts";
 
 export type { Hijacked };
 
@@ -62,6 +62,12 @@ export class ContainerClient {
     query: Options<{ name: string; platform: string }>,
   ): Promise<Responses["POST /containers/create"]> {
     return this.#http.call("POST /containers/create", { body, query });
+  }
+
+  /** Returns warnings. */
+  async start(ref: string): Promise<readonly WarningText[]> {
+    const answers = await Array.fromAsync(await this.#http.lines("POST /containers/{ref}/start", on(ref, OWN_FORM)));
+    return answers.flatMap(({ Warnings }) => Warnings ?? []);
   }
 
   async changeState(ref: string, change: StateChange, { signal, timeoutSeconds }: StopOptions = {}): Promise<void> {

@@ -36,6 +36,8 @@ export interface CheckedResponses {
 export interface Responses extends CheckedResponses {
   "GET /containers/json": readonly ContainerSummary[];
   "GET /containers/{ref}/changes": readonly ChangedPath[] | null;
+  /** It has a body only with `tsswarm-form`, and only if there are warnings. */
+  "POST /containers/{ref}/start": Warned;
   "GET /events":
     | EventMessage
     | { readonly Warning: WarningText; readonly Reason?: string }

@@ -36,19 +36,23 @@ export function firewallWarnings(view: ReadTx, spec: NormalizedServiceSpec): War
   if (requested.length + routed.length === 0) return [];
   const allocated = liveServiceNamed(view, spec.name)?.endpoint?.ports ?? [];
   const chosen = new Map(allocated.map((port) => [reachKey({ ...port, publishedPort: 0 }), port]));
-  const ports = requested.map((port) => chosen.get(reachKey(port)) ?? port);
   const nodes = view.nodes.all().filter((node) => node.description.firewall !== undefined && !isDown(node));
-  return closedPortWarnings(
-    `service ${spec.name}`,
-    nodes.map((node) => ({
-      name: node.description.hostname,
-      firewall: node.description.firewall,
-      ports: [
-        ...(meetsPlacement(node, spec.task.placement) ? ports : ports.filter(isIngressPort)),
-        ...(isRouter(node, router.constraints) ? routed : []).map((publishedPort) =>
-          PortConfig.create({ publishedPort }),
-        ),
-      ],
-    })),
-  );
+  const warningsOf = (ports: readonly PortConfig[], ofRouters: readonly number[]): WarningText[] =>
+    closedPortWarnings(
+      `service ${spec.name}`,
+      nodes.map((node) => ({
+        name: node.description.hostname,
+        firewall: node.description.firewall,
+        ports: [
+          ...(meetsPlacement(node, spec.task.placement) ? ports : ports.filter(isIngressPort)),
+          ...(isRouter(node, router.constraints) ? ofRouters : []).map((publishedPort) =>
+            PortConfig.create({ publishedPort }),
+          ),
+        ],
+      })),
+    );
+  // Dynamic ports have their own message, so that a client which reports them after the deploy does not repeat it.
+  const { dynamic = [], fixed = [] } = Object.groupBy(requested, (port) => (port.publishedPort ? "fixed" : "dynamic"));
+  const numbered = dynamic.map((port) => chosen.get(reachKey(port)) ?? port);
+  return [...new Set([...warningsOf(fixed, routed), ...warningsOf(numbered, [])])];
 }

@@ -13,25 +13,32 @@ export interface FirewallHost {
   readonly firewall: NodeFirewall | undefined;
 }
 
-/** Returns one message for each set of nodes that need the same command. Port 0 is one that is not chosen yet. */
+/** Returns one message for each set of nodes that need the same step. Port 0 is one that is not chosen yet. */
 export function closedPortWarnings(
   owner: string,
   hosts: readonly (FirewallHost & { ports: readonly Port[] })[],
 ): WarningText[] {
-  const closed = hosts.flatMap(({ firewall, name, ports }) => {
-    const ranges = firewall === undefined ? [] : rangesOf(ports.filter((port) => !isAllowed(firewall, port)));
-    if (firewall === undefined || ranges.length === 0) return [];
-    const command =
-      firewall.name === "ufw"
-        ? ranges.map((range) => `ufw allow ${range.replace("-", ":")}`).join(" && ")
-        : `firewall-cmd --permanent ${ranges.map((range) => `--add-port ${range}`).join(" ")} && firewall-cmd --reload`;
-    return [{ name, command, what: `${firewall.name} blocks port ${ranges.join(", ")} of ${owner}` }];
-  });
-  return [...Map.groupBy(closed, ({ command }) => command)].map(([command, same]) => {
+  const closed = hosts.flatMap(({ firewall, name, ports }) =>
+    firewall === undefined ? [] : adviceFor(firewall, ports).map((advice) => ({ ...advice, name })),
+  );
+  return [...Map.groupBy(closed, ({ step, what }) => what + step).values()].map((same) => {
     const names = shortList(same.map(({ name }) => name).sort(), 10);
-    const chosen = command.includes("PORT") ? " with the published port as PORT" : "";
-    return asWarning("port-closed", `${same[0]?.what ?? ""} on ${names}; to open it, run there${chosen}: ${command}`);
+    return asWarning("port-closed", `${same[0]?.what ?? ""} of ${owner} on ${names}; ${same[0]?.step ?? ""}`);
   });
+}
+
+function adviceFor(firewall: NodeFirewall, ports: readonly Port[]): { readonly what: string; readonly step: string }[] {
+  const { name } = firewall;
+  const closed = ports.filter((port) => !isAllowed(firewall, port));
+  if (closed.length === 0) return [];
+  const ranges = rangesOf(closed.filter(({ publishedPort }) => publishedPort !== 0));
+  const command =
+    name === "ufw"
+      ? ranges.map((range) => `ufw allow ${range.replace("-", ":")}`).join(" && ")
+      : `firewall-cmd --permanent ${ranges.map((range) => `--add-port ${range}`).join(" ")} && firewall-cmd --reload`;
+  const known = { what: `${name} blocks port ${ranges.join(", ")}`, step: `to open it, run there: ${command}` };
+  const dynamic = { what: `${name} blocks the dynamic ports`, step: "allow them there once they are chosen" };
+  return [...(ranges.length > 0 ? [known] : []), ...(closed.some((port) => port.publishedPort === 0) ? [dynamic] : [])];
 }
 
 function isAllowed({ allowed }: NodeFirewall, { protocol, publishedPort }: Port): boolean {
@@ -44,14 +51,12 @@ function isAllowed({ allowed }: NodeFirewall, { protocol, publishedPort }: Port)
 function rangesOf(ports: readonly Port[]): readonly string[] {
   return [...Map.groupBy(ports, ({ protocol }) => protocolName(protocol))].flatMap(([protocol, same]) => {
     const numbers = new Set(same.map(({ publishedPort }) => publishedPort).sort((a, b) => a - b));
-    const dynamic = numbers.delete(0) ? [`PORT/${protocol}`] : [];
-    const ranges = [...numbers]
+    return [...numbers]
       .filter((first) => !numbers.has(first - 1))
       .map((first) => {
         let last = first;
         while (numbers.has(last + 1)) last += 1;
         return `${first === last ? first : `${first}-${last}`}/${protocol}`;
       });
-    return [...ranges, ...dynamic];
   });
 }

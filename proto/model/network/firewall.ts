@@ -8,6 +8,10 @@ export const ALLOWED_RANGES_MAX = 256;
 /** With the value "true", the ports of a standalone container bypass the firewall. */
 export const BYPASS_FIREWALL_LABEL = "tsswarm.bypass-firewall";
 
+export function firewallFailureText(error: string): string {
+  return `the host's firewall cannot be applied to published ports (${error}); fix that, or use --bypass-firewall`;
+}
+
 /** Whether no other host can reach the port in any case. */
 export function isLoopbackPort({ hostIp = "" }: Pick<PortConfig, "hostIp">): boolean {
   return hostIp === "::1" || hostIp.startsWith("127.");

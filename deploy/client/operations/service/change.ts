@@ -12,6 +12,7 @@ import { type OnProgress, type OperationClient, reportLabeled, reportWarnings } 
 import { retryOnConflict } from "../../retry-conflict.ts";
 import { type Confirmable, confirmingLosses } from "../confirm-losses.ts";
 import { type RouteProgress, whyNotServed } from "../route/wait.ts";
+import { reportClosedPorts } from "./closed-ports.ts";
 import { type ConvergeProgress, tryToConverge } from "./converge.ts";
 import { type ImageKept, specCall } from "./images.ts";
 import { nodesToCount } from "./room.ts";
@@ -76,9 +77,11 @@ export async function followChange(
   const { service } = change;
   reportWarnings(onProgress, change.warnings);
   onProgress({ kind: "accepted", service });
-  if (change.detach === true) return service;
-  await convergeChange(client, change, onProgress);
-  if (routesOf(service.spec).length > 0) await serveChange(client, change, onProgress);
+  const waits = change.detach !== true;
+  if (waits) await convergeChange(client, change, onProgress);
+  if (service.spec.endpoint.ports.some(({ publishedPort }) => waits || publishedPort === 0))
+    await reportClosedPorts(client, { serviceIds: [service.id], shown: change.warnings }, onProgress);
+  if (waits && routesOf(service.spec).length > 0) await serveChange(client, change, onProgress);
   return service;
 }
 

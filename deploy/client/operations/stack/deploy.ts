@@ -104,7 +104,7 @@ export async function deployStack(
   const ignoresUnavailable = ignore.includes(IGNORE_UNAVAILABLE);
   return followDeployment(
     client,
-    { name, requestId, detach, published, routed, unchecked, ignoresUnavailable },
+    { name, requestId, detach, published, routed, unchecked, ignoresUnavailable, shown: response.warnings },
     onProgress,
   );
 }

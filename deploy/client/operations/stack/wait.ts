@@ -11,6 +11,7 @@ import type { Deployment, DeploymentProgress, DeploymentStep } from "../../../..
 import { Action, DeploymentState, StepKind, hasEnded } from "../../../../proto/model/service/stack.ts";
 import { withBackupAges } from "../../../../proto/model/volume/backup-age.ts";
 import { type RouteProgress, untilServed } from "../route/wait.ts";
+import { reportClosedPorts } from "../service/closed-ports.ts";
 import { portConflictWarnings, untilPublished } from "../service/port-conflicts.ts";
 import { reportOutput } from "../task/last-output.ts";
 import type { FilesStored } from "../up/types.ts";
@@ -50,6 +51,8 @@ interface Followed extends StackTarget {
   readonly routed?: readonly string[];
   /** The names of the services whose ports some node must publish. */
   readonly published?: readonly string[];
+  /** The warnings that the user has seen. */
+  readonly shown?: readonly WarningText[];
   /** The user deploys although services cannot be reached. The managers still check new ports and routes. */
   readonly ignoresUnavailable?: boolean;
 }
@@ -85,6 +88,7 @@ export async function followDeployment(
   const ids = new Set(withPorts.map(({ objectId }) => objectId));
   const ports = isChecked ? { warnings: await portConflictWarnings(client, ids) } : await untilPublished(client, ids);
   reportWarnings(onProgress, ports.warnings);
+  await reportClosedPorts(client, { serviceIds: ids, shown: request.shown ?? [] }, onProgress);
   if (ports.failure !== undefined && !ignoresUnavailable)
     throw preconditionError(`stack ${name} is deployed, but ${ports.failure}`);
   const routed =

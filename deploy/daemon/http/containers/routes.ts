@@ -14,6 +14,7 @@ import type { CheckedRoute, Route, Routes } from "../route.ts";
 import { attach, terminalSize } from "./attach.ts";
 import { create } from "./create.ts";
 import { EXEC_ROUTES } from "./exec.ts";
+import { closedDynamicPorts } from "./firewall.ts";
 import { inspect } from "./inspect.ts";
 import { list, prune } from "./list.ts";
 import { logs } from "./logs.ts";
@@ -49,7 +50,10 @@ const start: Route = async (request, { components }) => {
   if (Number(request.header("Content-Length")) > 7)
     throw invalid("a start takes no request body: send the settings when you create the container");
   const container = components.engine.find(request.ref);
-  return empty((await container.start({ size: requestedConfigOf(container.view().config).size })) ? 204 : 304);
+  if (!(await container.start({ size: requestedConfigOf(container.view().config).size }))) return empty(304);
+  // Docker's clients expect no body.
+  const Warnings = request.query.boolean("tsswarm-form") ? closedDynamicPorts(container.view(), components) : [];
+  return Warnings.length > 0 ? json({ Warnings }) : empty(204);
 };
 
 /** Clients start the container only after they receive this response's headers. */

@@ -10,10 +10,12 @@ import { groupsOf } from "../../../../deploy/migrate/plan/groups.ts";
 import { checkRules } from "../../../../deploy/migrate/plan/hosts.ts";
 import { checkedOrder } from "../../../../deploy/migrate/plan/placement.ts";
 import { planService } from "../../../../deploy/migrate/plan/service.ts";
-import { Node } from "../../../../proto/gen/objects.ts";
+import { CreateServiceRequest } from "../../../../proto/gen/control.ts";
+import { Cluster, Node } from "../../../../proto/gen/objects.ts";
 import { VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { VolumeCopy } from "../../../../proto/gen/volumes.ts";
-import { normalizeNode } from "../../../../proto/model/objects.ts";
+import { normalizeCluster, normalizeNode } from "../../../../proto/model/objects.ts";
+import { StackCluster } from "../../../support/clusters/stack-cluster.ts";
 
 type Task = ReturnType<typeof task>;
 interface Options {
@@ -176,6 +178,25 @@ test("ports that Docker chose keep their numbers", () => {
   assert.deepEqual(
     spec.endpoint.ports.map(({ publishedPort }) => publishedPort),
     [8080, 30_001, 30_002],
+  );
+});
+
+test("no firewall applies to the ports of a moved service, as none did in Docker", async (t) => {
+  const Ports = [
+    { Protocol: "tcp", TargetPort: 80, PublishedPort: 8080 },
+    { Protocol: "udp", TargetPort: 80 },
+    { Protocol: "tcp", TargetPort: 81, PublishMode: "host" },
+  ];
+  const Endpoint = { Ports: [Ports[0], { ...Ports[1], PublishedPort: 30_007 }] };
+  const { spec } = plan({ ...service("web", { EndpointSpec: { Ports } }), Endpoint });
+  const { client, fake } = new StackCluster();
+  fake.commit((tx) => tx.clusters.create(normalizeCluster(Cluster.create({ id: "c1", migratedLevel: 5 }))));
+  const { service: created } = await client.createService(CreateServiceRequest.create({ spec }), { signal: t.signal });
+  fake.settle();
+  const ports = fake.running(created?.id ?? "")[0]?.ports ?? [];
+  assert.deepEqual(
+    ports.map((port) => `${port.publishedPort} ${port.behindFirewall}`),
+    ["8080 false", "30007 false", "0 false"],
   );
 });
 

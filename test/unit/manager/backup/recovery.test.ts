@@ -21,7 +21,7 @@ import { BackupRepository } from "../../../../proto/gen/backup-specs.ts";
 import { InfoResponse, RecoverRequest, VersionResponse } from "../../../../proto/gen/local.ts";
 import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
 import { RedisSetting } from "../../../../proto/gen/redis.ts";
-import { ServiceSpec, VolumePolicy } from "../../../../proto/gen/specs.ts";
+import { EndpointSpec, ServiceSpec, VolumePolicy } from "../../../../proto/gen/specs.ts";
 import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { recoveryOf } from "../../../../proto/model/recovery.ts";
 import { withMeta } from "../../../../proto/model/service/stack.ts";
@@ -193,6 +193,17 @@ test("the recovery is not complete while a service that was running has no node"
   await join(cluster, "x");
   await join(cluster, "y", "host-c");
   await exits(0, recover(cluster, ""));
+});
+
+test("a recovery keeps the numbers of published ports, and whether the firewall applies to each", async (t) => {
+  const cluster = await open(t);
+  const onHost = { targetPort: 82, publishedPort: 82, publishMode: 1 };
+  const ports = [{ targetPort: 80 }, { targetPort: 81, keptOpen: true }, onHost];
+  cluster.start("web", [], { endpoint: EndpointSpec.create({ ports }) });
+  await exits(0, recover(cluster, `${START} --skip data`));
+  await join(cluster, "x");
+  const after = cluster.first("web").ports.map((port) => `${port.publishedPort} ${port.behindFirewall}`);
+  assert.deepEqual(after, ["30000 true", "30001 false", "82 true"]);
 });
 
 test("a restore whose node goes down starts over on another", async (t) => {
