@@ -158,7 +158,13 @@ export const FEATURES: readonly Feature[] = [
   {
     level: 5,
     what: "an inherited process limit",
-    fields: ["Service.unlimitedVersion?", "TaskSpec.limits.inheritsPids?"],
+    fields: [
+      "Service.unlimitedVersion?",
+      "TaskSpec.limits.inheritsPids?",
+      "TaskSpec.reservations.inheritsPids?",
+      "Node.description.resources.inheritsPids?",
+      "VolumeJob.work.restoreTest.command.limits.inheritsPids?",
+    ],
     otherwise: "leave out at first",
   },
   { level: 5, what: "--anonymous-volumes", fields: ["ServiceSpec.anonymousVolumes?"], otherwise: "refuse" },
