@@ -4,7 +4,7 @@
 
 import type { NetworkComponent, NetworkSandbox, NetworkTable, Resolver } from "./component.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { SwarmError, unavailable } from "../../proto/base/errors.ts";
+import { type SwarmError, unavailable } from "../../proto/base/errors.ts";
 import type { Logger } from "../../proto/base/log.ts";
 import type { Notifier } from "../../proto/base/notifier.ts";
 import { Semaphore } from "../../proto/base/semaphore.ts";
@@ -22,9 +22,8 @@ import type { PortUser } from "./bridge/shared-ports.ts";
 import { NetworkDiagnostics, type DiagnosedNode } from "./path/diagnostics.ts";
 import type { NetworkAttachRequest, NetworkRequest, Reservation, TaskNetworkState } from "./request.ts";
 import { NetworkComponents } from "./components.ts";
-import { repairPeriodically } from "./repair-timer.ts";
-import { watchRules } from "./rules-watch.ts";
-import { ProtectionFile } from "./table/protection-file.ts";
+import { startRepairs } from "./repairs.ts";
+import { ProtectionFile, mayChangeProtection } from "./table/protection-file.ts";
 import { TableFile } from "./table/table-file.ts";
 import { NetworkTableCopy } from "./table/table.ts";
 import { TableWaiters } from "./table/table-waiters.ts";
@@ -84,7 +83,6 @@ export class ClusterNetworks {
   #listenAddr = "";
   #address: NodeAddress = { advertised: "", dataPathAddr: "" };
   #stopRepairs: () => void = () => undefined;
-  #stopWatch: () => void = () => undefined;
   readonly #survey: NetworkDiagnostics;
 
   constructor(options: ClusterNetworksOptions) {
@@ -107,21 +105,7 @@ export class ClusterNetworks {
 
   async start(signal: AbortSignal): Promise<void> {
     await this.#options.bridge.start(signal);
-    this.#stopRepairs = repairPeriodically(this.#options, (until) => this.#repair(until));
-    const { bridge, clock } = this.#options;
-    const stopping = new AbortController();
-    const stop = watchRules({
-      worker: bridge.worker,
-      clock,
-      repair: async () => {
-        await bridge.repair();
-        await this.#repair(stopping.signal);
-      },
-    });
-    this.#stopWatch = () => {
-      stop();
-      stopping.abort(new SwarmError("Cancelled", "node networking is stopping"));
-    };
+    this.#stopRepairs = startRepairs(this.#options, (until) => this.#repair(until));
   }
 
   /** Restores the saved network table. `listenAddr` is the host:port that the node listens on as a manager. */
@@ -209,7 +193,7 @@ export class ClusterNetworks {
       await this.#file.discardIfEncrypting(message, this.#table);
       const changes = this.#table.take(message);
       if (changes === undefined) return undefined;
-      if (!this.#table.isFromDisk) this.protectionFile.note(this.#table);
+      if (!this.#table.isFromDisk && mayChangeProtection(message, changes)) this.protectionFile.note(this.#table);
       if (changes.nodes.size > 0) this.#survey.measureSoon();
       const self = this.#table.nodes.get(this.#nodeId ?? "");
       // The kernel comes first, because task starts and stops wait for it.
@@ -322,7 +306,6 @@ export class ClusterNetworks {
   /** `remove` deletes all kernel state. Without it, the networks keep working. */
   async stop(options: { readonly remove: boolean }, signal: AbortSignal): Promise<void> {
     this.#stopRepairs();
-    this.#stopWatch();
     this.#survey.stop();
     await this.#turn.run(() => this.#components.stop(options, signal), signal);
     await this.#options.tunnel?.stop(options, signal);

@@ -13,7 +13,6 @@ import {
   createVolumeHandlers,
   JoinKey,
   killOrphans,
-  joinCluster,
   withChanges,
 } from "../../agent/index.ts";
 import type { BootstrapResult, ClusterControl, GroupManager, RestoreGroupRequest } from "../../manager/index.ts";
@@ -33,11 +32,10 @@ import type {
 } from "../../proto/gen/local.ts";
 import { NodeRole, NodeSpec_Availability } from "../../proto/gen/specs.ts";
 import { newId } from "../../proto/model/ids.ts";
-import { tlsChannel } from "../../proto/rpc/channel.ts";
 import { managerAddr } from "./addresses/addresses.ts";
 import { NodeLock, lockedError } from "./autolock/node-lock.ts";
 import { type LockedNode, startIfLocked } from "./autolock/start-locked.ts";
-import { type NodeAddresses, writeAddresses } from "./addresses/config.ts";
+import type { NodeAddresses } from "./addresses/config.ts";
 import { diskUsage } from "./host/disk-usage.ts";
 import { healthOf } from "./health.ts";
 import { shutDownNode } from "./host/host-shutdown.ts";
@@ -49,7 +47,7 @@ import type { NodeAgentOptions } from "./membership/node-agent.ts";
 import { ManagerServer, loadManagers, managerOptions } from "./membership/manager-server.ts";
 import { Membership } from "./membership/membership.ts";
 import { UNSET_ADDRESSES, currentAddresses, newAddresses } from "./addresses/own-addresses.ts";
-import { joinRaftGroup } from "./membership/raft-group.ts";
+import { enterCluster } from "./membership/join-cluster.ts";
 import { recertify } from "./membership/rejoin.ts";
 
 /** How long `swarm join` waits for the first session. The join itself has already succeeded. */
@@ -58,9 +56,6 @@ const FIRST_SESSION_MS = 10_000;
 const ADOPTION_MS = 3_000;
 const POLL_MS = 20;
 const SHUTTING_DOWN = "this node is shutting down; restart tsswarmd first";
-
-const tunnelChecks = (): Promise<typeof import("./membership/tunnel-checks.ts")> =>
-  import("./membership/tunnel-checks.ts");
 
 export class SwarmNode {
   readonly imageHandlers: ReturnType<typeof createImageHandlers>;
@@ -211,7 +206,8 @@ export class SwarmNode {
       this.#requireNoCluster();
       const { addresses, note } = await newAddresses(this.#options, request);
       const { availability } = request;
-      const spec = await (await tunnelChecks()).newClusterSpec(this.#options, request.spec, signal);
+      const { newClusterSpec } = await import("./membership/tunnel-checks.ts");
+      const spec = await newClusterSpec(this.#options, request.spec, signal);
       const nodeId = newId(this.#options.random);
       const made = await this.#bootstrap(addresses, signal, (managers, options, csrPem) =>
         managers.create(
@@ -275,29 +271,15 @@ export class SwarmNode {
       if (found !== undefined && found.agent.connection.kind !== "connected")
         return this.#rejoin(found, request, signal);
       this.#requireNoCluster();
-      const { token, availability } = request;
       const remotes = request.remoteAddrs.map((addr) => managerAddr(addr));
       const { addresses } = await newAddresses(this.#options, request, remotes);
       try {
-        await writeAddresses(this.#nodeDir, addresses);
-        const identity = await joinCluster(
-          {
-            ...this.#identityOptions(),
-            remotes,
-            token,
-            availability,
-            dial: tlsChannel,
-            key: await this.#joinKey.for(token),
-            preflight: async (client, credentials) =>
-              (await tunnelChecks()).checkJoin({ ...this.#options, addresses }, { client, ...credentials }, signal),
-          },
+        const { identity, part } = await enterCluster(
+          { ...this.#options, addresses },
+          { ...request, remotes, identityOptions: this.#identityOptions(), joinKey: this.#joinKey },
           signal,
         );
         const { nodeId, role } = identity.info;
-        const part =
-          role === "manager"
-            ? await joinRaftGroup({ ...this.#options, identity, addresses }, remotes, signal)
-            : undefined;
         const membership = await this.#open(identity, { addresses, part }, signal);
         await this.#untilSession(membership, signal);
         this.#joinKey.clear();

@@ -9,7 +9,10 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import { errorText, hasErrno } from "../../../proto/base/errors.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { ProtectionInUse } from "../../../proto/gen/dispatcher.ts";
+import type { NetworkTableMessage } from "../../../proto/gen/networks.ts";
+import { isRoutingKind } from "../../../proto/model/network/entry-id.ts";
 import { type KnownNetworks, encryptionInUse, servedRoutes } from "../../../proto/model/network/protection.ts";
+import type { TableChanges } from "../component.ts";
 
 export interface ProtectionPaths {
   readonly withHashes: string;
@@ -19,6 +22,18 @@ export interface ProtectionPaths {
 }
 
 type Member = Pick<ProtectionInUse, "clusterId" | "nodeId">;
+
+/** Most messages have only endpoints. A table of several messages counts all its nodes and networks as changed. */
+export function mayChangeProtection(
+  { changes, complete }: NetworkTableMessage,
+  { networks, nodes }: TableChanges,
+): boolean {
+  return (
+    complete ||
+    networks.size + nodes.size > 0 ||
+    changes.some(({ item }) => item !== undefined && isRoutingKind(item.$case))
+  );
+}
 
 export class ProtectionFile {
   readonly #options: { readonly clock: Clock; readonly logger: Logger };

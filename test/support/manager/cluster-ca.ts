@@ -15,6 +15,7 @@ import { newKeyAndRequest } from "../../../agent/identity/csr.ts";
 import { Authority, type Root, createRoot } from "../../../manager/ca/authority.ts";
 import { nodeCaHandlers } from "../../../manager/ca/handlers.ts";
 import { rootCaObject } from "../../../manager/ca/tokens.ts";
+import type { TunnelProbeDeps } from "../../../manager/ca/tunnel-probe.ts";
 import { ACCESS } from "../../../manager/rpc/access.ts";
 import type { Proposer } from "../../../manager/store/proposer.ts";
 import { Store } from "../../../manager/store/store.ts";
@@ -64,11 +65,15 @@ export interface CaServer {
 }
 
 /** Serves NodeCa on loopback with a manager certificate. */
-export async function serveCa(ca: ClusterCa, clock: Clock = systemClock): Promise<CaServer> {
+export async function serveCa(
+  ca: ClusterCa,
+  clock: Clock = systemClock,
+  probe: TunnelProbeDeps = {},
+): Promise<CaServer> {
   let identity = await ca.certify({ role: "manager" });
   const credentials = serverCredentials(() => identity);
   const server = new RpcServer({ logger: silentLogger, callerOf: (call) => tlsCallerOf(call, clock) });
-  const handlers = nodeCaHandlers({ store: ca.store, clock, random: seededRandom(7), logger: silentLogger });
+  const handlers = nodeCaHandlers({ ...probe, store: ca.store, clock, random: seededRandom(7), logger: silentLogger });
   server.add(NodeCaService, handlers, ACCESS.nodeCa);
   const port = await server.listenTls("127.0.0.1:0", credentials);
   return {
