@@ -5,6 +5,7 @@ import type { Random } from "../../proto/base/random.ts";
 import { NodeStatus_State, RestoreHold, TaskStatus } from "../../proto/gen/objects.ts";
 import { newId } from "../../proto/model/ids.ts";
 import { sharesRouter } from "../../proto/model/network/nat.ts";
+import { isDown } from "../../proto/model/node.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { keptTasks } from "../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
@@ -52,11 +53,7 @@ export async function beginHold(
     .view()
     .nodes.all()
     .filter(({ status }) => !hasLeftCluster(status));
-  // A node that was down may have come back, so it gets the same time to connect as the others.
-  for (const node of nodes.filter(({ status }) => status.state === NodeStatus_State.DOWN)) {
-    const status = { ...node.status, state: NodeStatus_State.UNKNOWN, message: "", downAtMs: undefined };
-    await draft.update((tx) => tx.nodes.update({ ...node, status }));
-  }
+  await awaitDownNodes(draft);
   await renewUnstarted(draft, self.random);
   const replaced = replacedNodes(nodes, self);
   await draft.update((tx) =>
@@ -68,6 +65,17 @@ export async function beginHold(
       replacedNodeIds: replaced.map(({ id }) => id),
     }),
   );
+}
+
+/** A node that was down may have come back, so it gets the same time to connect as the others. */
+export async function awaitDownNodes(draft: Store): Promise<void> {
+  for (const node of draft
+    .view()
+    .nodes.all()
+    .filter((each) => isDown(each) && !hasLeftCluster(each.status))) {
+    const status = { ...node.status, state: NodeStatus_State.UNKNOWN, message: "", downAtMs: undefined };
+    await draft.update((tx) => tx.nodes.update({ ...node, status }));
+  }
 }
 
 /** The nodes whose address the restoring host has taken. */

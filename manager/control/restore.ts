@@ -4,7 +4,7 @@ import { equalValues } from "../../proto/base/equal.ts";
 import { type WarningText, asWarning } from "../../proto/base/warning.ts";
 import { type RestoreDifference, RestoreStatus, type ServiceWithoutSecrets } from "../../proto/gen/restore.ts";
 import { FILE_KIND_NAMES, versionId } from "../../proto/model/secrets/files.ts";
-import { nodeName } from "../../proto/model/node.ts";
+import { isDown, nodeName } from "../../proto/model/node.ts";
 import type { NormalizedTask, NormalizedTaskSpec } from "../../proto/model/objects.ts";
 import {
   APPLY_COMMAND,
@@ -18,11 +18,10 @@ import { isJob } from "../../proto/model/service/mode.ts";
 import { taskName } from "../../proto/model/task/name.ts";
 import { isTerminal, taskStateName, wantsToRun } from "../../proto/model/task/state.ts";
 import { recoveryWarnings } from "../../proto/model/recovery.ts";
-import type { RouteConfig } from "../../proto/gen/route-specs.ts";
-import { isRestricted, siteNames, taskRoutesOf } from "../../proto/model/routes/routes.ts";
-import { NOBODY, NO_USERS } from "../routing/protection/kept.ts";
-import { awaitedRouters } from "../store/restored.ts";
-import { readOptionFile } from "../routing/resources.ts";
+import { isRestricted, routeName, routesOf, siteNames, taskRoutesOf } from "../../proto/model/routes/routes.ts";
+import { routerConfigOf } from "../routing/entries.ts";
+import { NOBODY, awaitedRouters, incompleteProblem } from "../routing/protection/restored.ts";
+import { passwordsOf, resourceProblem } from "../routing/resources.ts";
 import { liveServices } from "../store/lookups.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
@@ -36,7 +35,12 @@ export function restoreStatus(view: ReadTx): RestoreStatus {
     .all()
     .flatMap(({ spec, unconfirmed }) => (unconfirmed ? [spec.name] : []))
     .sort(compareText);
-  if (hold === undefined) return { ...RestoreStatus.create(), unconfirmedUsers, ...routeStatus(view) };
+  if (hold === undefined) {
+    const awaitedNodes = awaitedRouters(view)
+      .flatMap((node) => (isDown(node) ? [] : nodeName(node)))
+      .sort(compareText);
+    return { ...RestoreStatus.create(), awaitedNodes, unconfirmedUsers, ...routeStatus(view) };
+  }
   const { awaited, down } = unreportedNodes(view);
   const kept = keptTasks(view)
     .filter(({ desiredState, status }) => wantsToRun(desiredState) || !isTerminal(status.state))
@@ -57,16 +61,22 @@ export function restoreStatus(view: ReadTx): RestoreStatus {
 
 function routeStatus(view: ReadTx): Pick<RestoreStatus, "awaitedRouters" | "closedRoutes" | "openRoutes"> {
   const restored = view.clusters.all()[0]?.restoredProtection;
-  const routes = restored === undefined ? [] : liveServices(view).flatMap(({ spec }) => taskRoutesOf(spec));
-  const namesOf = (isListed: (route: RouteConfig) => boolean): string[] =>
-    routes.filter(isListed).flatMap(siteNames).sort(compareText).slice(0, LISTED_MAX);
+  const specs = restored === undefined ? [] : liveServices(view).map(({ spec }) => spec);
+  const open =
+    restored?.routesReportedAtMs === 0 ? specs.flatMap(taskRoutesOf).filter((each) => !isRestricted(each)) : [];
+  const closed = specs.flatMap(routesOf).flatMap((route) => {
+    const problem = resourceProblem(view, route) ?? incompleteProblem(route, passwordsOf(view, route));
+    return problem === undefined ? [] : `${routeName(route)}: ${problem}`;
+  });
+  const { dashboard } = routerConfigOf(view);
+  if (dashboard?.allow[0] === NOBODY)
+    closed.push(
+      `${routeName(dashboard)}: it admits nobody, because its allow-list changed after the restored backup: set it with \`tsswarm swarm update --dashboard-route\``,
+    );
   return {
-    awaitedRouters: routes.length === 0 ? [] : awaitedRouters(view).map(nodeName).toArray().sort(compareText),
-    openRoutes: restored?.routesReportedAtMs === 0 ? namesOf((route) => !isRestricted(route)) : [],
-    closedRoutes: namesOf((route) => {
-      const passwords = readOptionFile(view, route, "secret").value?.toString() ?? NO_USERS;
-      return route.allow[0] === NOBODY || passwords.endsWith(NO_USERS);
-    }),
+    awaitedRouters: awaitedRouters(view).map(nodeName).sort(compareText),
+    openRoutes: open.flatMap(siteNames).sort(compareText).slice(0, LISTED_MAX),
+    closedRoutes: closed.sort(compareText).slice(0, LISTED_MAX),
   };
 }
 
@@ -83,7 +93,7 @@ export function applyRestore(store: Store): Promise<RestoreStatus> {
 
 export function restoreWarnings(view: ReadTx): readonly WarningText[] {
   const hold = restoreHoldOf(view);
-  if (awaitedRouters(view).some(Boolean) && liveServices(view).some(({ spec }) => taskRoutesOf(spec).length > 0))
+  if (awaitedRouters(view).length > 0)
     return [asWarning("recovery-progress", `no route is served since the restore; ${STATUS_COMMAND} says why`)];
   if (hold === undefined) return recoveryWarnings(view);
   return hold.applying

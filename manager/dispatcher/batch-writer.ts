@@ -18,6 +18,7 @@ export type Write = (tx: WriteTx) => number;
 
 const WAITING_MAX = 200_000;
 const BYTES_MAX = DEFAULTS.transactionBytesMax / 2;
+const STOPPING = "the manager is stopping";
 
 interface Caller {
   left: number;
@@ -34,6 +35,7 @@ export class BatchWriter {
   readonly #window: BatchWindow;
   readonly #notice = new Notifier();
   #waiting: Item[] = [];
+  #hasStopped = false;
 
   constructor(options: { readonly store: Store; readonly window: BatchWindow }) {
     this.#store = options.store;
@@ -46,6 +48,7 @@ export class BatchWriter {
    */
   async write(writes: readonly Write[]): Promise<void> {
     if (writes.length === 0) return;
+    if (this.#hasStopped) throw unavailable(STOPPING);
     if (this.#waiting.length + writes.length > WAITING_MAX)
       throw exhausted("the manager has too many reports queued; try again later");
     const caller: Caller = { left: writes.length, done: Promise.withResolvers() };
@@ -54,7 +57,7 @@ export class BatchWriter {
     await caller.done.promise;
   }
 
-  /** Writes until the signal aborts, then rejects the queued writes. */
+  /** Writes until the signal aborts, then rejects the queued writes and all later ones. */
   async run(signal: AbortSignal): Promise<void> {
     try {
       for (;;) {
@@ -64,7 +67,8 @@ export class BatchWriter {
         await this.#flush(signal);
       }
     } finally {
-      const stopped = unavailable("the manager is stopping");
+      this.#hasStopped = true;
+      const stopped = unavailable(STOPPING);
       for (const { caller } of this.#waiting) caller.done.reject(stopped);
       this.#waiting = [];
     }

@@ -42,6 +42,7 @@ import { PathReports } from "./network/path-reports.ts";
 import { Routers } from "./network/routers.ts";
 import { hostOf } from "../../proto/model/network/node-address.ts";
 import { keepEncryption } from "./restore/encryption.ts";
+import { noteEndOfWait } from "./restore/route-writes.ts";
 import { keyOwner, keysOf } from "./network/tunnel-keys.ts";
 import { type HostsOptions, NodeLiveness } from "./liveness/node-liveness.ts";
 import { RegistrationQueue } from "./registration-queue.ts";
@@ -99,7 +100,7 @@ export class Dispatcher {
       store,
       window: new BatchWindow({ clock, windowMs: WINDOW_MS, burst: STATUS_BURST }),
     });
-    this.#restoreReports = new RestoreReports({ store, writer: this.#writer });
+    this.#restoreReports = new RestoreReports({ store, clock, writer: this.#writer });
     this.#sessions = new SessionRegistry(options);
     this.#arrivals = new RegistrationQueue(clock);
     this.#paths = new PathReports(clock);
@@ -239,7 +240,7 @@ export class Dispatcher {
       // It comes first, so that the node never gets a table with less encryption than it has.
       if (store.view().nodes.get(nodeId)?.mayRejoin === true && request.encryption !== undefined)
         await this.#writer.write([keepEncryption(request.encryption)]);
-      await this.#writer.write([ready]);
+      await this.#writer.write(wantsTasks ? [noteEndOfWait, ready] : [ready]);
       let reported: Pick<SessionMessage, "node" | "managers" | "hasMovingTasks" | "trust"> | undefined;
       let announced = new Set<string>();
       for (;;) {

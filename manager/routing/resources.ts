@@ -10,6 +10,7 @@ import { hasLogin, optionFile } from "../../proto/model/routes/routes.ts";
 import { type FileKindName, versionId } from "../../proto/model/secrets/files.ts";
 import { liveServiceNamed } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
+import { closedProblem } from "./protection/restored.ts";
 import { liveRoutes, routeId } from "./stored-routes.ts";
 
 type Found<T> = { readonly value: T; readonly problem?: never } | { readonly value?: never; readonly problem: string };
@@ -19,7 +20,7 @@ export function resourcesOf(view: ReadTx, route: RouteConfig): RouteResources | 
   if (!hasLogin(route) && optionFile(route, "config") === "") return undefined;
   const auth = route.options?.forwardAuth;
   return {
-    htpasswd: readOptionFile(view, route, "secret").value?.toString() ?? "",
+    htpasswd: passwordsOf(view, route),
     forwardAuthRouteId: (auth && findAuthRoute(view, auth).value) ?? "",
     errorPage: readOptionFile(view, route, "config").value ?? Buffer.alloc(0),
   };
@@ -28,11 +29,18 @@ export function resourcesOf(view: ReadTx, route: RouteConfig): RouteResources | 
 /** Why the route lacks something that it names, with the fix. */
 export function resourceProblem(view: ReadTx, route: RouteConfig): string | undefined {
   const auth = route.options?.forwardAuth;
+  const isRestored = view.clusters.all()[0]?.restoredProtection !== undefined;
   return (
     (auth && findAuthRoute(view, auth).problem) ??
     readOptionFile(view, route, "secret").problem ??
+    (isRestored ? closedProblem(route, passwordsOf(view, route)) : undefined) ??
     readOptionFile(view, route, "config").problem
   );
+}
+
+/** Empty if the route has no valid password file. */
+export function passwordsOf(view: ReadTx, route: RouteConfig): string {
+  return readOptionFile(view, route, "secret").value?.toString() ?? "";
 }
 
 /** Returns the current content of the route's password file or error page as UTF-8. It is empty if there is none. */

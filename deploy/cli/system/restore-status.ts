@@ -46,7 +46,7 @@ export function warnOfRoutes(context: Context, { awaitedRouters, closedRoutes, o
   if (awaitedRouters.length > 0)
     print(
       context,
-      `No route is served until one of these routers connects, because they know the latest protection: ${awaitedRouters.join(", ")}. If all are lost, remove them with 'tsswarm node rm --force'.`,
+      `No route is served yet, because these routers may know newer protection than the backup: ${awaitedRouters.join(", ")}. If they do not connect by themselves, run on them what 'tsswarm swarm join-token worker' prints, without leaving first. Remove lost ones with 'tsswarm node rm --force'. Then see ${STATUS_COMMAND}.`,
     );
   if (openRoutes.length > 0)
     warn(
@@ -56,12 +56,5 @@ export function warnOfRoutes(context: Context, { awaitedRouters, closedRoutes, o
         `WARNING: no router has reported protection that was added after the backup. Without one, these routes are open to everybody: ${openRoutes.join(", ")}.`,
       ),
     );
-  if (closedRoutes.length > 0)
-    warn(
-      context,
-      asWarning(
-        "restore-lacks",
-        `WARNING: these routes admit nobody until you set their passwords or allow-lists again: ${closedRoutes.join(", ")}.`,
-      ),
-    );
+  for (const route of closedRoutes) warn(context, asWarning("restore-lacks", `WARNING: route ${route}`));
 }

@@ -49,7 +49,7 @@ export function addRestore(command: Command, context: Context): void {
     if (status.held) printDifferences(context, status);
     else print(context, NOT_HELD);
     warnOfUnconfirmedUsers(context, status);
-    if (status.held || status.awaitedRouters.length > 0) warnOfRoutes(context, status);
+    warnOfRoutes(context, status);
   });
 }
 
@@ -89,7 +89,6 @@ async function restore(context: Context, file: string | undefined, options: Opti
     ? { backup: await readBackup(source, header, context.stdin), missingImages: [] }
     : await fetchBackup(context, source, header);
   const local = await context.local();
-  const isHeld = !header.apply;
   const missing = [...missingImages];
   for await (const restored of local.restoreCluster(backup, { signal: context.signal })) {
     const { addr, missingFiles = "", nodeId, unlockKey = "" } = restored;
@@ -99,16 +98,12 @@ async function restore(context: Context, file: string | undefined, options: Opti
   }
   await retry(context, () => warnOfEmptySecrets(context));
   warnOfUnconfirmedUsers(context, await retry(context, () => restoreStatus(context)));
-  if (isHeld) await printHold(context);
-  else await retry(context, () => warnOfLostEncryption(context));
-  warnOfRoutes(context, await retry(context, () => restoreStatus(context)));
-  if (missing.length > 0) throw preconditionError(`the state is restored, but without ${missing.join(", ")}`);
-}
-
-async function printHold(context: Context): Promise<void> {
   const status = await untilNodesReported(context);
-  if (status.held) printDifferences(context, status);
+  if (header.apply) await retry(context, () => warnOfLostEncryption(context));
+  else if (status.held) printDifferences(context, status);
   else print(context, "All nodes have reported, and no task differs from the backup.");
+  warnOfRoutes(context, status);
+  if (missing.length > 0) throw preconditionError(`the state is restored, but without ${missing.join(", ")}`);
 }
 
 async function apply(context: Context): Promise<void> {
@@ -116,6 +111,7 @@ async function apply(context: Context): Promise<void> {
   warnOfUnconfirmedUsers(context, before);
   if (!before.held) {
     print(context, NOT_HELD);
+    warnOfRoutes(context, before);
     return;
   }
   warnOfLostSecrets(context, before);

@@ -16,7 +16,8 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import { lostWritesNote, protectionNote } from "../../../proto/model/volume/protection.ts";
 import { LoadBook } from "../../placement/load-book.ts";
 import { displacedPredecessor } from "../../placement/standby.ts";
-import { resourceProblem } from "../../routing/resources.ts";
+import { incompleteProblem } from "../../routing/protection/restored.ts";
+import { passwordsOf, resourceProblem } from "../../routing/resources.ts";
 import type { Store } from "../../store/store.ts";
 import { slotKey } from "../../store/slot-name.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -161,7 +162,7 @@ function routeNotes(view: ReadTx, service: NormalizedService): readonly string[]
     const name = routeName(route);
     if (isInMaintenance(service, route))
       return `route ${name} is in maintenance: end it with \`tsswarm route maintenance off ${name}\``;
-    const problem = resourceProblem(view, route);
+    const problem = resourceProblem(view, route) ?? incompleteProblem(route, passwordsOf(view, route));
     return problem === undefined ? [] : `route ${name}: ${problem}`;
   });
 }

@@ -17,7 +17,7 @@ import {
 } from "../../routing/entries.ts";
 import { movingEntries } from "../../routing/moving-routes.ts";
 import { type LoginPages, loginPagesIn, withHttpsOnly } from "../../routing/protection/plain-logins.ts";
-import { awaitedRouters } from "../../store/restored.ts";
+import { awaitedRouters } from "../../routing/protection/restored.ts";
 import { resourcesOf } from "../../routing/resources.ts";
 import { isDraining, isRouter, liveRoutes } from "../../routing/stored-routes.ts";
 import type { StoreEvent } from "../../store/events.ts";
@@ -56,7 +56,7 @@ export class RoutingCatalog implements EntrySource {
     const { certificates, nodes, services, tasks } = view();
     this.#config = routerConfigOf(view());
     this.#loginPages = loginPagesIn(view());
-    this.#awaitsRouters = awaitedRouters(view()).some(Boolean);
+    this.#awaitsRouters = awaitedRouters(view()).length > 0;
     this.#setClusterRoutes();
     for (const service of services.all()) this.#setRoutes(service.id, routeEntries(service));
     this.#setMovingRoutes();
@@ -95,7 +95,7 @@ export class RoutingCatalog implements EntrySource {
     }
     if (events.length === 0 || events.some(({ kind }) => kind === "cluster" || kind === "node")) {
       keys.push(...this.#setClusterRoutes());
-      this.#awaitsRouters = awaitedRouters(this.#view()).some(Boolean);
+      this.#awaitsRouters = awaitedRouters(this.#view()).length > 0;
     }
     if (wasActive !== this.#isActive() || events.some(({ kind }) => kind === "cluster"))
       nodeIds = [...nodeIds, ...nodes.all().map(({ id }) => id)];

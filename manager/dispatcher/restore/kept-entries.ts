@@ -7,6 +7,7 @@ import type { NormalizedTask } from "../../../proto/model/objects.ts";
 import { restoreHoldOf, isUnidentified, keptTasks, unreportedNodes } from "../../../proto/model/restore.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../proto/model/task/state.ts";
 import type { Entry } from "../../../proto/model/network/entry-id.ts";
+import { awaitedRouters } from "../../routing/protection/restored.ts";
 import { awaitedForEncryption } from "../../store/restored.ts";
 import type { StoreEvent } from "../../store/events.ts";
 import type { ReadTx } from "../../store/tx.ts";
@@ -89,6 +90,9 @@ function claimsOf({ name, ports, virtualAddresses }: ServiceEntry): readonly str
  */
 export function keepsItsTable(view: ReadTx, nodeId: string): boolean {
   if (owesProtection(view, nodeId) || awaitedForEncryption(view).some((node) => !isDown(node))) return true;
+  // A table would have no routes yet, so a router that has reported would stop serving and forget its protection.
+  if (view.clusters.all()[0]?.restoredProtection?.routesReportedAtMs !== 0 && awaitedRouters(view).length > 0)
+    return true;
   const hold = restoreHoldOf(view);
   if (hold === undefined) return false;
   if (unreportedNodes(view).awaited.length > 0) return true;

@@ -2,6 +2,7 @@
 // agent removes every task that is missing from its first assignments. Without a hold, only the protection in a
 // report counts.
 
+import type { Clock } from "../../../proto/base/clock.ts";
 import { exhausted } from "../../../proto/base/errors.ts";
 import { KeyedLock } from "../../../proto/base/keyed-lock.ts";
 import { Notifier } from "../../../proto/base/notifier.ts";
@@ -31,6 +32,7 @@ interface Report {
 
 export class RestoreReports {
   readonly #store: Store;
+  readonly #clock: Clock;
   readonly #writer: BatchWriter;
   readonly #reports = new WeakMap<Session, Report>();
   /** Notified on every commit. */
@@ -38,7 +40,8 @@ export class RestoreReports {
   /** Each report adds to the routes that the one before it has left. */
   readonly #turns = new KeyedLock();
 
-  constructor(options: { readonly store: Store; readonly writer: BatchWriter }) {
+  constructor(options: { readonly store: Store; readonly clock: Clock; readonly writer: BatchWriter }) {
+    this.#clock = options.clock;
     this.#store = options.store;
     this.#writer = options.writer;
   }
@@ -87,8 +90,10 @@ export class RestoreReports {
       const { nodeId } = session;
       if (lastPage.ingressEncrypted === true)
         await this.#writer.write([keepEncryption({ dataPath: true, networks: [], tunnelPort: 0 })]);
-      const served = { routes: report.routes, changedAtMs: lastPage.routesChangedAtMs ?? 0 };
-      await this.#turns.run("", () => this.#writer.write(reportedRouteWrites(this.#store.view(), nodeId, served)));
+      const served = { nodeId, routes: report.routes, changedAtMs: lastPage.routesChangedAtMs ?? 0 };
+      await this.#turns.run("", () =>
+        this.#writer.write(reportedRouteWrites(this.#store.view(), served, this.#clock.now())),
+      );
       await this.#writer.write(restoreReportWrites(this.#store.view(), nodeId, report.tasks));
       await this.#writer.write([protectionReported(nodeId), nodeReported(nodeId, lastPage.nodes)]);
       if (this.#reports.get(session) === report) this.#reports.delete(session);

@@ -16,6 +16,7 @@ import { hasLogin, isRedirect, isRestricted, optionFile, routesOf } from "../../
 import { RANGES_MAX } from "../../../proto/model/routes/validate.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { findAuthRoute } from "../resources.ts";
+import { NOBODY } from "./restored.ts";
 import { type Site, type Succession, sitesIn, successions } from "./successions.ts";
 
 type Spec = Pick<ServiceSpec, "name" | "routes">;
@@ -24,10 +25,6 @@ const SITES_NAMED_MAX = 5;
 
 /** What a report can add to a service, which is as much as a service can have. */
 const ADDED_MAX = { routes: 32, sites: 640 };
-/** An allow-list for no client, because an empty one admits all. */
-export const NOBODY = "0.0.0.0/32";
-/** A password file needs a user, and no password is known to have this hash. */
-export const NO_USERS: string = `nobody:{SHA}${"A".repeat(27)}=\n`;
 
 /** With "narrow", the result also admits no more than the earlier routes, and keeps their authentication and HTTPS. */
 export type Mode = "replace" | "narrow";

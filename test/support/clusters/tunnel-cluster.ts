@@ -31,9 +31,10 @@ export interface Agent {
 export class TunnelCluster {
   readonly clock: ManualClock = new ManualClock();
   readonly store: Store = memoryStore(this.clock);
-  readonly dispatcher: Dispatcher;
+  dispatcher: Dispatcher;
   readonly control: ClusterControl;
-  readonly #stop = new AbortController();
+  readonly #newDispatcher: () => Dispatcher;
+  #stop = new AbortController();
   readonly #work: Promise<unknown>[] = [];
   readonly #sessionIds = new Map<string, string>();
 
@@ -41,7 +42,8 @@ export class TunnelCluster {
     const { clock, store } = this;
     const random = seededRandom(7);
     const streams = new StreamBroker({ clock, random });
-    this.dispatcher = new Dispatcher({ store, clock, random, logger: silentLogger, streams, hosts });
+    this.#newDispatcher = () => new Dispatcher({ store, clock, random, logger: silentLogger, streams, hosts });
+    this.dispatcher = this.#newDispatcher();
     this.control = createControl({
       store,
       clock,
@@ -68,6 +70,17 @@ export class TunnelCluster {
     });
     await settled();
     return cluster;
+  }
+
+  /** Ends all sessions and calls, and starts another dispatcher over the same store. */
+  async changeLeader(): Promise<void> {
+    this.#stop.abort();
+    await Promise.allSettled(this.#work);
+    this.#stop = new AbortController();
+    this.#sessionIds.clear();
+    this.dispatcher = this.#newDispatcher();
+    this.#work.push(this.dispatcher.run(this.#stop.signal));
+    await this.settle();
   }
 
   /** Registers the node, whose ID is its hostname. A node that is registered describes itself again. */

@@ -4,20 +4,26 @@ import assert from "node:assert/strict";
 import { existsSync, mkdtempDisposableSync, readFileSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
-import { ProtectionFile } from "../../../../agent/network/table/protection-file.ts";
+import { ProtectionFile, mayChangeProtection } from "../../../../agent/network/table/protection-file.ts";
+import { NetworkTableCopy } from "../../../../agent/network/table/table.ts";
 import { taskReport } from "../../../../agent/task-report.ts";
 import { NodeLock } from "../../../../deploy/daemon/autolock/node-lock.ts";
 import { restoreProtection } from "../../../../manager/backup/restore-protection.ts";
 import { restoreStatus } from "../../../../manager/control/restore.ts";
-import { addFile } from "../../../../manager/control/secrets/stored.ts";
-import { NO_USERS } from "../../../../manager/routing/protection/kept.ts";
-import { resourcesOf } from "../../../../manager/routing/resources.ts";
+import { addFile, addVersion } from "../../../../manager/control/secrets/stored.ts";
+import { NO_USERS } from "../../../../manager/routing/protection/restored.ts";
+import { resourceProblem, resourcesOf } from "../../../../manager/routing/resources.ts";
+import { addRevision } from "../../../../manager/store/revisions.ts";
+import type { Store } from "../../../../manager/store/store.ts";
 import { defined } from "../../../../proto/base/assert.ts";
+import type { Clock } from "../../../../proto/base/clock.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { UpdateClusterRequest } from "../../../../proto/gen/control.ts";
 import { ProtectionInUse } from "../../../../proto/gen/dispatcher.ts";
-import { FileSpec } from "../../../../proto/gen/specs.ts";
+import { NetworkTableMessage } from "../../../../proto/gen/networks.ts";
+import { NodeStatus_State } from "../../../../proto/gen/objects.ts";
+import { FileSpec, FileReference } from "../../../../proto/gen/specs.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { parseRoute, printRoute } from "../../../../proto/model/routes/text.ts";
 import { LOCAL } from "../../../support/clusters/network-control.ts";
@@ -26,12 +32,15 @@ import { type Agent, TunnelCluster } from "../../../support/clusters/tunnel-clus
 import { passwordFile } from "../../../support/fixtures/password-file.ts";
 import { withWireGuard } from "../../../support/fixtures/tunnel-nodes.ts";
 import { addNode, addService, webSpec } from "../../../support/manager/cluster-state.ts";
+import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const OPEN = "a.test:80,tls=none";
 const LOCKED = `${OPEN},basic-auth=users`;
 const ENCRYPTED = { dataPath: true, networks: [], tunnelPort: 0 };
 const UNLOCK_KEY = `SWMKEY-1-${"A".repeat(43)}`;
 const BOB = passwordFile("bob").replace("ann", "bob");
+/** Within the skew that is allowed for the clocks. */
+const JUST_BEFORE_MS = new ManualClock().now() - 1;
 const users = (text: string) => ({ id: "f1", spec: FileSpec.create({ name: "users" }), data: Buffer.from(text) });
 
 function served(texts: readonly string[], htpasswd = passwordFile("new")): ProtectionInUse {
@@ -42,15 +51,22 @@ function served(texts: readonly string[], htpasswd = passwordFile("new")): Prote
 /** Host m has restored a backup with the nodes a and b, without a hold. */
 async function restored(
   t: TestContext,
-  saved: { routes: readonly string[]; passwords?: string; own?: ProtectionInUse; encryptDataPath?: boolean },
+  saved: {
+    routes: readonly string[];
+    passwords?: string;
+    own?: ProtectionInUse;
+    encryptDataPath?: boolean;
+    prepare?: (store: Store, clock: Clock) => Promise<unknown>;
+  },
 ) {
   const cluster = await TunnelCluster.open(t);
-  const { clock, dispatcher, store } = cluster;
+  const { clock, store } = cluster;
   await cluster.update({ encryptDataPath: saved.encryptDataPath ?? true });
   await addService(store, "s1", { spec: { ...webSpec(), routes: { routes: saved.routes.map(parseRoute) } } });
   const { passwords } = saved;
   if (passwords !== undefined) await store.update((tx) => addFile(tx, "secret", users(passwords)));
   for (const id of ["a", "b"]) await addNode(store, id, { mayRejoin: true });
+  await saved.prepare?.(store, clock);
   await restoreProtection(store, { nodeId: "m", advertiseAddr: "10.0.0.1:2377", protection: saved.own }, clock.now());
   const manager = await cluster.register(withWireGuard("m"));
   const report = async (nodeId: string, protection: ProtectionInUse): Promise<Agent> => {
@@ -58,7 +74,7 @@ async function restored(
     assert.equal(agent.table.sequence, 0, "a node keeps its table until it has reported");
     for (const page of taskReport([], undefined, protection)) {
       const request = { sessionId: agent.sessionId, updates: [], report: page };
-      await Promise.all([dispatcher.handlers.updateTaskStatus(request, agent.context), cluster.settle()]);
+      await Promise.all([cluster.dispatcher.handlers.updateTaskStatus(request, agent.context), cluster.settle()]);
     }
     await cluster.settle();
     return agent;
@@ -68,24 +84,101 @@ async function restored(
     manager,
     report,
     routes: () => routesOf(defined(store.view().services.get("s1"), "service s1").spec).map(printRoute),
-    passwords: () => resourcesOf(store.view(), parseRoute(LOCKED))?.htpasswd.replace(/^#.*\n/, ""),
+    passwords: () => resourcesOf(store.view(), parseRoute(LOCKED))?.htpasswd.replace(/^#.*\n/gm, ""),
     isEncrypted: () => store.view().clusters.all()[0]?.spec.encryptDataPath,
   };
+}
+
+function markDown(store: Store, id: string): Promise<unknown> {
+  const node = defined(store.view().nodes.get(id), id);
+  return store.update((tx) => tx.nodes.update({ ...node, status: { ...node.status, state: NodeStatus_State.DOWN } }));
 }
 
 function routesIn({ table }: Agent): readonly unknown[] {
   return [...table.routing.route.values()].map(({ config }) => config && printRoute(config));
 }
 
-test("no route is served until a router has reported, and then with its protection", async (t) => {
+test("no route is served until the routers have reported, and then with their protection", async (t) => {
   const { cluster, manager, passwords, report } = await restored(t, { routes: [OPEN] });
   assert.ok(manager.table.sequence > 0);
   assert.deepEqual(routesIn(manager), []);
   assert.deepEqual(restoreStatus(cluster.store.view()).awaitedRouters, ["host-a", "host-b"]);
+  const stale = await report("b", served([OPEN]));
+  assert.deepEqual([routesIn(manager), stale.table.sequence], [[], 0]);
+  assert.deepEqual(restoreStatus(cluster.store.view()).awaitedNodes, ["host-a"]);
   const router = await report("a", served([LOCKED]));
-  assert.deepEqual([manager, router].map(routesIn), [[LOCKED], [LOCKED]]);
+  assert.deepEqual([manager, router, stale].map(routesIn), [[LOCKED], [LOCKED], [LOCKED]]);
   assert.equal(passwords(), passwordFile("new"));
   assert.deepEqual(restoreStatus(cluster.store.view()).openRoutes, []);
+});
+
+test("a router that is down is awaited only until another has reported, and its return stops no route", async (t) => {
+  const { cluster, manager, report } = await restored(t, { routes: [OPEN] });
+  for (const id of ["a", "b"]) await markDown(cluster.store, id);
+  await cluster.settle();
+  assert.deepEqual(routesIn(manager), []);
+  await report("a", served([LOCKED]));
+  assert.deepEqual(routesIn(manager), [LOCKED]);
+  await cluster.register(withWireGuard("b"));
+  assert.deepEqual(routesIn(manager), [LOCKED]);
+});
+
+test("a stale restoring host waits for a router that was down in the backup, and loses its old password", async (t) => {
+  const { cluster, manager, passwords, report } = await restored(t, {
+    routes: [OPEN],
+    own: served([LOCKED], passwordFile("old") + BOB),
+    prepare: async (store, clock) => {
+      for (const id of ["a", "b"]) await markDown(store, id);
+      // Each write takes time.
+      const [now, skew] = [clock.now.bind(clock), { ms: 0 }];
+      t.mock.method(clock, "now", () => now() + (skew.ms += 1));
+    },
+  });
+  assert.equal(manager.table.sequence, 0);
+  await report("a", served([LOCKED], BOB));
+  await markDown(cluster.store, "b");
+  await cluster.settle();
+  assert.deepEqual([routesIn(manager), passwords()], [[LOCKED], BOB]);
+});
+
+test("a host that was away at the time of the backup widens nothing", async (t) => {
+  const route = "b.test:80,allow=10.0.0.0/8";
+  const own = { ...served(["b.test:80,allow=10.1.0.0/16,allow=192.0.2.0/24"]), changedAtMs: JUST_BEFORE_MS };
+  assert.deepEqual((await restored(t, { routes: [route], own })).routes(), ["b.test:80,allow=10.1.0.0/16"]);
+});
+
+test("routes that are created after the restore of a backup without routes wait for no router", async (t) => {
+  const { cluster, manager } = await restored(t, { routes: [] });
+  await addService(cluster.store, "s2", {
+    spec: { ...webSpec(), name: "new", routes: { routes: [parseRoute(OPEN)] } },
+  });
+  await cluster.settle();
+  assert.deepEqual(routesIn(manager), [OPEN]);
+});
+
+test("a new leader goes on waiting, wherever the old one stopped in a report", async (t) => {
+  for (let commits = 0, isDone = false; !isDone; commits += 1) {
+    const { cluster, passwords, report, routes } = await restored(t, { routes: [OPEN] });
+    await report("a", served([OPEN]));
+    const { context, sessionId } = await cluster.register(withWireGuard("b"));
+    const [page] = taskReport([], undefined, served([LOCKED]));
+    let [seen, changed] = [0, commits === 0 ? cluster.changeLeader() : undefined];
+    const unsubscribe = cluster.store.subscribe(
+      () => void ((seen += 1) === commits && (changed = cluster.changeLeader())),
+    );
+    const sent = cluster.dispatcher.handlers.updateTaskStatus({ sessionId, updates: [], report: page }, context);
+    await Promise.allSettled([sent, cluster.settle()]);
+    unsubscribe();
+    await (changed ?? cluster.changeLeader());
+    const manager = await cluster.register(withWireGuard("m"));
+    isDone = restoreStatus(cluster.store.view()).awaitedRouters.length === 0;
+    if (isDone) assert.ok(commits > 1, "a report was interrupted after its first write");
+    else {
+      assert.deepEqual(routesIn(manager), []);
+      await report("b", served([LOCKED]));
+    }
+    assert.deepEqual([routes(), routesIn(manager), passwords()], [[LOCKED], [LOCKED], passwordFile("new")]);
+  }
 });
 
 test("once the lost routers are removed, the backup's routes are served, and the open ones are named", async (t) => {
@@ -97,10 +190,12 @@ test("once the lost routers are removed, the backup's routes are served, and the
   assert.deepEqual(restoreStatus(cluster.store.view()).openRoutes, ["a.test"]);
 });
 
-test("the restoring host's own protection applies at once, if it is newer and from this cluster", async (t) => {
+test("the restoring host's own protection applies, if it is newer and from this cluster", async (t) => {
   const own = { ...served([LOCKED]), encryption: ENCRYPTED };
   const saved = { routes: [OPEN], passwords: passwordFile("old"), encryptDataPath: false };
-  const { isEncrypted, manager, passwords } = await restored(t, { ...saved, own });
+  const { cluster, isEncrypted, manager, passwords } = await restored(t, { ...saved, own });
+  for (const id of ["a", "b"]) await markDown(cluster.store, id);
+  await cluster.settle();
   assert.deepEqual([routesIn(manager), passwords(), isEncrypted()], [[LOCKED], passwordFile("new"), true]);
   for (const change of [{ clusterId: "other" }, { changedAtMs: -4_000_000 }]) {
     const other = await restored(t, { ...saved, own: { ...own, ...change } });
@@ -133,9 +228,45 @@ test("a report widens nothing that the backup or another router has", async (t) 
     "e.test:80,http=redirect,basic-auth=users",
   ].map((text) => printRoute(parseRoute(text)));
   assert.deepEqual([state.routes(), state.passwords()], [narrowed, BOB]);
+  const closed = () => restoreStatus(state.cluster.store.view()).closedRoutes;
+  assert.match(closed()[0] ?? "", /^a\.test: it rejects the users whose .* `tsswarm secret set users FILE`/);
   await state.report("b", served(routes));
   assert.deepEqual([state.routes(), state.passwords()], [narrowed, NO_USERS]);
-  assert.deepEqual(restoreStatus(state.cluster.store.view()).closedRoutes, ["a.test", "c.test", "e.test"]);
+  assert.deepEqual(
+    closed().map((text) => /^(.*): it admits nobody/.exec(text)?.[1]),
+    ["a.test", "c.test", "e.test"],
+  );
+  const problem = () => resourceProblem(state.cluster.store.view(), parseRoute(LOCKED));
+  assert.match(problem() ?? "", /admits nobody.* `tsswarm secret set users FILE`/);
+  await state.cluster.store.update((tx) => addVersion(tx, "secret", users(BOB)));
+  assert.equal(problem(), undefined);
+});
+
+test("a removed user stays out if the file is then an earlier version, or if tasks read it too", async (t) => {
+  const both = BOB + passwordFile("old");
+  const added = (store: Store) => store.update((tx) => addVersion(tx, "secret", users(both)));
+  const spec = {
+    ...webSpec({ secrets: [FileReference.create({ id: "f1", name: "users", version: 1 })] }),
+    name: "app",
+  };
+  const cases = [
+    { passwords: BOB, prepare: added, changedAtMs: 2 ** 50, routes: [LOCKED], left: BOB },
+    { passwords: BOB, prepare: added, changedAtMs: JUST_BEFORE_MS, routes: [LOCKED], left: both },
+    ...[
+      { routes: [LOCKED], left: BOB },
+      { routes: [OPEN], left: both },
+    ].map((each) => ({
+      ...each,
+      passwords: both,
+      prepare: (store: Store) => addService(store, "s2", { spec }),
+      changedAtMs: 2 ** 50,
+    })),
+  ];
+  for (const { changedAtMs, left, ...saved } of cases) {
+    const { passwords, report } = await restored(t, saved);
+    await report("a", { ...served([LOCKED], BOB), changedAtMs });
+    assert.equal(passwords(), left);
+  }
 });
 
 test("a report adds a bounded number of routes, which differ from the backup's only in their protection", async (t) => {
@@ -145,12 +276,28 @@ test("a report adds a bounded number of routes, which differ from the backup's o
   assert.deepEqual(routes(), [OPEN, ...paths.slice(0, 32)]);
 });
 
-test("a router that returns long after the first has no say", async (t) => {
-  const { cluster, report, routes } = await restored(t, { routes: [LOCKED] });
-  await report("a", served([LOCKED]));
-  await cluster.clock.advance(600_000);
-  await report("b", served([`${LOCKED},allow=10.0.0.0/8`]));
-  assert.deepEqual(routes(), [LOCKED]);
+for (const isChanged of [false, true])
+  test(`a router that returns late ${isChanged ? "leaves routes alone that a user has set" : "protects the backup's routes"}`, async (t) => {
+    const { cluster, report, routes } = await restored(t, { routes: [OPEN] });
+    await report("a", served([OPEN]));
+    await cluster.clock.advance(600_000);
+    const chosen = `${OPEN},compress`;
+    if (isChanged)
+      await cluster.store.update((tx) => {
+        const service = defined(tx.services.get("s1"), "service s1");
+        const spec = { ...service.spec, routes: { routes: [parseRoute(chosen)] } };
+        tx.services.update(addRevision(tx, { ...service, spec }, { id: "r1", author: "ann", action: "update" }));
+      });
+    await report("b", served([LOCKED]));
+    assert.deepEqual(routes(), [isChanged ? chosen : LOCKED]);
+  });
+
+test("only a message with routes, nodes or networks can change a node's protection", () => {
+  const changes = (["endpoint", "service", "route", "certificate", "node", "network"] as const).map(($case) => {
+    const message = NetworkTableMessage.create({ resultsIn: 1, changes: [{ item: { $case, value: {} } }] });
+    return mayChangeProtection(message, defined(new NetworkTableCopy().take(message), "changes"));
+  });
+  assert.deepEqual(changes, [false, false, true, true, true, true]);
 });
 
 test("no node gets a table in clear while the lost cluster's nodes may still connect", async (t) => {

@@ -17,7 +17,7 @@ import { RoutingCluster } from "../../../support/clusters/routing-cluster.ts";
 import { passwordFile } from "../../../support/fixtures/password-file.ts";
 import { beginHold } from "../../../../manager/backup/restore-hold.ts";
 import { restoreProtection } from "../../../../manager/backup/restore-protection.ts";
-import { NO_USERS } from "../../../../manager/routing/protection/kept.ts";
+import { NO_USERS } from "../../../../manager/routing/protection/restored.ts";
 import { servedRoutes } from "../../../../proto/model/network/protection.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import { silentLogger } from "../../../../proto/base/log.ts";
@@ -116,7 +116,7 @@ for (const saved of [undefined, "old"])
     for (const report of await lostReport(...later, "d.test:80,compress")) await send({ report });
     const [first] = routesOf(service().spec);
     assert.deepEqual(routesOf(service().spec).map(printRoute), [...later, "d.test:80"]);
-    const passwords = first && resourcesOf(store.view(), first)?.htpasswd.replace(/^#.*\n/, "");
+    const passwords = first && resourcesOf(store.view(), first)?.htpasswd.replace(/^#.*\n/gm, "");
     assert.equal(passwords, saved === undefined ? passwordFile("new") : NO_USERS);
   });
 

@@ -18,6 +18,17 @@ const HELD: RestoreStatus = {
   servicesWithoutSecrets: [{ service: "db", secrets: ["password"] }],
 };
 
+function restoredControl(encryptDataPath: boolean) {
+  return {
+    getCluster: () => Promise.resolve(Cluster.create({ spec: { encryptDataPath } })),
+    getRestore: () => Promise.resolve(RestoreStatus.create()),
+    listBackupDestinations: () => Readable.from([{ destinations: [] }]),
+    listFiles: () => Readable.from([{ files: [] }]),
+    getSso: () => Promise.resolve({ spec: undefined, hasClientSecret: false }),
+    listWebhooks: () => Promise.resolve({ webhooks: [] }),
+  };
+}
+
 test("--status lists tasks and nodes, warns of lost secrets, and names the command that applies", async () => {
   const control = { getRestore: () => Promise.resolve(HELD) };
   const { code, err, out } = await runCommand(["system", "restore", "--status"], { control });
@@ -30,11 +41,31 @@ test("--status lists tasks and nodes, warns of lost secrets, and names the comma
 });
 
 test("--status names the routers that routes wait for, and the routes that are open or closed", async () => {
-  const status = RestoreStatus.create({ awaitedRouters: ["w1"], openRoutes: ["a.test"], closedRoutes: ["b.test"] });
+  const status = RestoreStatus.create({
+    awaitedRouters: ["w1"],
+    openRoutes: ["a.test"],
+    closedRoutes: ["b.test: closed"],
+  });
   const control = { getRestore: () => Promise.resolve(status) };
   const { err, out } = await runCommand(["system", "restore", "--status"], { control });
-  assert.match(out, /No route is served until .*: w1\. .*node rm --force/);
-  assert.match(err, /open to everybody: a\.test\.\n.*admit nobody .*: b\.test\./);
+  assert.match(out, /No route is served yet.*: w1\. .*node rm --force/);
+  assert.match(err, /open to everybody: a\.test\.\nWARNING: route b\.test: closed/);
+});
+
+test("closed routes are named after the hold, and a restore without one waits for the routers' reports", async () => {
+  const closed = RestoreStatus.create({ closedRoutes: ["b.test: closed"] });
+  const waiting = RestoreStatus.create({ awaitedRouters: ["w1"], awaitedNodes: ["w1"] });
+  const local = {
+    version: () => Promise.resolve(VersionResponse.create({ version: VERSION })),
+    restoreCluster: () => Readable.from([{ addr: "10.0.0.1:2377", nodeId: "m" }]),
+  };
+  for (const flags of [["--status"], ["--apply"], ["--apply", "-"]]) {
+    const answers = flags.includes("-") ? [waiting, waiting] : [];
+    const getRestore = () => Promise.resolve(answers.shift() ?? closed);
+    const control = { ...restoredControl(true), getRestore, applyRestore: getRestore };
+    const { err } = await runCommand(["system", "restore", ...flags], { control, local });
+    assert.match(err, /route b\.test: closed/, flags.join(" "));
+  }
 });
 
 test("--apply returns when the hold has ended, and succeeds when there is none", async () => {
@@ -54,14 +85,7 @@ test("warns if no node has turned --encrypt-data-path on yet", async () => {
       version: () => Promise.resolve(VersionResponse.create({ version: VERSION })),
       restoreCluster: () => Readable.from([{ addr: "10.0.0.1:2377", nodeId: "m" }]),
     };
-    const control = {
-      getCluster: () => Promise.resolve(Cluster.create({ spec: { encryptDataPath } })),
-      getRestore: () => Promise.resolve(RestoreStatus.create()),
-      listBackupDestinations: () => Readable.from([{ destinations: [] }]),
-      listFiles: () => Readable.from([{ files: [] }]),
-      getSso: () => Promise.resolve({ spec: undefined, hasClientSecret: false }),
-      listWebhooks: () => Promise.resolve({ webhooks: [] }),
-    };
+    const control = restoredControl(encryptDataPath);
     const { code, err } = await runCommand(["system", "restore", ...flags, "-"], { control, local });
     assert.equal(code, 0, err);
     return err;
