@@ -6,7 +6,7 @@ import { isoTime } from "../../docker/json/value.ts";
 import { type Context, warn } from "../context.ts";
 import { type Columns, type ListOptions, type Row, printList } from "../format/list.ts";
 import { filtersOf } from "../options.ts";
-import { errorOf, isReady } from "../../../proto/model/routes/obstacles.ts";
+import { NO_ROUTER, errorOf, isReady } from "../../../proto/model/routes/obstacles.ts";
 import {
   CERTIFICATE_STATES,
   type Routing,
@@ -46,7 +46,7 @@ export async function listRoutes(context: Context, options: ListOptions): Promis
   printList(context, { rows, columns: COLUMNS, id: "Name" }, options);
   if (options.quiet === true || options.format !== undefined || sites.length === 0) return;
   const problems = new Set([
-    ...(routers.length === 0 ? ["no node is a router"] : []),
+    ...(routers.length === 0 ? [NO_ROUTER] : []),
     ...routers.flatMap((router) =>
       sites
         .map((site) => errorOf(router, site))

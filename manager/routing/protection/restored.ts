@@ -3,7 +3,7 @@
 import type { RouteConfig } from "../../../proto/gen/route-specs.ts";
 import { isDown } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
-import { optionFile } from "../../../proto/model/routes/routes.ts";
+import { optionFile, routeName } from "../../../proto/model/routes/routes.ts";
 import { unreportedMembers } from "../../store/restored.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { isRouter } from "../stored-routes.ts";
@@ -32,8 +32,10 @@ export function awaitedRouters(view: ReadTx): readonly NormalizedNode[] {
 /** Why the route admits nobody since a restore, with the fix. */
 export function closedProblem(route: RouteConfig, htpasswd: string): string | undefined {
   if (route.allow[0] === NOBODY)
-    return "it admits nobody, because its allow-list changed after the restored backup: deploy its stack again, or set allow= with `tsswarm service update --route-add`";
-  return htpasswd.endsWith(NO_USERS) ? `it admits nobody, because its passwords ${changedText(route)}` : undefined;
+    return `the allow-list of ${routeName(route)} admits nobody, because it changed after the restored backup: deploy its stack again, or set allow= with \`tsswarm service update --route-add\``;
+  return htpasswd.endsWith(NO_USERS)
+    ? `secret ${optionFile(route, "secret")} admits nobody, because its passwords ${changedText(route)}`
+    : undefined;
 }
 
 /** Why the route rejects some of its users since a restore, with the fix. */

@@ -52,11 +52,14 @@ export function closedTaskLines({ route }: OfRoute): readonly string[] {
   return route.closedTasks.flatMap(({ closed, name }) => (closed ? `${name}: ${closedPortsText(closed)}` : []));
 }
 
+/** A restored cluster has no routers while it waits for the old ones. */
+export const NO_ROUTER =
+  "no node is a router: see the constraints in `tsswarm info`, or after a restore, `tsswarm system restore --status`";
+
 function routerObstacles(routers: readonly RouterStatus[], route: RouteStatus): readonly Finding[] {
   const up = routers.filter(({ down }) => !down);
   if (up.length === 0) {
-    const text =
-      routers.length === 0 ? "no node is a router: see the constraints in `tsswarm info`" : "every router is down";
+    const text = routers.length === 0 ? NO_ROUTER : "every router is down";
     return [{ kind: "failure", source: "routers", text }];
   }
   return up

@@ -233,7 +233,7 @@ test("a report widens nothing that the backup or another router has", async (t) 
   await state.report("b", served(routes));
   assert.deepEqual([state.routes(), state.passwords()], [narrowed, NO_USERS]);
   assert.deepEqual(
-    closed().map((text) => /^(.*): it admits nobody/.exec(text)?.[1]),
+    closed().map((text) => /^(\S*): .* admits nobody/.exec(text)?.[1]),
     ["a.test", "c.test", "e.test"],
   );
   const problem = () => resourceProblem(state.cluster.store.view(), parseRoute(LOCKED));
