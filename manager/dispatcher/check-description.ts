@@ -46,7 +46,9 @@ export function checkDescription(description: NodeDescription | undefined): Node
   const limit = description.limitSupport?.missing.find((kind) => !TEXT.test(kind));
   if (limit !== undefined) throw wrong("kind of limit", limit);
   const { firewall } = description;
-  if (firewall !== undefined && !["ufw", "firewalld"].includes(firewall.name)) throw wrong("firewall", firewall.name);
+  if (!TEXT.test(firewall?.error ?? "")) throw wrong("firewall error", firewall?.error ?? "");
+  if (firewall !== undefined && !["ufw", "firewalld", ""].includes(firewall.name))
+    throw wrong("firewall", firewall.name);
   return description;
 }
 

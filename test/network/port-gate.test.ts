@@ -98,7 +98,7 @@ function failRequests(t: TestContext, fails: (message: object) => boolean): () =
   return () => mock.restore();
 }
 
-/** A container with a new port does not start. */
+/** A container with a new port does not start, and the node reports why. */
 async function checkRejected(why: RegExp): Promise<void> {
   const taskId = "b".repeat(64);
   await lab.network.reserve({ taskId, ports: ports("8090:80").map((port) => ({ ...port, behindFirewall: true })) });
@@ -112,6 +112,8 @@ async function checkRejected(why: RegExp): Promise<void> {
     await peer.stop();
     await lab.network.detach(taskId, bound());
   }
+  const hosts = [{ name: "n1", firewall: lab.network.gate.firewall, ports: GUARDED }];
+  assert.match(closedPortWarnings("web", hosts).join(), why);
 }
 
 function tests(): void {

@@ -42,7 +42,9 @@ export class PortGate {
 
   /** Undefined if no firewall is on. */
   get firewall(): NodeFirewall | undefined {
-    return this.#tables?.firewall;
+    if (this.#error === undefined) return this.#tables?.firewall;
+    // Managers accept only short ASCII texts.
+    return { name: "", allowed: [], error: this.#error.replaceAll(/[^ -~]/g, " ").slice(0, 256) };
   }
 
   /** Checks now, and then every second until the signal aborts. `onChange` follows each change of `firewall`. */

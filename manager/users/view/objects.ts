@@ -82,7 +82,7 @@ export const nodeDescription: Mask<Objects.NodeDescription> = maskOf<Objects.Nod
   {
     platform,
     resources,
-    firewall: maskOf<Objects.NodeFirewall>()(["name"], {
+    firewall: maskOf<Objects.NodeFirewall>()(["name", "error"], {
       allowed: each(maskOf<Objects.AllowedPorts>()(["protocol", "first", "last"], {})),
     }),
     limitSupport: maskOf<Objects.LimitSupport>()(["missing"], {}),

@@ -4,6 +4,7 @@ import { shortList } from "../../base/text.ts";
 import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { NodeFirewall } from "../../gen/objects.ts";
 import type { PortConfig } from "../../gen/specs.ts";
+import { firewallFailureText } from "./firewall.ts";
 import { DYNAMIC, PROTOCOL_NUMBER, protocolName } from "./port.ts";
 
 type Port = Pick<PortConfig, "protocol" | "publishedPort">;
@@ -28,9 +29,10 @@ export function closedPortWarnings(
 }
 
 function adviceFor(firewall: NodeFirewall, ports: readonly Port[]): { readonly what: string; readonly step: string }[] {
-  const { name } = firewall;
+  const { error, name } = firewall;
   const closed = ports.filter((port) => !isAllowed(firewall, port));
   if (closed.length === 0) return [];
+  if (error !== undefined) return [{ what: "tsswarm closes the published ports", step: firewallFailureText(error) }];
   const ranges = rangesOf(closed.filter(({ publishedPort }) => publishedPort !== 0));
   const command =
     name === "ufw"

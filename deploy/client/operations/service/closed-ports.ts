@@ -1,5 +1,5 @@
 // Reports what the managers could not know about the nodes' firewalls when they stored a service: the numbers of its
-// dynamic ports.
+// dynamic ports, and that a node fails to apply its firewall.
 
 import { isSwarmError } from "../../../../proto/base/errors.ts";
 import type { WarningText } from "../../../../proto/base/warning.ts";
@@ -78,7 +78,7 @@ async function warningsOf(
     nodes.map(({ description: { firewall, hostname }, id: node }) => {
       const onHost = running.flatMap(({ nodeId, status }) => (nodeId === node ? status.ports : []));
       const ports = [...(endpoint?.ports ?? []).filter(isIngressPort), ...onHost].filter(
-        (port) => port.behindFirewall === true && isDynamic(port),
+        (port) => port.behindFirewall === true && (firewall?.error !== undefined || isDynamic(port)),
       );
       return { name: hostname, firewall, ports };
     }),

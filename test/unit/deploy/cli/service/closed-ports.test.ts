@@ -52,6 +52,14 @@ test("the command that opens a dynamic port has its number, and is printed once"
   assert.deepEqual(await run("create --name c --bypass-firewall -p 80 web:1"), []);
 });
 
+test("a node that cannot apply its firewall is named with the reason", async () => {
+  const [line = "", ...more] = await open({ name: "", allowed: [], error: "no memory" })(
+    "create --name a -p 80:80 web:1",
+  );
+  assert.match(line, /closes the published ports of service a on host-n1; .*\(no memory\)/);
+  assert.deepEqual(more, []);
+});
+
 test("a container's start reports the ports that were chosen for it", () => {
   const port = (publishedPort: number, lastPort?: number): PublishedPort =>
     PublishedPort.create({ lastPort, port: { publishedPort, targetPort: 80, behindFirewall: true } });
