@@ -9,6 +9,7 @@ import { METADATA_ACCESS } from "./metadata-access.ts";
 import { CLOSED_ROUTERS, OPEN_HOST_PORTS, OPEN_PORTS } from "./open-ports.ts";
 import { OPTIONAL_LIMITS } from "./optional-limits.ts";
 import { SHARED_CREDENTIALS } from "./shared-credentials.ts";
+import { SHARED_NAMES } from "./shared-names.ts";
 import { STATUS_REASONS } from "./status-reasons.ts";
 import { TASK_LOGS } from "./task-logs.ts";
 import { PLAIN_LOGINS } from "./plain-logins.ts";
@@ -34,4 +35,5 @@ export const MIGRATIONS: readonly Migration[] = [
   METADATA_ACCESS,
   SHARED_CREDENTIALS,
   UNLIMITED_PIDS,
+  SHARED_NAMES,
 ];

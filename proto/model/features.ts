@@ -108,6 +108,12 @@ export const FEATURES: readonly Feature[] = [
     otherwise: "refuse",
   },
   { level: 5, what: "inherited registry credentials", fields: ["RegistryCredential.inherited"], otherwise: "refuse" },
+  {
+    level: 5,
+    what: "private DNS names of deployers",
+    fields: ["Network.sharedNames?", "Task.kept.service.deployers?"],
+    otherwise: "refuse",
+  },
   { level: 5, what: "logins over plain HTTP", fields: ["Service.plainLogins?"], otherwise: "refuse" },
   {
     level: 5,

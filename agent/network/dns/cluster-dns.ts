@@ -78,8 +78,8 @@ export class ClusterDns implements NetworkComponent {
       sandbox,
       isEnclosed: isInternalOnly(networks),
       isLoading: () => !this.#index.hasTable,
-      find: (name) => this.#index.find(this.#index.linkTarget(name, sandbox), networks, own),
-      findService: (name) => this.#index.find(name, networks, own, SERVICE_KINDS),
+      find: (name) => this.#index.find(this.#index.linkTarget(name, sandbox), networks, own, { taskId }),
+      findService: (name) => this.#index.find(name, networks, own, { kinds: SERVICE_KINDS }),
       reverse: (address) => this.#index.reverse(address, networks),
       lead: async (addresses) => this.#options.lead?.(containerId, addresses),
     };

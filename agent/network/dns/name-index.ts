@@ -55,7 +55,7 @@ export class NameIndex {
     name: string,
     networks: readonly NamedNetwork[],
     own: readonly string[] = [],
-    kinds?: readonly NameKind[],
+    { kinds, taskId = "" }: { readonly kinds?: readonly NameKind[]; readonly taskId?: string } = {},
   ): NameRecord | undefined {
     const wanted = name.toLowerCase().replace(/\.$/, "");
     const spellings = networks.flatMap((network) => {
@@ -63,10 +63,11 @@ export class NameIndex {
       return wanted.endsWith(suffix) ? [wanted.slice(0, -suffix.length)] : [];
     });
     const names = this.#namesAt([wanted, ...spellings]);
+    const service = this.#table?.services.get(this.#table.endpoints.get(taskId)?.serviceId ?? "");
     return findName(
       wanted,
       networks.map((network) => ({ name: network.name, names: names.get(network.id) })),
-      own,
+      { addresses: own, deployers: service?.deployers?.ids },
       kinds,
     );
   }
@@ -102,6 +103,7 @@ export class NameIndex {
     const names = namesOf(
       { ...this.#table, services: chosen(services, serviceIds), endpoints: chosen(endpoints, taskIds) },
       this.#nodeId,
+      services,
     );
     this.#answers.set(question, names);
     return names;

@@ -19,12 +19,26 @@ export type NameKind = (typeof KINDS)[number];
 /** The names that belong to a service, which no container can take on any network. */
 export const SERVICE_KINDS: readonly NameKind[] = ["service", "task"];
 
-interface Host {
+/** The deployers who chose a name, by user ID. Empty if it resolves for everyone. */
+export type Choosers = readonly string[];
+
+interface Chosen {
+  readonly choosers?: Choosers;
+}
+
+/** The container that sent a query. */
+export interface Asker {
+  readonly addresses: readonly string[];
+  /** The deployers of its service, who control it in any case. */
+  readonly deployers?: readonly string[] | undefined;
+}
+
+interface Host extends Chosen {
   readonly address: string;
   readonly served: Served;
 }
 
-interface StoredRecord extends NameRecord {
+interface StoredRecord extends NameRecord, Chosen {
   /** The tasks at `addresses` get their own address instead, together with those of `peers`. */
   readonly selves?: { readonly addresses: readonly string[]; readonly peers: readonly string[] };
 }
@@ -54,16 +68,24 @@ export class NetworkNames {
     this.reverse.set(address, name);
   }
 
-  /** `name` must be lower case. `own` holds the querying container's addresses. */
-  get(kind: NameKind, name: string, own: readonly string[]): NameRecord | undefined {
-    const entry = this.#entries.get(`${kind} ${name}`);
-    if (entry === undefined) return undefined;
+  /** `name` must be lower case. Leaves out what a deployer chose who does not control the asker. */
+  get(kind: NameKind, name: string, { addresses: own, deployers = [] }: Asker): NameRecord | undefined {
+    const isTrusted = ({ choosers = [] }: Chosen): boolean => choosers.every((id) => deployers.includes(id));
+    const all = this.#entries.get(`${kind} ${name}`);
+    const entry = { records: all?.records.filter(isTrusted) ?? [], hosts: all?.hosts.filter(isTrusted) ?? [] };
+    if (entry.records.length + entry.hosts.length === 0) return undefined;
     const record = merged(entry.records.map((each) => seenFrom(own, each)));
     if (record.addresses.length > 0 || entry.hosts.length === 0) return record;
     const hosts = entry.hosts.map((host): Host => (own.includes(host.address) ? { ...host, served: "asker" } : host));
     const served = bestOf(hosts)?.served ?? "none";
     const addresses = hosts.filter((host) => host.served === served).map(({ address }) => address);
     return { addresses, lasting: false, served };
+  }
+
+  /** One item for each meaning of the name. */
+  choosersOf(name: string): readonly Choosers[] {
+    const entries = KINDS.flatMap((kind) => this.#entries.get(`${kind} ${name}`) ?? []);
+    return entries.flatMap(({ hosts, records }) => [...records, ...hosts]).map(({ choosers = [] }) => choosers);
   }
 
   #entry(kind: NameKind, name: string): Entry {
@@ -101,26 +123,48 @@ function bestOf<T extends Pick<NameRecord, "served">>(records: readonly T[]): T 
   return SERVED.flatMap((wanted) => records.find(({ served = "most" }) => served === wanted) ?? [])[0];
 }
 
+interface NamesOnNetwork {
+  readonly name: string;
+  readonly names: NetworkNames | undefined;
+}
+
 /**
  * Resolves a name by its kind first, then by where tasks are serving, then by network order. "NAME.NETWORK" selects one
- * network. `own` holds the querying container's addresses, so that its own hostname resolves only to itself. Returns
- * undefined if the name does not exist.
+ * network. The asker's own hostname resolves only to itself. Returns undefined if the name does not exist.
+ *
+ * Someone else's deployer could intercept the asker's traffic with a name. Such a name is therefore the last resort,
+ * which `kinds` turns off. It counts only if it cannot be a public name, and if no other deployer has it too.
  */
 export function findName(
   name: string,
-  networks: readonly { readonly name: string; readonly names: NetworkNames | undefined }[],
-  own: readonly string[] = [],
-  kinds: readonly NameKind[] = KINDS,
+  networks: readonly NamesOnNetwork[],
+  asker: Asker = { addresses: [] },
+  kinds?: readonly NameKind[],
 ): NameRecord | undefined {
   const wanted = name.toLowerCase().replace(/\.$/, "");
+  const scopes = networks.map(({ name: networkName, names }) => {
+    const suffix = `.${networkName.toLowerCase()}`;
+    return { names, spellings: wanted.endsWith(suffix) ? [wanted, wanted.slice(0, -suffix.length)] : [wanted] };
+  });
+  const trusted = findIn(scopes, asker, kinds ?? KINDS);
+  if (trusted !== undefined || kinds !== undefined) return trusted;
+  const local = /^(?:tasks\.)?[^.]+$/.test(wanted)
+    ? scopes
+    : scopes.map(({ names, spellings }) => ({ names, spellings: spellings.slice(1) }));
+  const choosers = local.flatMap(({ names, spellings }) => spellings.flatMap((each) => names?.choosersOf(each) ?? []));
+  if (new Set(choosers.map(String)).size !== 1) return undefined;
+  return findIn(local, { ...asker, deployers: choosers[0] }, KINDS);
+}
+
+function findIn(
+  scopes: readonly { readonly names: NetworkNames | undefined; readonly spellings: readonly string[] }[],
+  asker: Asker,
+  kinds: readonly NameKind[],
+): NameRecord | undefined {
   for (const kind of kinds) {
-    const records = networks.flatMap(({ name: networkName, names }) => {
-      const suffix = `.${networkName.toLowerCase()}`;
-      const found =
-        names?.get(kind, wanted, own) ??
-        (wanted.endsWith(suffix) ? names?.get(kind, wanted.slice(0, -suffix.length), own) : undefined);
-      return found ?? [];
-    });
+    const records = scopes.flatMap(({ names, spellings }) =>
+      spellings.flatMap((each) => names?.get(kind, each, asker) ?? []).slice(0, 1),
+    );
     if (records.length > 0) return bestOf(records);
   }
   return undefined;

@@ -3,15 +3,19 @@
 
 import { containerIdOf } from "../../../proto/base/container-id.ts";
 import { stripPrefixLength } from "../../../proto/base/ip.ts";
-import type { EndpointEntry } from "../../../proto/gen/networks.ts";
+import type { EndpointEntry, NetworkAlias, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { isHostName } from "../../../proto/model/task/host-name.ts";
 import { isReachable } from "../overlay/plan.ts";
 import type { NetworkTable } from "../component.ts";
-import { NetworkNames } from "./network-names.ts";
+import { type Choosers, NetworkNames } from "./network-names.ts";
 import { addService } from "./service-names.ts";
 
-/** Returns each network's names as seen from this node, by network ID. */
-export function namesOf(whole: NetworkTable, nodeId: string): ReadonlyMap<string, NetworkNames> {
+/** Returns each network's names as seen from this node, by network ID. If the table is a selection, `services` has all. */
+export function namesOf(
+  whole: NetworkTable,
+  nodeId: string,
+  services: NetworkTable["services"] = whole.services,
+): ReadonlyMap<string, NetworkNames> {
   const table = { ...whole, endpoints: reachedFrom(whole, nodeId) };
   const [tasks, everywhere] = [endpointsByService(table), endpointsByService(whole)];
   const names = new Map<string, NetworkNames>();
@@ -21,9 +25,22 @@ export function namesOf(whole: NetworkTable, nodeId: string): ReadonlyMap<string
       service,
       endpoints: tasks.get(service.id) ?? [],
       everywhere: everywhere.get(service.id) ?? [],
+      choosersOf: choosersFor(table, service),
     });
-  for (const endpoint of table.endpoints.values()) addEndpoint(names, endpoint);
+  for (const endpoint of table.endpoints.values()) addEndpoint(names, endpoint, choosersFor(table, services.get(endpoint.serviceId)));
   return names;
+}
+
+/**
+ * A deployer chooses names freely only on their own networks. The tasks of a removed service keep their host names
+ * while they stop, and may be any of those deployers'.
+ */
+function choosersFor({ networks }: NetworkTable, service: ServiceEntry | undefined): (alias: NetworkAlias) => Choosers {
+  return ({ name, networkId }) => {
+    const { deployers, sharedNames } = networks.get(networkId) ?? {};
+    if (deployers === undefined || sharedNames?.names.includes(name.toLowerCase()) === true) return [];
+    return deployers.ids.filter((id) => service === undefined || service.deployers?.ids.includes(id) === true);
+  };
 }
 
 /** Returns the endpoints with only the addresses that this node's containers can reach. */
@@ -39,7 +56,7 @@ function reachedFrom(table: NetworkTable, nodeId: string): ReadonlyMap<string, E
   return new Map(entries);
 }
 
-function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: EndpointEntry): void {
+function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: EndpointEntry, choosersOf: (alias: NetworkAlias) => Choosers): void {
   const { hostname, serviceId, serving, starting } = endpoint;
   const served = serving ? "most" : starting ? "starting" : "none";
   const isStarted = serving || endpoint.awaitsPorts === true;
@@ -53,9 +70,11 @@ function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: Endpoin
       collector.add(serviceId === "" ? "container" : "task", name, { addresses: [address], lasting: false });
     if (serviceId === "") continue;
     collector.add("task", slotName(endpoint), { addresses: isStarted ? [address] : [], lasting: false, served });
-    if (isHostName(hostname)) collector.addHost("host", hostname, { address, served });
-    for (const { name, networkId } of endpoint.discovery?.hostnames ?? [])
-      if (networkId === attachment.networkId) collector.addHost("host", name, { address, served });
+    const { networkId } = attachment;
+    const plain = isHostName(hostname) ? [{ name: hostname, networkId }] : [];
+    for (const host of [...plain, ...(endpoint.discovery?.hostnames ?? [])])
+      if (host.networkId === networkId)
+        collector.addHost("host", host.name, { address, served, choosers: choosersOf(host) });
   }
 }
 

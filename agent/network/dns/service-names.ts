@@ -2,9 +2,9 @@
 // is served. During an update, the tasks of a service can differ in their networks and aliases. Pure.
 
 import { stripPrefixLength } from "../../../proto/base/ip.ts";
-import type { EndpointEntry, ServiceEntry } from "../../../proto/gen/networks.ts";
+import type { EndpointEntry, NetworkAlias, ServiceEntry } from "../../../proto/gen/networks.ts";
 import { EndpointSpec_Mode } from "../../../proto/gen/specs.ts";
-import type { NetworkNames, Served } from "./network-names.ts";
+import type { Choosers, NetworkNames, Served } from "./network-names.ts";
 
 export interface ServiceTasks {
   readonly service: ServiceEntry;
@@ -12,6 +12,7 @@ export interface ServiceTasks {
   readonly endpoints: readonly EndpointEntry[];
   /** The same, with all their addresses. */
   readonly everywhere: readonly EndpointEntry[];
+  readonly choosersOf: (alias: NetworkAlias) => Choosers;
 }
 
 export function addService(names: ReadonlyMap<string, NetworkNames>, tasks: ServiceTasks): void {
@@ -27,7 +28,8 @@ export function addService(names: ReadonlyMap<string, NetworkNames>, tasks: Serv
   }
 }
 
-function addOnNetwork(collector: NetworkNames, id: string, { service, endpoints, everywhere }: ServiceTasks): void {
+function addOnNetwork(collector: NetworkNames, id: string, tasks: ServiceTasks): void {
+  const { service, endpoints, everywhere } = tasks;
   const onNetwork = ({ networkId }: { readonly networkId: string }): boolean => networkId === id;
   const addressesOf = ({ addresses }: EndpointEntry): readonly string[] =>
     addresses.filter(onNetwork).map(({ address }) => stripPrefixLength(address));
@@ -54,14 +56,16 @@ function addOnNetwork(collector: NetworkNames, id: string, { service, endpoints,
       addresses: named.filter(({ discovery }) => discovery !== undefined).flatMap(addressesOf),
       peers: isVirtual ? [] : addresses,
     };
-    collector.add("service", name, { addresses, lasting: isVirtual && !isLeaving, served, selves });
-    collector.add("service", `tasks.${name}`, { addresses: started, lasting: false, served });
+    // A service's own name has its stack's prefix, and is unique in the cluster.
+    const choosers = name === service.name.toLowerCase() ? [] : tasks.choosersOf({ name, networkId: id });
+    collector.add("service", name, { addresses, lasting: isVirtual && !isLeaving, served, selves, choosers });
+    collector.add("service", `tasks.${name}`, { addresses: started, lasting: false, served, choosers });
     // Without a virtual IP, tasks whose hostname is the service name must find each other before any of them is
     // healthy.
     for (const endpoint of addresses.length === 0 ? endpoints : [])
       if (endpoint.starting && endpoint.hostname.toLowerCase() === name)
         for (const address of addressesOf(endpoint))
-          collector.addHost("service", name, { address, served: "starting" });
+          collector.addHost("service", name, { address, served: "starting", choosers });
   }
   for (const address of virtual) collector.addReverse(address, service.name);
 }

@@ -36,7 +36,6 @@ import { resolve } from "../resolve.ts";
 import { compareText } from "../text.ts";
 import type { RollbackDeps } from "./image.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
-import { aliasWarnings } from "./alias-warnings.ts";
 import { checkNotRenamed, renameWarnings } from "./second-writer.ts";
 import { checkServiceData } from "./check-data.ts";
 import { serviceWithCounts } from "./counts.ts";
@@ -120,7 +119,7 @@ export function createWrite(deps: ServiceDeps, request: CreateServiceRequest, co
       ...spreadWarnings(service),
       ...renameWarnings(tx, service),
     ];
-    return { service, warnings: [...warnings, ...aliasWarnings(tx, service)] };
+    return { service, warnings };
   };
 }
 

@@ -39,7 +39,6 @@ import { checkNoTaskHeld } from "./held-tasks.ts";
 import { lastWorkingSpec, makesSameTasks } from "./last-working.ts";
 import { checkCanaryBase, checkedRollback } from "./rollback-checks.ts";
 import { type ServiceDeps, type ServiceWrite, commitService, findService } from "./services.ts";
-import { aliasWarnings } from "./alias-warnings.ts";
 import { checkServiceData } from "./check-data.ts";
 import { resolveReferences } from "./references.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
@@ -141,7 +140,6 @@ export function updateWrite(deps: ServiceDeps, request: UpdateRequest, context: 
       ...(service.specVersion === before.specVersion ? [] : rollbackWarnings(service)),
       ...spreadWarnings({ before, spec: service.spec }),
       ...warningsOf(tx, service.spec, imageVolumes),
-      ...aliasWarnings(tx, { before: before.spec, spec: service.spec }),
     ];
     return { service, warnings, losses };
   };

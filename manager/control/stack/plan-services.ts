@@ -15,7 +15,6 @@ import { currentWrites, overlapsOf } from "../../volumes/shared-data.ts";
 import { mapReferences } from "../secrets/references.ts";
 import { compareText } from "../text.ts";
 import { backupWarnings, removalWarnings } from "../backups/schedule.ts";
-import { aliasWarnings } from "../services/alias-warnings.ts";
 import { keepsMetadataAccess } from "../services/from-docker.ts";
 import { resolveReferences } from "../services/references.ts";
 import { warningsOf } from "../services/prepare.ts";
@@ -98,7 +97,6 @@ export async function addServiceWarnings(draft: Draft, services: readonly StackS
     const warnings = [
       ...warningsOf(draft.view, service.spec, requested.imageVolumes),
       ...spreadWarnings(change),
-      ...aliasWarnings(draft.real, { before, spec: service.spec }),
       ...backupWarnings(before, service.spec),
       ...checkUnlistedSidecars(draft.view, { before, spec: service.spec }, listed),
     ];

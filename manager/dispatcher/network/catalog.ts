@@ -3,7 +3,10 @@
 
 import { never } from "../../../proto/base/assert.ts";
 import { equalValues } from "../../../proto/base/equal.ts";
+import type { Deployers } from "../../../proto/gen/networks.ts";
 import type { TunnelEntry } from "../../../proto/gen/tunnel.ts";
+import { isMigrated } from "../../../proto/model/migrated.ts";
+import { deployersOf } from "../../../proto/model/network/deployers.ts";
 import type { NormalizedService, NormalizedTask } from "../../../proto/model/objects.ts";
 import { type Entry, entryId } from "../../../proto/model/network/entry-id.ts";
 import { changesHttpEndpoints, httpEndpoint, withoutClosedPorts } from "../../routing/entries.ts";
@@ -97,7 +100,12 @@ export class NetworkCatalog {
         return concerns;
       }
       case "cluster":
-        return equalValues(event.old?.spec, object.spec) ? [] : [this.#every("node"), this.#every("network")];
+        return [
+          ...(equalValues(event.old?.spec, object.spec) ? [] : [this.#every("node"), this.#every("network")]),
+          ...(event.old?.migratedLevel === object.migratedLevel ? [] : this.#observeDeployers()),
+        ];
+      case "user":
+        return !gone && equalValues(event.old?.spec, object.spec) ? [] : this.#observeDeployers();
       case "node":
         if (gone) this.#nodeKeys.delete(`node/${object.id}`);
         else this.#nodeKeys.add(`node/${object.id}`);
@@ -207,7 +215,10 @@ export class NetworkCatalog {
     switch (kind) {
       case "network": {
         const network = networks.get(id);
-        return network && { $case: kind, value: networkEntry(network, { cluster, path: this.#path }) };
+        if (network === undefined) return undefined;
+        const entry = networkEntry(network, { cluster, path: this.#path });
+        const { sharedNames, spec } = network;
+        return { $case: kind, value: { ...entry, ...this.#deployers(spec), ...(sharedNames && { sharedNames }) } };
       }
       case "node": {
         const node = nodes.get(id);
@@ -215,7 +226,8 @@ export class NetworkCatalog {
       }
       case "service": {
         const service = services.get(id);
-        return service && { $case: kind, value: serviceEntry(service, tasks.byService(id)) };
+        if (service === undefined) return undefined;
+        return { $case: kind, value: { ...serviceEntry(service, tasks.byService(id)), ...this.#deployers(service.spec) } };
       }
       case "endpoint": {
         const attachment = attachments.get(id);
@@ -241,6 +253,17 @@ export class NetworkCatalog {
       default:
         return never(kind);
     }
+  }
+
+  /** Until the migration has recorded which of their names others rely on, all names resolve for everyone. */
+  #deployers(spec: Parameters<typeof deployersOf>[1]): { readonly deployers?: Deployers } {
+    const view = this.#view();
+    const ids = isMigrated(view, 5) ? deployersOf(view.users.all(), spec) : [];
+    return ids.length === 0 ? {} : { deployers: { ids: [...ids] } };
+  }
+
+  #observeDeployers(): readonly TableInvalidation[] {
+    return [this.#every("network"), this.#every("service")];
   }
 
   /** A node's end of the tunnel also depends on the other nodes, the networks and the cluster. */
@@ -404,7 +427,7 @@ export class NetworkCatalog {
     return nodeIds;
   }
 
-  #every(kind: "network" | "node"): TableInvalidation {
+  #every(kind: "network" | "node" | "service"): TableInvalidation {
     const objects = this.#view()[`${kind}s`].all();
     return this.#all(objects.map(({ id }): EntryKey => `${kind}/${id}`));
   }

@@ -122,7 +122,7 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
   },
 );
 
-export const network: Mask<Objects.Network> = maskOf<Objects.Network>()(["id", "vni", "mtu"], {
+export const network: Mask<Objects.Network> = maskOf<Objects.Network>()(["id", "vni", "mtu", "sharedNames"], {
   meta,
   spec: networkSpec,
   ipam,

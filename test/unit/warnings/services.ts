@@ -41,7 +41,6 @@ export const SERVICES: WarningTable = {
     "log-driver-unusable": "It is an error unless `--ignore logging` is given or the service already had the driver.",
   },
   leak: {
-    "alias-capture": "A deployer who owns a network can answer for names that other services on it look up.",
     "route-guard-bypass": "Clients can reach the task without passing the route's allow list or sign-in.",
     "route-plain-http": "Requests travel unencrypted until the host has a certificate.",
   },

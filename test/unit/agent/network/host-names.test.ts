@@ -150,7 +150,7 @@ test("service names win over containers on a client's local network, but not ove
   members.put(member(["rival", "DB", "shop_db", "tasks.db", "shop_db.1", "tool"]));
   const cluster = () => ({
     find: (name: string) => index.find(name, NETWORKS),
-    findService: (name: string) => index.find(name, NETWORKS, [], SERVICE_KINDS),
+    findService: (name: string) => index.find(name, NETWORKS, [], { kinds: SERVICE_KINDS }),
   });
   const resolve = (name: string, links?: readonly string[]) =>
     standaloneResolver(

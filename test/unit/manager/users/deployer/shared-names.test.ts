@@ -105,21 +105,3 @@ test("a host is reserved while another stack's deploy may write it, or its updat
     await assertDenied(bench.create(routed("a.b.test:80")), SHARING);
   }
 });
-
-test("joining another owner's network warns about a deployer's aliases, once", async () => {
-  const bench = await open();
-  const { control } = bench;
-  const on = (target: string, more: object = THEIRS) => service({}, { networks: [{ target }] }, more);
-  const warns = async (call: Promise<{ readonly warnings: readonly string[] }>): Promise<boolean> =>
-    (await call).warnings.some((text) => text.includes("can add aliases"));
-  const spec = on("shop_net");
-  assert.ok(await warns(control.planService({ id: "", spec }, LOCAL)));
-  assert.ok(
-    await warns(collectPages(control.deployStack(stackMessages(stackOf("bank", spec), { dryRun: true }), LOCAL))),
-  );
-  assert.ok(await warns(control.createService({ spec: on("shop_net", { name: "mail", labels: {} }) }, LOCAL)));
-  for (const harmless of [on("proxy"), on("shop_net", {}), on("bank_net", { name: "audit", labels: {} })])
-    assert.ok(!(await warns(control.createService({ spec: harmless }, LOCAL))), harmless.name);
-  assert.ok(await warns(bench.update(spec, {}, control)));
-  assert.ok(!(await warns(bench.update(spec, {}, control))));
-});
