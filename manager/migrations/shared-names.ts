@@ -43,7 +43,8 @@ function capturingNames(view: ReadTx, { id, spec }: Objects["network"]): readonl
   const on = (networkId: string): readonly NormalizedService[] =>
     liveServices(view).filter((service) => isOnNetwork(service.spec.task, networkId));
   const deployers = deployersOf(users, spec);
-  const hasSameDeployers = (service: NormalizedService): boolean => equalValues(deployersOf(users, service.spec), deployers);
+  const hasSameDeployers = (service: NormalizedService): boolean =>
+    equalValues(deployersOf(users, service.spec), deployers);
   const names = deployers.flatMap((deployer) => {
     const isTheirs = (service: NormalizedService): boolean => deployersOf(users, service.spec).includes(deployer);
     const outsiders = on(id).filter((service) => !isTheirs(service));
@@ -51,7 +52,9 @@ function capturingNames(view: ReadTx, { id, spec }: Objects["network"]): readonl
     const reached = new Set(outsiders.flatMap((service) => service.spec.task.networks.map(({ target }) => target)));
     const rivals = new Set(
       [...reached].flatMap((target) =>
-        on(target).flatMap((service) => (hasSameDeployers(service) ? [] : [service.spec.name, ...namesOn(view, service, target)])),
+        on(target).flatMap((service) =>
+          hasSameDeployers(service) ? [] : [service.spec.name, ...namesOn(view, service, target)],
+        ),
       ),
     );
     const chosen = on(id).flatMap((service) => (isTheirs(service) ? namesOn(view, service, id) : []));

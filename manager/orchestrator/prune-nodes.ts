@@ -12,6 +12,7 @@ import { hasRegistered } from "../../proto/model/registered.ts";
 import { isGlobal } from "../../proto/model/service/mode.ts";
 import { isTerminal, wantsToRun } from "../../proto/model/task/state.ts";
 import { type Pass, type StepResult, visit } from "../pass.ts";
+import { removeNodeRecordingKey } from "../store/former-managers.ts";
 import type { StoreEvent } from "../store/events.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 import { WakeTimes } from "../wake-times.ts";
@@ -66,8 +67,8 @@ export class PrunePass implements Pass {
       if (at !== Infinity) this.#wakes.set(id, at);
       return 1;
     }
-    if (!tx.fits(run.limit, [{ id }])) return "full";
-    tx.nodes.remove(id);
+    if (!tx.fits(run.limit, [{ id }, ...(node.heldRootDigest === undefined ? [] : tx.clusters.all())])) return "full";
+    removeNodeRecordingKey(tx, node);
     return 1;
   }
 

@@ -12,7 +12,7 @@ import { compareText } from "../control/text.ts";
 import { alertRisks } from "./alerts.ts";
 import { failoverRisks, failureRisks } from "./failures.ts";
 import { hostRisks, networkRisks } from "./hosts.ts";
-import { backupRisks, monitoringRisks } from "./protection.ts";
+import { accessRisks, backupRisks, monitoringRisks } from "./protection.ts";
 import { unknown } from "./risk.ts";
 import { isAccepted } from "./stored.ts";
 import { expiryRisks, nodeRisks, oldBehaviorRisks } from "./upkeep.ts";
@@ -62,6 +62,7 @@ export async function findRisks(deps: CheckDeps, signal: AbortSignal): Promise<r
     ...backupRisks(view, now),
     ...failoverRisks(view),
     ...monitoringRisks(view),
+    ...accessRisks(view),
     ...oldBehaviorRisks(view),
   ];
   const rank = ({ accepted, severity }: Risk): number => (accepted ? ORDER.length : ORDER.indexOf(severity));

@@ -1,9 +1,12 @@
-// Finds missing backups and monitoring in the stored state. Backups that fail have alerts instead.
+// Finds missing backups, monitoring and access control in the stored state. Backups that fail have alerts instead.
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { Risk } from "../../proto/gen/readiness.ts";
 import { ROUTERS_EVENT, URL_LOST } from "../../proto/model/monitoring/webhook.ts";
 import { backupSummaries } from "../../proto/model/volume/backup-summary.ts";
+import { bypassRemedy, bypassText, bypassesOf } from "../routing/protection/bypasses.ts";
+import { formerManagers } from "../store/former-managers.ts";
+import { liveServices } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { isHomeInUse } from "../volumes/copies.ts";
 import { unprotected } from "./risk.ts";
@@ -73,6 +76,20 @@ export function* monitoringRisks(view: ReadTx): Generator<Risk> {
     yield unprotected("no-daily-check", {
       detail: "new risks raise no alert",
       remedy: 'run "tsswarm swarm update --cluster-check"',
+    });
+}
+
+export function* accessRisks(view: ReadTx): Generator<Risk> {
+  for (const { spec } of liveServices(view))
+    for (const bypass of bypassesOf(spec).slice(0, 1))
+      yield unprotected(`port-bypasses-route/${spec.name}`, {
+        detail: bypassText(spec, bypass),
+        remedy: bypassRemedy(bypass),
+      });
+  for (const name of formerManagers(view))
+    yield unprotected(`former-manager/${name}`, {
+      detail: `node ${name} was a manager, so its disk may still have the root CA's key`,
+      remedy: 'run "tsswarm swarm ca --rotate"',
     });
 }
 

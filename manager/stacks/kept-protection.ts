@@ -5,6 +5,7 @@ import { normalizeServiceSpec } from "../../proto/model/objects.ts";
 import { filesOfRoute, optionFile, routesOf } from "../../proto/model/routes/routes.ts";
 import { Action, type NormalizedStep, StepKind, StepState, stepTitle } from "../../proto/model/service/stack.ts";
 import { routedServices } from "../control/routes/claims.ts";
+import { withoutNewBypasses } from "../routing/protection/bypasses.ts";
 import { keptText, withProtection } from "../routing/protection/kept.ts";
 import { sitesIn } from "../routing/protection/successions.ts";
 import { liveService } from "../store/lookups.ts";
@@ -26,7 +27,10 @@ export function keepProtection(turn: Turn): void {
     return normalizeServiceSpec(isToRestore(step) ? step.specBefore : isUndone ? undefined : live[index]);
   });
   const leaving = new Set(services.flatMap(({ action, name }) => (action === Action.CREATE ? name : [])));
-  const kept = withProtection(tx, earlier, { sites: live.flatMap((spec) => (spec ? sitesIn(spec) : [])), leaving });
+  const sites = live.flatMap((spec) => (spec ? sitesIn(spec) : []));
+  const kept = withProtection(tx, earlier, { sites, leaving }).map((spec, index) =>
+    withoutNewBypasses(spec, live[index] ?? earlier[index] ?? spec),
+  );
   const changed = services.flatMap((step, index) =>
     isToRestore(step) && kept[index] !== earlier[index] ? { ...step, specBefore: kept[index] } : [],
   );

@@ -27,7 +27,8 @@ export function namesOf(
       everywhere: everywhere.get(service.id) ?? [],
       choosersOf: choosersFor(table, service),
     });
-  for (const endpoint of table.endpoints.values()) addEndpoint(names, endpoint, choosersFor(table, services.get(endpoint.serviceId)));
+  for (const endpoint of table.endpoints.values())
+    addEndpoint(names, endpoint, choosersFor(table, services.get(endpoint.serviceId)));
   return names;
 }
 
@@ -56,7 +57,11 @@ function reachedFrom(table: NetworkTable, nodeId: string): ReadonlyMap<string, E
   return new Map(entries);
 }
 
-function addEndpoint(names: ReadonlyMap<string, NetworkNames>, endpoint: EndpointEntry, choosersOf: (alias: NetworkAlias) => Choosers): void {
+function addEndpoint(
+  names: ReadonlyMap<string, NetworkNames>,
+  endpoint: EndpointEntry,
+  choosersOf: (alias: NetworkAlias) => Choosers,
+): void {
   const { hostname, serviceId, serving, starting } = endpoint;
   const served = serving ? "most" : starting ? "starting" : "none";
   const isStarted = serving || endpoint.awaitsPorts === true;

@@ -9,6 +9,7 @@ import { isAwaited, recoveryOf } from "../../../proto/model/recovery.ts";
 import { rotateTokens } from "../../ca/tokens.ts";
 import { forgetHomes } from "../../control/recovery.ts";
 import { taskOrphaned } from "../../dispatcher/node-writes.ts";
+import { removeNodeRecordingKey } from "../../store/former-managers.ts";
 import type { Kind } from "../../store/kinds.ts";
 import type { Store } from "../../store/store.ts";
 import { setRecovery } from "../../volumes/recovery/pass.ts";
@@ -61,7 +62,8 @@ export function haltRecovery(draft: Store): Promise<void> {
 async function removeLostNodes(draft: Store, ownId: string): Promise<void> {
   await removeAll(draft, "attachments");
   await removeAll(draft, "volumeJobs");
-  for (const { id } of draft.view().nodes.all()) if (id !== ownId) await draft.update((tx) => tx.nodes.remove(id));
+  for (const node of draft.view().nodes.all())
+    if (node.id !== ownId) await draft.update((tx) => removeNodeRecordingKey(tx, node));
   for (const { id } of draft.view().tasks.all())
     await draft.update((tx) => taskOrphaned(id, { nowMs: tx.atMs, message: "its node was lost" })(tx));
   for (const copy of draft.view().volumes.all().filter(awaitsActivation))

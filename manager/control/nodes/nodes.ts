@@ -15,13 +15,14 @@ import type {
 import type { PathReport } from "../../../proto/gen/dispatcher.ts";
 import { Node } from "../../../proto/gen/objects.ts";
 import { NodeRole, type NodeSpec } from "../../../proto/gen/specs.ts";
-import { HELD_KEY_ADVICE, needsRotation, trustedRoots } from "../../../proto/model/ca-rotation.ts";
+import { HELD_KEY_ADVICE, needsRotation } from "../../../proto/model/ca-rotation.ts";
 import { newId } from "../../../proto/model/ids.ts";
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import { DRAINED_NODES_MAX } from "../../../proto/model/service/move-plan.ts";
 import { withBackupAges } from "../../../proto/model/volume/backup-age.ts";
 import { drainMovesVolumes } from "../../../proto/model/volume/move.ts";
+import { removeNodeRecordingKey } from "../../store/former-managers.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { restartDrainMoves } from "../../volumes/moves/start.ts";
@@ -193,10 +194,8 @@ export async function removeNode(
       );
     if (!isDown(node) && !request.force)
       throw preconditionError(`node ${request.ref} is not down and can't be removed`);
-    const roots = tx.clusters.all().flatMap(({ rootCa }) => trustedRoots(rootCa));
-    const heldKey = roots.some(({ caDigest }) => caDigest === node.heldRootDigest);
     const stranded = strandedWarnings(tx, new Map([[id, undefined]]), tx.atMs);
-    tx.nodes.remove(id);
+    const heldKey = removeNodeRecordingKey(tx, node);
     const homes = lostHomes(tx, tx.volumes.byNode(id)).map((home) =>
       reworded(home, (text) => withBackupAges(text, tx.atMs)),
     );

@@ -14,6 +14,7 @@ import {
 import { peakReplicas } from "../../../proto/model/service/autoscale.ts";
 import { withKeptSettings } from "../../../proto/model/service/kept-settings.ts";
 import { dockerPathWarnings } from "../../../proto/model/volume/docker-paths.ts";
+import { checkNoNewBypass } from "../../routing/protection/bypasses.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { homeWarnings } from "../../volumes/warnings.ts";
 import { checkedBackups } from "../backups/schedule.ts";
@@ -77,6 +78,7 @@ export function checkAgainstCluster(
 ): void {
   checkInertSettings(view, spec, before?.spec);
   checkConflicts(view, id, spec);
+  checkNoNewBypass(spec, before?.spec);
   checkAnonymousVolumes(view, spec, before?.spec);
   checkSidecars(view, spec, before?.spec);
   checkHostSysctls(view, spec, before?.spec);

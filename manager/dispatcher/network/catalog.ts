@@ -227,7 +227,10 @@ export class NetworkCatalog {
       case "service": {
         const service = services.get(id);
         if (service === undefined) return undefined;
-        return { $case: kind, value: { ...serviceEntry(service, tasks.byService(id)), ...this.#deployers(service.spec) } };
+        return {
+          $case: kind,
+          value: { ...serviceEntry(service, tasks.byService(id)), ...this.#deployers(service.spec) },
+        };
       }
       case "endpoint": {
         const attachment = attachments.get(id);

@@ -23,7 +23,7 @@ import { withoutCause } from "../../../proto/model/users/hidden.ts";
 export const meta: Mask<Objects.Meta> = maskOf<Objects.Meta>()(["version", "createdAtMs", "updatedAtMs"], {});
 
 export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(
-  ["id", "needsLevel", "migratedLevel", "tunnelKeyGeneration"],
+  ["id", "needsLevel", "migratedLevel", "tunnelKeyGeneration", "removedManagers"],
   {
     meta,
     spec: clusterSpec,

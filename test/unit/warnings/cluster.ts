@@ -15,6 +15,8 @@ export const CLUSTER: WarningTable = {
     "acme-terms": "Only the user can agree to the terms, and no certificate is ordered until then.",
   },
   limit: {
+    "node-held-ca-key":
+      "A node deletes the key, but a dead one cannot and disks keep deleted data, so `doctor --cluster` lists it until a rotation.",
     "records-missing": "Logs, events or stats that were never stored, or whose node is unreachable, cannot be shown.",
     "node-trouble": "It reports a host's condition, which the command did not cause and cannot repair.",
     "network-trouble": "It reports the network between the hosts, which the command cannot repair.",
@@ -35,7 +37,6 @@ export const CLUSTER: WarningTable = {
     "environment-overrides": "The user set the variable, which takes precedence as in Docker.",
   },
   leak: {
-    "node-held-ca-key": "A former manager's disk may still have the CA's key.",
     "token-not-revoked": "The join token works until it expires.",
     "password-exposed": "Other users of the host may read the password.",
     "redis-exposure": "Workers, or whoever reads Redis, can see other tasks' records.",

@@ -32,6 +32,8 @@ export const SERVICES: WarningTable = {
       "Only the user has the missing intermediate, and clients that trust the CA directly do not need it.",
   },
   requested: {
+    "route-without-isolation":
+      "The cluster has the setting that turns network isolation off, which `doctor --cluster` lists.",
     "unavailable-ignored": "`--ignore unavailable` deploys beside a service that was unavailable before.",
     "port-closed": "The node's firewall decides who reaches a published port, and a port may be meant to stay private.",
     "autoscale-limit": "The service scales exactly as its policy and replica count say.",
@@ -41,7 +43,6 @@ export const SERVICES: WarningTable = {
     "log-driver-unusable": "It is an error unless `--ignore logging` is given or the service already had the driver.",
   },
   leak: {
-    "route-guard-bypass": "Clients can reach the task without passing the route's allow list or sign-in.",
     "route-plain-http": "Requests travel unencrypted until the host has a certificate.",
   },
 };

@@ -3,20 +3,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RouteList } from "../../../../proto/gen/route-specs.ts";
-import { PortConfig, PortConfig_Protocol } from "../../../../proto/gen/specs.ts";
 import { warningsOf } from "../../../../manager/control/services/prepare.ts";
 import { addCluster, memoryStore, webSpec } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 
 const OFFICE = ["192.0.2.0/24"];
 
-async function warnings(isIsolated: boolean, allow: string[], ports: Partial<PortConfig>[] = []): Promise<string> {
+async function warnings(isIsolated: boolean, allow: string[]): Promise<string> {
   const store = memoryStore(new ManualClock(0));
   await addCluster(store, isIsolated ? { networkIsolation: true } : {});
   const spec = webSpec();
   const routes = RouteList.create({ routes: [{ hosts: ["shop.test"], path: "/admin", port: 80, allow }] });
-  const endpoint = { ...spec.endpoint, ports: ports.map((port) => PortConfig.create(port)) };
-  return warningsOf(store.view(), { ...spec, routes, endpoint })
+  return warningsOf(store.view(), { ...spec, routes })
     .filter((warning) => warning.includes("allow-list"))
     .join("\n");
 }
@@ -24,13 +22,5 @@ async function warnings(isIsolated: boolean, allow: string[], ports: Partial<Por
 test("an allow-list without network isolation gets a warning", async () => {
   assert.match(await warnings(false, OFFICE), /^network isolation is off.* shop.test\/admin .*--network-isolation"$/);
   assert.equal(await warnings(true, OFFICE), "");
-  assert.equal(await warnings(false, [], [{ targetPort: 80 }]), "");
-});
-
-test("an allow-list gets a warning if the route's port is also published", async () => {
-  assert.match(await warnings(true, OFFICE, [{ targetPort: 80 }]), /^port 80 is also published/);
-  assert.equal(
-    await warnings(true, OFFICE, [{ targetPort: 81 }, { targetPort: 80, protocol: PortConfig_Protocol.UDP }]),
-    "",
-  );
+  assert.equal(await warnings(false, []), "");
 });

@@ -52,7 +52,9 @@ class Names {
     const networks = task.networks.flatMap(({ networkId }) => table.networks.get(networkId) ?? []);
     const own = task.networks.flatMap(({ addresses }) => addresses.map(stripPrefixLength));
     const ownerOf = (address: string): string | undefined => index.reverse(address, networks)?.split(".")[0];
-    return names.map((name) => index.find(name, networks, own, { taskId: task.id })?.addresses.map(ownerOf).join() ?? "");
+    return names.map(
+      (name) => index.find(name, networks, own, { taskId: task.id })?.addresses.map(ownerOf).join() ?? "",
+    );
   }
 }
 
@@ -104,7 +106,11 @@ test("the upgrade keeps the names that others resolved, and only those", async (
     for (const network of tx.networks.all()) tx.networks.update(change(network, tx));
   });
   await names.add("shop_new", SHOP, { shop_net: ["example.org"] });
-  assert.deepEqual(names.resolve("bank_proxy", "example.com", "mail.test", "example.org"), ["shop_web", "shop_web", ""]);
+  assert.deepEqual(names.resolve("bank_proxy", "example.com", "mail.test", "example.org"), [
+    "shop_web",
+    "shop_web",
+    "",
+  ]);
   assert.deepEqual(
     [...(SHARED_NAMES.oldBehavior?.(fake.view) ?? [])].map(({ detail }) => detail),
     ["on network shop_net, a deployer decides what others get for auth, db, db.bank_net, example.com, mail.test"],

@@ -1,0 +1,55 @@
+// Finds published ports that lead to the same target port as a route with a login or an allow-list, and so admit anyone.
+// Services from 0.4.0 may have them, so only new ones count. Pure.
+
+import { preconditionError } from "../../../proto/base/errors.ts";
+import type { RouteConfig } from "../../../proto/gen/route-specs.ts";
+import { type PortConfig, PortConfig_Protocol, type ServiceSpec } from "../../../proto/gen/specs.ts";
+import { isLoopbackPort } from "../../../proto/model/network/firewall.ts";
+import { hasLogin, isRestricted, routeName, taskRoutesOf } from "../../../proto/model/routes/routes.ts";
+
+export type Published = Pick<ServiceSpec, "name"> & Partial<Pick<ServiceSpec, "endpoint" | "routes">>;
+
+interface Bypass {
+  readonly route: RouteConfig;
+  readonly port: PortConfig;
+}
+
+export function bypassesOf(spec: Published): readonly Bypass[] {
+  const open = (spec.endpoint?.ports ?? []).filter(
+    (port) => port.protocol === PortConfig_Protocol.TCP && !isLoopbackPort(port),
+  );
+  return taskRoutesOf(spec)
+    .filter(isRestricted)
+    .flatMap((route) => open.flatMap((port) => (port.targetPort === route.port ? { route, port } : [])));
+}
+
+export function bypassText({ name }: Published, { route }: Bypass): string {
+  return `port ${route.port} of service ${name} is also published, so any client can bypass ${guardOf(route)}`;
+}
+
+export function bypassRemedy({ route }: Bypass): string {
+  return `stop publishing it (--publish-rm ${route.port}, or remove it from ports), or publish it only on 127.0.0.1`;
+}
+
+export function guardOf(route: RouteConfig): string {
+  return `the ${hasLogin(route) ? "authentication" : "allow-list"} of route ${routeName(route)}`;
+}
+
+/** Throws FailedPrecondition. */
+export function checkNoNewBypass(spec: Published, before: Published | undefined): void {
+  const [added] = newBypasses(spec, before);
+  if (added !== undefined) throw preconditionError(`${bypassText(spec, added)}: ${bypassRemedy(added)}`);
+}
+
+/** A rollback or restore must not fail for this, so it leaves the port closed. Returns the same object if it has none. */
+export function withoutNewBypasses<T extends Published>(spec: T, before: Published): T {
+  const added = new Set(newBypasses(spec, before).map(({ port }) => port));
+  if (added.size === 0) return spec;
+  return { ...spec, endpoint: { ...spec.endpoint, ports: spec.endpoint?.ports.filter((port) => !added.has(port)) } };
+}
+
+function newBypasses(spec: Published, before: Published | undefined): readonly Bypass[] {
+  const keyOf = ({ port, route }: Bypass): string => `${routeName(route)} ${port.publishedPort}`;
+  const had = new Set(before && bypassesOf(before).map(keyOf));
+  return bypassesOf(spec).filter((bypass) => !had.has(keyOf(bypass)));
+}
