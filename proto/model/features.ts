@@ -110,7 +110,12 @@ export const FEATURES: readonly Feature[] = [
   { level: 5, what: "inherited registry credentials", fields: ["RegistryCredential.inherited"], otherwise: "refuse" },
   { level: 5, what: "shared DNS names of deployers", fields: ["Network.sharedNames?"], otherwise: "refuse" },
   // Only a restore writes it.
-  { level: 5, what: "the deployers of a kept task", fields: ["Task.kept.service.deployers?"], otherwise: "store" },
+  {
+    level: 5,
+    what: "the deployers of a kept task",
+    fields: ["Task.kept.service.deployers?", "Task.kept.networks.deployers?", "Task.kept.networks.sharedNames?"],
+    otherwise: "store",
+  },
   // If an older manager drops it, `doctor --cluster` no longer lists these nodes.
   { level: 5, what: "removed managers", fields: ["Cluster.removedManagers?"], otherwise: "store" },
   { level: 5, what: "logins over plain HTTP", fields: ["Service.plainLogins?"], otherwise: "refuse" },

@@ -139,7 +139,9 @@ function ofCluster(network: Network): KnownNetwork {
   return { ...normalizeNetwork(network), scope: networkScope(network), auxiliary: {} };
 }
 
-function ofEntry({ encrypted: _, gateways, id, mtu, subnets, vni, ...spec }: NetworkEntry): Network {
+function ofEntry(entry: NetworkEntry): Network {
+  const { driver, gateways, id, ingress, internal, mtu, name, options, subnets, vni } = entry;
+  const spec = NetworkSpec.create({ driver, ingress, internal, name, options, ipv6: subnets.length > 1 });
   const ipam = subnets.map((subnet, at) => ({ subnet, ipRange: subnet, gateway: gateways[at] ?? "" }));
-  return { ...Network.create({ id, mtu, vni }), ipam, spec: NetworkSpec.create({ ...spec, ipv6: subnets.length > 1 }) };
+  return { ...Network.create({ id, mtu, vni }), ipam, spec };
 }

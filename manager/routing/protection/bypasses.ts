@@ -28,7 +28,7 @@ export function bypassText({ name }: Published, { route }: Bypass): string {
 }
 
 export function bypassRemedy({ route }: Bypass): string {
-  return `stop publishing it (--publish-rm ${route.port}, or remove it from ports), or publish it only on 127.0.0.1`;
+  return `stop publishing it with --publish-rm ${route.port}, or remove it from the file's ports`;
 }
 
 export function guardOf(route: RouteConfig): string {

@@ -23,7 +23,7 @@ import { withoutCause } from "../../../proto/model/users/hidden.ts";
 export const meta: Mask<Objects.Meta> = maskOf<Objects.Meta>()(["version", "createdAtMs", "updatedAtMs"], {});
 
 export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(
-  ["id", "needsLevel", "migratedLevel", "tunnelKeyGeneration", "removedManagers"],
+  ["id", "needsLevel", "migratedLevel", "tunnelKeyGeneration"],
   {
     meta,
     spec: clusterSpec,
@@ -55,6 +55,7 @@ export const cluster: Mask<Objects.Cluster> = maskOf<Objects.Cluster>()(
     }),
     recovery: () => undefined,
     restoredProtection: () => undefined,
+    removedManagers: () => undefined,
     maintenance: () => undefined,
     restore: maskOf<Objects.RestoreHold>()(
       ["restoredAtMs", "applying", "unreportedNodeIds", "nodeId", "replacedNodeIds", "unknownNodes"],
@@ -122,7 +123,8 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
   },
 );
 
-export const network: Mask<Objects.Network> = maskOf<Objects.Network>()(["id", "vni", "mtu", "sharedNames"], {
+export const network: Mask<Objects.Network> = maskOf<Objects.Network>()(["id", "vni", "mtu"], {
+  sharedNames: () => undefined,
   meta,
   spec: networkSpec,
   ipam,

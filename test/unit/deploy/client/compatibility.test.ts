@@ -76,6 +76,7 @@ const NOT_REQUESTED = [
   "blocking metadata services",
   "inherited registry credentials",
   "logins over plain HTTP",
+  "shared DNS names of deployers",
 ];
 /** The preceding release always behaves as these ask, so it may drop them. */
 const OLD_BEHAVIOR = ["--router-behind-firewall"];

@@ -7,6 +7,7 @@ import { Authority, createRoot } from "../../../../manager/ca/authority.ts";
 import { Manager } from "../../../../manager/manager.ts";
 import { storageOptions } from "../../../../manager/membership/member-storage.ts";
 import { RaftStorage } from "../../../../manager/replication/storage/raft-storage.ts";
+import { CheckClusterRequest } from "../../../../proto/gen/readiness.ts";
 import { seededRandom } from "../../../../proto/base/random.ts";
 import { sha256Hex } from "../../../../proto/base/sha256.ts";
 import { RootRotation_Phase as Phase } from "../../../../proto/gen/ca-rotation.ts";
@@ -217,7 +218,7 @@ test("a token and its secret get a node its own ID only between a restore and it
   await assert.rejects(rejoin(), /only a node that has not connected since a restore/);
 });
 
-test("removing a former manager warns about the CA key until the root is replaced", async (t) => {
+test("a former manager is listed, and its removal warns about the CA key, until the root is replaced", async (t) => {
   const { group, nodes } = await open(t, 3);
   const former = group.followers();
   for (const machine of former) {
@@ -231,8 +232,14 @@ test("removing a former manager warns about the CA key until the root is replace
       await group.settle(group.leader().control.removeNode({ ref: former[at]?.nodeId ?? "", force: true }, LOCAL))
     ).warnings.join();
   assert.match(await remove(0), /had the root CA's key.*swarm ca --rotate/);
+  const listed = async (): Promise<number> => {
+    const { risks } = await group.settle(group.leader().control.checkCluster(CheckClusterRequest.create(), LOCAL));
+    return risks.filter(({ id }) => id.startsWith("former-manager/")).length;
+  };
+  assert.equal(await listed(), 2);
   await nodes.start();
   for (const _ of PHASES) await nodes.follow();
+  assert.equal(await listed(), 0);
   assert.equal(await remove(1), "");
 });
 

@@ -207,3 +207,19 @@ test("a route returns from a failed service with the protection that it got ther
   assert.deepEqual([state, ...cluster.routes("shop_web")], [State.ROLLED_BACK, "a.test:80,allow=10.0.0.0/8"]);
   assert.match(reason, /stay in effect for a\.test/);
 });
+
+test("a protected route's port cannot be published, whichever comes first", async () => {
+  const cluster = await withSecrets();
+  const bypass = /port 80 of service \w+ is also published, so any client can bypass the .*--publish-rm 80/;
+  await cluster.rejects(`service create --name a -p 8080:80 --route ${LOCKED} web:1`, bypass);
+  await cluster.accepts(`service create --name a -p 8080:80 -p 8081:81 -p 8082:80/udp --route ${OPEN} web:1`);
+  await cluster.rejects(`service update --route-add ${OPEN},allow=10.0.0.0/8 a`, bypass);
+  await cluster.accepts(`service update --publish-rm 80 --route-add ${LOCKED} a`);
+  await cluster.rejects("service update --publish-add mode=host,target=80 a", bypass);
+  await assert.rejects(
+    cluster.send(stack({ web: { ...web("b.test:80,tls=none,basic-auth=users"), ports: ["8084:80"] } })),
+    bypass,
+  );
+  const services = { web: { ...web("c.test:80,allow=10.0.0.0/8"), restart: "always", ports: ["127.0.0.1:8083:80"] } };
+  await cluster.send(shop(JSON.stringify({ name: "shop", services }), { isUp: true }).spec);
+});
