@@ -6,7 +6,8 @@ import { filesOfRoute, optionFile, routesOf } from "../../proto/model/routes/rou
 import { Action, type NormalizedStep, StepKind, StepState, stepTitle } from "../../proto/model/service/stack.ts";
 import { routedServices } from "../control/routes/claims.ts";
 import { withoutNewBypasses } from "../routing/protection/bypasses.ts";
-import { keptText, withProtection } from "../routing/protection/kept.ts";
+import { withProtection } from "../routing/protection/kept.ts";
+import { rollbackText } from "../routing/protection/rollback.ts";
 import { sitesIn } from "../routing/protection/successions.ts";
 import { liveService } from "../store/lookups.ts";
 import { type Turn, updateDeployment, updateStep, write } from "./turn.ts";
@@ -35,7 +36,7 @@ export function keepProtection(turn: Turn): void {
     isToRestore(step) && kept[index] !== earlier[index] ? { ...step, specBefore: kept[index] } : [],
   );
   for (const step of changed) write(turn, () => tx.deploymentSteps.update(step));
-  const text = changed.length === 0 ? undefined : keptText({ earlier, kept });
+  const text = changed.length === 0 ? undefined : rollbackText({ earlier, kept });
   if (text !== undefined) addLine(turn, text);
 }
 

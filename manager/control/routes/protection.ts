@@ -7,7 +7,8 @@ import type { NormalizedServiceSpec as Spec } from "../../../proto/model/objects
 import { hasSameSettings } from "../../../proto/model/service/docker-form.ts";
 import { type NormalizedDeployment, STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { endedRouteProtection } from "../../routing/protection/ended.ts";
-import { keptText, withProtection } from "../../routing/protection/kept.ts";
+import { withProtection } from "../../routing/protection/kept.ts";
+import { rollbackText } from "../../routing/protection/rollback.ts";
 import { sitesIn } from "../../routing/protection/successions.ts";
 import { deployedServices } from "../../store/lookups.ts";
 import { revisionsOf } from "../../store/revisions.ts";
@@ -65,7 +66,7 @@ export function checkKeptProtection({
   earlier,
   spec,
 }: Readonly<Record<"before" | "earlier" | "spec", Spec>>): readonly WarningText[] {
-  const text = keptText({ earlier: [earlier], kept: [spec] });
+  const text = rollbackText({ earlier: [earlier], kept: [spec] });
   if (text === undefined) return [];
   const fix = `to change that, use "tsswarm service update --route-add ROUTE ${spec.name}"`;
   if (hasSameSettings(spec, before))

@@ -3,7 +3,7 @@
 import { SwarmError, isSwarmError } from "../../../proto/base/errors.ts";
 import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
-import { withProtectionOf } from "../../routing/protection/kept.ts";
+import { protectedRollback } from "../../routing/protection/rollback.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { type RollbackDeps, checkRollbackImage } from "./image.ts";
 import { checkConflicts } from "./networks.ts";
@@ -24,7 +24,7 @@ interface Rollback {
  * gone, another service has taken a port or name, or a task would start without its data or beside another writer.
  */
 export function checkedRollback(deps: RollbackDeps, tx: ReadTx, { service, to }: Rollback): NormalizedServiceSpec {
-  const spec = resolveReferences(tx, withProtectionOf(tx, to, service.spec), service.spec);
+  const spec = resolveReferences(tx, protectedRollback(tx, { earlier: to, current: service.spec }), service.spec);
   checkConflicts(tx, service.id, spec);
   checkScalable(spec);
   checkSidecars(tx, spec, service.spec);

@@ -19,7 +19,7 @@ import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
-import { keptText } from "../../routing/protection/kept.ts";
+import { rollbackText } from "../../routing/protection/rollback.ts";
 import { activeDeploymentSteps } from "../../store/lookups.ts";
 import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { WriteTx } from "../../store/tx.ts";
@@ -81,7 +81,7 @@ export function undoChange(
     if (isPausedAgain) withdrawSuccessors(tx, service);
     const { inheritsMetadata } = service;
     tx.services.update(addRevision(tx, { ...changed, previousSpec, updateStatus, inheritsMetadata }, revision));
-    const kept = keptText({ earlier: [working ?? earlier.spec], kept: [spec] });
+    const kept = rollbackText({ earlier: [working ?? earlier.spec], kept: [spec] });
     const warnings = kept === undefined ? [] : [asWarning("route-protection-kept", kept)];
     return { service: findService(tx, service.id), warnings };
   });

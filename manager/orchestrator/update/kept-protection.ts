@@ -2,13 +2,14 @@
 
 import { asMessage, noteOf } from "../../../proto/model/note.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
-import { keptText, withProtectionOf } from "../../routing/protection/kept.ts";
+import { protectedRollback, rollbackText } from "../../routing/protection/rollback.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
 /** `service` is rolled back, and not stored yet. */
 export function withKeptProtection(view: ReadTx, service: NormalizedService): NormalizedService {
-  const spec = withProtectionOf(view, service.spec, (view.services.get(service.id) ?? service).spec);
-  const text = keptText({ earlier: [service.spec], kept: [spec] });
+  const current = (view.services.get(service.id) ?? service).spec;
+  const spec = protectedRollback(view, { earlier: service.spec, current });
+  const text = rollbackText({ earlier: [service.spec], kept: [spec] });
   const { updateStatus: status } = service;
   if (text === undefined || status === undefined) return { ...service, spec };
   const { message, why } = asMessage(noteOf(status.message, status.why), "; ", text);

@@ -2,11 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { accessRisks } from "../../../../../manager/readiness/protection.ts";
 import { resourceProblem, resourcesOf } from "../../../../../manager/routing/resources.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { UpdateClusterRequest, UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
 import { RouterConfig } from "../../../../../proto/gen/route-specs.ts";
-import { parseDashboardRoute } from "../../../../../proto/model/routes/text.ts";
+import { parseDashboardRoute, parseRoute } from "../../../../../proto/model/routes/text.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
 import { Deployment_State as State, type StackSpec } from "../../../../../proto/gen/stacks.ts";
 import { routesOf } from "../../../../../proto/model/routes/routes.ts";
@@ -222,4 +223,32 @@ test("a protected route's port cannot be published, whichever comes first", asyn
   );
   const services = { web: { ...web("c.test:80,allow=10.0.0.0/8"), restart: "always", ports: ["127.0.0.1:8083:80"] } };
   await cluster.send(shop(JSON.stringify({ name: "shop", services }), { isUp: true }).spec);
+});
+
+test("no rollback publishes the port of a route that stays protected", async () => {
+  const cluster = await withSecrets();
+  const ports = (name: string): number => cluster.service(name).spec.endpoint.ports.length;
+  await cluster.accepts(`service create --name a -p 8080:80 -p 8081:81 --route ${OPEN} web:1`);
+  await cluster.accepts(`service update --image web:2 --publish-rm 80 --route-add ${LOCKED} a`);
+  assert.match(await cluster.accepts("service rollback -d a"), /a port of a stays unpublished/);
+  assert.equal(ports("a"), 1);
+  await cluster.deploy(stack({ web: { ...web(`b${OPEN.slice(1)}`), ports: ["8084:80"] } }));
+  const { reason } = await cluster.deploy(stack({ web: web("b.test:80,tls=none,basic-auth=users"), sick: SICK }));
+  assert.match(reason, /a port of shop_web stays unpublished/);
+  assert.equal(ports("shop_web"), 0);
+});
+
+test("a service that already has such a port can be updated, and is listed until the port is gone", async () => {
+  const cluster = await withSecrets();
+  await cluster.accepts(`service create --name a -p 8080:80 --route ${OPEN} web:1`);
+  const service = cluster.service("a");
+  const routes = { routes: [parseRoute(LOCKED)] };
+  cluster.fake.commit((tx) => tx.services.update({ ...service, spec: { ...service.spec, routes } }));
+  const listed = (): readonly string[] => [...accessRisks(cluster.fake.view)].map(({ id }) => id);
+  await cluster.accepts("service update --image web:2 a");
+  await cluster.accepts("service rollback -d a");
+  assert.deepEqual(listed(), ["port-bypasses-route/a"]);
+  await cluster.accepts("service update --image web:3 --publish-rm 80 a");
+  await cluster.accepts("service rollback -d a");
+  assert.deepEqual(listed(), []);
 });
