@@ -11,6 +11,7 @@ import { clusterRoutesOf, optionFile, routeName, routesOf, siteNames } from "../
 import { routeProblem } from "../../../proto/model/routes/validate.ts";
 import { STACK_LABEL } from "../../../proto/model/service/stack.ts";
 import { routerConfigOf } from "../../routing/entries.ts";
+import { withoutNewBypasses } from "../../routing/protection/bypasses.ts";
 import { type Mode, keptAllowList, withProtection } from "../../routing/protection/kept.ts";
 import { type LoginPages, asksForLogin, loginPagesIn } from "../../routing/protection/plain-logins.ts";
 import { awaitedRouters } from "../../routing/protection/restored.ts";
@@ -136,7 +137,8 @@ export function routeWrites(
       // A user has been faster.
       if (service === undefined || !equalValues(service.spec.routes, before.routes)) return 0;
       const info = { id: `${id}-${service.revision}`, author: "tsswarm", action: ACTION };
-      const changed = addRevision(tx, { ...service, spec: { ...service.spec, routes: spec.routes } }, info);
+      const kept = withoutNewBypasses({ ...service.spec, routes: spec.routes }, service.spec);
+      const changed = addRevision(tx, { ...service, spec: kept }, info);
       tx.services.update(changed);
       return 2 * Service.encode(changed).finish().byteLength;
     };
