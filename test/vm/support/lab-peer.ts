@@ -9,26 +9,24 @@ import { IN_SWARM } from "./pair.ts";
 import { DEMO } from "./web-service.ts";
 
 export const MACHINE_V6 = "fd99::11";
-const PEER = { v4: "10.99.0.2", v6: "fd99::2" } as const;
+export const PEER = { v4: "10.99.0.2", v6: "fd99::2" } as const;
 const NETWORKS = { plain: "--ipv6", direct: "--opt=tsswarm.datapath=direct", secret: "--opt=encrypted" } as const;
 
-/** Connects the lab's node to the VM's network, and makes it the manager of a new cluster there. */
-export async function initPeer(lab: TestLab, net: Wire): Promise<void> {
+/** Takes the lab's node out of its cluster, and connects it to the VM's network. */
+export async function connectPeer(lab: TestLab, net: Wire): Promise<void> {
   const { netns } = labNodePaths(lab.lab.name, "m1");
   const connect = `ip link add peer up master br0 type veth peer name eth1 netns ${netns}
     ip -n ${netns} addr add ${PEER.v4}/24 dev eth1; ip -n ${netns} addr add ${PEER.v6}/64 dev eth1 nodad
     ip -n ${netns} link set eth1 up`;
   await must(net.within(["sh", "-ec", connect]));
   await lab.run("swarm", "leave", "--force");
-  await lab.run(
-    "swarm",
-    "init",
-    "--advertise-addr",
-    PEER.v4,
-    "--dispatcher-heartbeat",
-    "60s",
-    "--encrypt-data-path=false",
-  );
+}
+
+/** Makes the lab's node the manager of a new cluster on the VM's network. A direct network rules out encryption. */
+export async function initPeer(lab: TestLab, net: Wire): Promise<void> {
+  await connectPeer(lab, net);
+  const flags = ["--advertise-addr", PEER.v4, "--dispatcher-heartbeat", "60s", "--encrypt-data-path=false"];
+  await lab.run("swarm", "init", ...flags);
   for (const [name, flag] of Object.entries(NETWORKS)) await lab.run("network", "create", flag, name);
 }
 

@@ -46,6 +46,12 @@ export const RECIPES = {
     architecture: "amd64",
     packages: ["linux-image-cloud-amd64", "curl", "wireguard-go"],
   },
+  "debian-12-ufw": {
+    suite: "bookworm",
+    architecture: "amd64",
+    packages: ["linux-image-cloud-amd64", "apparmor", "ufw"],
+    formats: ["deb"],
+  },
   "debian-12-docker": {
     suite: "bookworm",
     architecture: "amd64",
