@@ -38,15 +38,17 @@ export const SHARED_NAMES: Migration = {
 };
 
 /** The deployers' names that have a dot, or that an outsider can also get from another service. */
-function capturingNames(view: ReadTx, { id, spec }: Objects["network"]): readonly string[] {
+function capturingNames(view: ReadTx, network: Objects["network"]): readonly string[] {
+  const { id } = network;
   const users = view.users.all();
+  const ownersOf = ({ spec }: Pick<NormalizedService | typeof network, "spec">): readonly string[] =>
+    deployersOf(users, spec, [network]);
   const on = (networkId: string): readonly NormalizedService[] =>
     liveServices(view).filter((service) => isOnNetwork(service.spec.task, networkId));
-  const deployers = deployersOf(users, spec);
-  const hasSameDeployers = (service: NormalizedService): boolean =>
-    equalValues(deployersOf(users, service.spec), deployers);
+  const deployers = ownersOf(network);
+  const hasSameDeployers = (service: NormalizedService): boolean => equalValues(ownersOf(service), deployers);
   const names = deployers.flatMap((deployer) => {
-    const isTheirs = (service: NormalizedService): boolean => deployersOf(users, service.spec).includes(deployer);
+    const isTheirs = (service: NormalizedService): boolean => ownersOf(service).includes(deployer);
     const outsiders = on(id).filter((service) => !isTheirs(service));
     if (outsiders.length === 0 && !view.attachments.all().some(({ networkId }) => networkId === id)) return [];
     const reached = new Set(outsiders.flatMap((service) => service.spec.task.networks.map(({ target }) => target)));

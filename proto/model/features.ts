@@ -109,6 +109,7 @@ export const FEATURES: readonly Feature[] = [
   },
   { level: 5, what: "inherited registry credentials", fields: ["RegistryCredential.inherited"], otherwise: "refuse" },
   { level: 5, what: "shared DNS names of deployers", fields: ["Network.sharedNames?"], otherwise: "refuse" },
+  { level: 5, what: "former deployers of a network", fields: ["Network.formerDeployers?"], otherwise: "refuse" },
   // Only a restore writes it.
   {
     level: 5,

@@ -48,11 +48,14 @@ export function pruneSignIns(tx: WriteTx): boolean {
   return ended.length > PRUNED_MAX;
 }
 
-/** For a write that could make ended sign-ins match again, such as resuming their user. */
-export async function updateAfterPruning<T>(store: Store, write: (tx: WriteTx) => T): Promise<T> {
+/**
+ * For a write that could make ended sign-ins match again, such as resuming their user. `write` runs again in a new
+ * transaction while it returns undefined.
+ */
+export async function updateAfterPruning<T>(store: Store, write: (tx: WriteTx) => T | undefined): Promise<T> {
   for (;;) {
-    const done = await store.update((tx) => (pruneSignIns(tx) ? undefined : { result: write(tx) }));
-    if (done !== undefined) return done.result;
+    const done = await store.update((tx) => (pruneSignIns(tx) ? undefined : write(tx)));
+    if (done !== undefined) return done;
   }
 }
 

@@ -12,6 +12,7 @@ import { resolve } from "../resolve.ts";
 import { compareText } from "../text.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";
+import { recordLostStacks } from "./former-deployers.ts";
 import { updateAfterPruning } from "./identities.ts";
 import { checkNeedsNoSafeguards } from "./old-clients.ts";
 import { checkEndpointTotal, checkMatchersUnique, requireViewerLimit, validUserSpec } from "./validate.ts";
@@ -51,6 +52,7 @@ export async function updateUser(store: Store, request: UpdateUserRequest): Prom
     if (request.allStacks !== true) checkStillLimited(user.spec, spec);
     if (request.hasSafeguards !== true) checkNeedsNoSafeguards(tx, { before: user.spec, spec });
     requireViewerLimit(tx, spec);
+    if (!recordLostStacks(tx, user, { ...user, spec })) return undefined;
     const { suspended } = request;
     tx.users.update({ ...user, spec, ...(suspended !== undefined && { suspended, unconfirmed: false }) });
     checkEndpointTotal(tx);
@@ -63,9 +65,10 @@ export async function updateUser(store: Store, request: UpdateUserRequest): Prom
 /** The user CA is removed with the last user, so the next user gets a new one. */
 export function removeUser(store: Store, ref: string): Promise<RemoveResponse> {
   return updateAfterPruning(store, (tx) => {
-    const { id } = resolveUser(tx, ref);
-    tx.users.remove(id);
+    const user = resolveUser(tx, ref);
+    if (!recordLostStacks(tx, user)) return undefined;
+    tx.users.remove(user.id);
     if (tx.users.count() === 0) for (const ca of tx.userCas.all()) tx.userCas.remove(ca.id);
-    return { id };
+    return { id: user.id };
   });
 }

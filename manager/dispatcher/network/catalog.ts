@@ -218,7 +218,10 @@ export class NetworkCatalog {
         if (network === undefined) return undefined;
         const entry = networkEntry(network, { cluster, path: this.#path });
         const { sharedNames, spec } = network;
-        return { $case: kind, value: { ...entry, ...this.#deployers(spec), ...(sharedNames && { sharedNames }) } };
+        return {
+          $case: kind,
+          value: { ...entry, ...this.#deployers(spec, [id]), ...(sharedNames && { sharedNames }) },
+        };
       }
       case "node": {
         const node = nodes.get(id);
@@ -227,10 +230,9 @@ export class NetworkCatalog {
       case "service": {
         const service = services.get(id);
         if (service === undefined) return undefined;
-        return {
-          $case: kind,
-          value: { ...serviceEntry(service, tasks.byService(id)), ...this.#deployers(service.spec) },
-        };
+        const entry = serviceEntry(service, tasks.byService(id));
+        const networkIds = [...service.spec.task.networks.map(({ target }) => target), ...entry.leavingNetworkIds];
+        return { $case: kind, value: { ...entry, ...this.#deployers(service.spec, networkIds) } };
       }
       case "endpoint": {
         const attachment = attachments.get(id);
@@ -259,9 +261,13 @@ export class NetworkCatalog {
   }
 
   /** Until the migration has recorded which of their names others rely on, all names resolve for everyone. */
-  #deployers(spec: Parameters<typeof deployersOf>[1]): { readonly deployers?: Deployers } {
+  #deployers(
+    spec: Parameters<typeof deployersOf>[1],
+    networkIds: readonly string[],
+  ): { readonly deployers?: Deployers } {
     const view = this.#view();
-    const ids = isMigrated(view, 5) ? deployersOf(view.users.all(), spec) : [];
+    const networks = networkIds.flatMap((id) => view.networks.get(id) ?? []);
+    const ids = isMigrated(view, 5) ? deployersOf(view.users.all(), spec, networks) : [];
     return ids.length === 0 ? {} : { deployers: { ids: [...ids] } };
   }
 

@@ -125,6 +125,7 @@ export const node: Mask<Objects.Node> = maskOf<Objects.Node>()(
 
 export const network: Mask<Objects.Network> = maskOf<Objects.Network>()(["id", "vni", "mtu"], {
   sharedNames: () => undefined,
+  formerDeployers: () => undefined,
   meta,
   spec: networkSpec,
   ipam,

@@ -77,6 +77,7 @@ const NOT_REQUESTED = [
   "inherited registry credentials",
   "logins over plain HTTP",
   "shared DNS names of deployers",
+  "former deployers of a network",
 ];
 /** The preceding release always behaves as these ask, so it may drop them. */
 const OLD_BEHAVIOR = ["--router-behind-firewall"];

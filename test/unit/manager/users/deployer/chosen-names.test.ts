@@ -8,10 +8,10 @@ import { NetworkCatalog } from "../../../../../manager/dispatcher/network/catalo
 import { SHARED_NAMES } from "../../../../../manager/migrations/shared-names.ts";
 import { stripPrefixLength } from "../../../../../proto/base/ip.ts";
 import type { EndpointEntry, NetworkEntry, ServiceEntry } from "../../../../../proto/gen/networks.ts";
-import { User, UserRole } from "../../../../../proto/gen/users.ts";
+import { UpdateUserRequest, User, UserRole, type UserSpec } from "../../../../../proto/gen/users.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
 import { normalizeUser } from "../../../../../proto/model/users/user.ts";
-import { make } from "../../../../support/clusters/network-control.ts";
+import { LOCAL, make } from "../../../../support/clusters/network-control.ts";
 import { BANK, Bench, type Fields, SHOP, service } from "./support/bench.ts";
 
 const BLOG = { [STACK_LABEL]: "blog" };
@@ -30,6 +30,12 @@ class Names {
     const networks = Object.entries(aliases).map(([target, names]) => ({ target, aliases: names }));
     await this.bench.createAsAdmin(service({ hostname }, { networks }, { name, labels }));
     this.bench.fake.settle();
+  }
+
+  async updateUser(change: Partial<UserSpec>): Promise<void> {
+    const { id, meta, spec } = this.bench.user;
+    const request = UpdateUserRequest.create({ ref: id, version: meta.version });
+    await this.bench.control.updateUser({ ...request, spec: { ...spec, ...change } }, LOCAL);
   }
 
   /** The services whose addresses a task of `from` gets for each name. */
@@ -85,6 +91,38 @@ test("a proxy reaches a deployer's service, and the deployer's own services get 
   assert.deepEqual(names.resolve("shop_job", "db", "example.com", "mail.test"), Array(3).fill("shop_web"));
   names.bench.changeUser({ stacks: ["shop", "bank"] });
   assert.deepEqual(names.resolve("bank_proxy", "example.com"), ["shop_web"]);
+});
+
+test("removing a deployer, or their role, changes no answer", async () => {
+  for (const isRemoved of [true, false]) {
+    const names = await open();
+    if (isRemoved) await names.bench.control.removeUser({ ref: "ci" }, LOCAL);
+    else await names.updateUser({ role: UserRole.VIEWER, allow: [] });
+    await names.add("shop_new", SHOP, { shop_net: [] });
+    const asked = ["example.com", "mail.test", "db", "web"];
+    assert.deepEqual(names.resolve("bank_proxy", ...asked), ["", "", "bank_store", "shop_web"]);
+    for (const from of ["shop_job", "shop_new"])
+      assert.deepEqual(names.resolve(from, ...asked), Array(4).fill("shop_web"));
+  }
+});
+
+test("a deployer with more networks than one transaction can change is still removed", async () => {
+  const { control, fake } = await Bench.open();
+  for (let index = 0; index < 210; index += 1) await make(control, `shop_${index}`, { labels: SHOP });
+  await control.removeUser({ ref: "ci" }, LOCAL);
+  assert.equal(fake.view.users.count(), 0);
+  assert.equal(fake.view.networks.all().filter(({ formerDeployers }) => formerDeployers !== undefined).length, 211);
+});
+
+test("a stack that a deployer loses no longer trusts their names, and a stack that they gain does", async () => {
+  const names = await open();
+  await names.add("edge", {}, { shop_net: [] });
+  await names.add("blog_web", BLOG, { shop_net: [] });
+  await names.updateUser({ stacks: ["shop", "bank"] });
+  await names.updateUser({ stacks: ["shop", "blog"] });
+  assert.deepEqual(names.resolve("edge", "example.com", "login.test"), ["", ""]);
+  assert.deepEqual(names.resolve("bank_proxy", "example.com", "login.test"), ["", "bank_auth"]);
+  assert.deepEqual(names.resolve("blog_web", "example.com"), ["shop_web"]);
 });
 
 test("a short name of two deployers resolves to neither", async () => {
