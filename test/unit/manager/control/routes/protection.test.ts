@@ -2,10 +2,12 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { routeWrites } from "../../../../../manager/dispatcher/restore/route-writes.ts";
 import { accessRisks } from "../../../../../manager/readiness/protection.ts";
 import { resourceProblem, resourcesOf } from "../../../../../manager/routing/resources.ts";
 import { defined } from "../../../../../proto/base/assert.ts";
 import { UpdateClusterRequest, UpdateServiceRequest } from "../../../../../proto/gen/control.ts";
+import { ProtectionInUse } from "../../../../../proto/gen/dispatcher.ts";
 import { RouterConfig } from "../../../../../proto/gen/route-specs.ts";
 import { parseDashboardRoute, parseRoute } from "../../../../../proto/model/routes/text.ts";
 import { LOCAL } from "../../../../support/clusters/network-control.ts";
@@ -236,6 +238,46 @@ test("no rollback publishes the port of a route that stays protected", async () 
   const { reason } = await cluster.deploy(stack({ web: web("b.test:80,tls=none,basic-auth=users"), sick: SICK }));
   assert.match(reason, /a port of shop_web stays unpublished/);
   assert.equal(ports("shop_web"), 0);
+});
+
+test("an automatic rollback leaves the port of a route that stays protected closed", async () => {
+  const cluster = await withSecrets();
+  await cluster.accepts(
+    `service create --name a --update-failure-action rollback -p mode=host,target=80 --route ${OPEN} web:1`,
+  );
+  cluster.until(() => cluster.running()["a"]?.length === 1);
+  cluster.fake.nowMs += 60_000;
+  await cluster.accepts(`service update --image sick:1 --publish-rm 80 --route-add ${LOCKED} a`);
+  cluster.until(() => cluster.service("a").spec.task.container.image.includes("web"));
+  assert.match(cluster.service("a").updateStatus?.message ?? "", /a port of a stays unpublished/);
+  cluster.until(() => isCompleted(cluster.service("a").updateStatus));
+  assert.deepEqual(
+    cluster.fake.running(cluster.service("a").id).map(({ ports }) => ports),
+    [[]],
+  );
+});
+
+test("a restore that protects a route closes its port, also on the task that runs", async () => {
+  for (const mode of ["host", "ingress"]) {
+    const cluster = await withSecrets();
+    const { fake } = cluster;
+    await cluster.accepts(`service create --name a -p mode=${mode},published=8080,target=80 --route ${OPEN} web:1`);
+    cluster.until(() => cluster.running()["a"]?.length === 1);
+    fake.nowMs += 60_000;
+    const served = ProtectionInUse.create({
+      routes: [{ serviceName: "a", config: parseRoute(`${OPEN},allow=10.0.0.0/8`) }],
+    });
+    for (const write of routeWrites(fake.view, served, "narrow")) fake.commit(write);
+    const { id, spec } = cluster.service("a");
+    assert.deepEqual(spec.endpoint.ports, []);
+    fake.settle();
+    cluster.until(
+      () =>
+        fake.running(id).length === 1 &&
+        fake.running(id).every(({ ports }) => mode === "ingress" || ports.length === 0),
+    );
+    assert.deepEqual(cluster.service("a").endpoint?.ports ?? [], [], mode);
+  }
 });
 
 test("a service that already has such a port can be updated, and is listed until the port is gone", async () => {
