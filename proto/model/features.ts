@@ -119,6 +119,17 @@ export const FEATURES: readonly Feature[] = [
   },
   // If an older manager drops it, `doctor --cluster` no longer lists these nodes.
   { level: 5, what: "removed managers", fields: ["Cluster.removedManagers?"], otherwise: "store" },
+  // An older manager permits such a port anyway. If it drops the option, `doctor --cluster` lists the service.
+  {
+    level: 5,
+    what: "the route option also-published",
+    fields: [
+      "ServiceSpec.routes.routes.options.alsoPublished?",
+      "Cluster.spec.router.dashboard.options.alsoPublished?",
+      "Cluster.spec.router.redirects.routes.options.alsoPublished?",
+    ],
+    otherwise: "store",
+  },
   { level: 5, what: "logins over plain HTTP", fields: ["Service.plainLogins?"], otherwise: "refuse" },
   {
     level: 5,

@@ -97,7 +97,7 @@ export type Route =
         Record<"redirect" | "basic_auth" | "forward_auth" | "rate_limit" | "body_limit" | "error_page", string> &
         Record<"hosts" | "allow" | "forward_auth_headers", Texts> &
         Record<"request_headers" | "response_headers", Named<string>> &
-        Record<"sticky" | "exact" | "strip_prefix" | "compress", boolean> &
+        Record<"sticky" | "exact" | "strip_prefix" | "compress" | "also_published", boolean> &
         Record<"port" | "redirect_status", number> &
         Record<"hsts", string | boolean>
     >;

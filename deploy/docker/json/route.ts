@@ -43,6 +43,7 @@ function optionsJson({
     RateLimit: rateLimit && { Requests: rateLimit.requests, Period: rateLimit.periodSeconds * 1000 * NS_PER_MS },
     BodyLimit: options.bodyBytesMax,
     ErrorPageConfig: options.errorPageConfig,
+    AlsoPublished: options.alsoPublished,
   };
 }
 

@@ -1,5 +1,5 @@
 // Finds published ports that lead to the same target port as a route with a login or an allow-list, and so admit anyone.
-// Services from 0.4.0 may have them, so only new ones count. Pure.
+// Services from 0.4.0 may have them, so only new ones count. A route with `also-published` permits them. Pure.
 
 import { preconditionError } from "../../../proto/base/errors.ts";
 import type { RouteConfig } from "../../../proto/gen/route-specs.ts";
@@ -14,12 +14,19 @@ interface Bypass {
   readonly port: PortConfig;
 }
 
-export function bypassesOf(spec: Published): readonly Bypass[] {
+/** Leaves out those that a route of `permitting` with the same name and port permits. */
+export function bypassesOf(spec: Published, permitting: Published = spec): readonly Bypass[] {
+  const keyOf = (route: RouteConfig): string => `${routeName(route)} ${route.port}`;
+  const permitted = new Set(
+    taskRoutesOf(permitting)
+      .filter(({ options }) => options?.alsoPublished)
+      .map(keyOf),
+  );
   const open = (spec.endpoint?.ports ?? []).filter(
     (port) => port.protocol === PortConfig_Protocol.TCP && !isLoopbackPort(port),
   );
   return taskRoutesOf(spec)
-    .filter(isRestricted)
+    .filter((route) => isRestricted(route) && !permitted.has(keyOf(route)))
     .flatMap((route) => open.flatMap((port) => (port.targetPort === route.port ? { route, port } : [])));
 }
 
@@ -28,7 +35,7 @@ export function bypassText({ name }: Published, { route }: Bypass): string {
 }
 
 export function bypassRemedy({ route }: Bypass): string {
-  return `stop publishing it with --publish-rm ${route.port}, or remove it from the file's ports`;
+  return `stop publishing it with --publish-rm ${route.port}, or remove it from the file's ports. To keep both, add also-published to the route`;
 }
 
 export function guardOf(route: RouteConfig): string {
@@ -37,19 +44,22 @@ export function guardOf(route: RouteConfig): string {
 
 /** Throws FailedPrecondition. */
 export function checkNoNewBypass(spec: Published, before: Published | undefined): void {
-  const [added] = newBypasses(spec, before);
+  const [added] = newBypasses(bypassesOf(spec), before);
   if (added !== undefined) throw preconditionError(`${bypassText(spec, added)}: ${bypassRemedy(added)}`);
 }
 
-/** A rollback or restore must not fail for this, so it leaves the port closed. Returns the same object if it has none. */
+/**
+ * A rollback or restore must not fail for this, so it leaves the port closed, unless the current route permits it.
+ * Returns the same object if it has none.
+ */
 export function withoutNewBypasses<T extends Published>(spec: T, before: Published): T {
-  const added = new Set(newBypasses(spec, before).map(({ port }) => port));
+  const added = new Set(newBypasses(bypassesOf(spec, before), before).map(({ port }) => port));
   if (added.size === 0) return spec;
   return { ...spec, endpoint: { ...spec.endpoint, ports: spec.endpoint?.ports.filter((port) => !added.has(port)) } };
 }
 
-function newBypasses(spec: Published, before: Published | undefined): readonly Bypass[] {
+function newBypasses(all: readonly Bypass[], before: Published | undefined): readonly Bypass[] {
   const keyOf = ({ port, route }: Bypass): string => `${routeName(route)} ${port.publishedPort}`;
   const had = new Set(before && bypassesOf(before).map(keyOf));
-  return bypassesOf(spec).filter((bypass) => !had.has(keyOf(bypass)));
+  return all.filter((bypass) => !had.has(keyOf(bypass)));
 }

@@ -42,6 +42,8 @@ const ROUTE_RULES: Rules<RouteConfig> = {
     compress: "any",
     rateLimit: "any",
     bodyBytesMax: "any",
+    // They could as well end the protection, and the port itself needs a grant.
+    alsoPublished: "any",
     basicAuthSecret: usable("secret"),
     errorPageConfig: usable("config"),
     forwardAuth: fields<RouteOptions_ForwardAuth>({

@@ -8,7 +8,7 @@ import { type Mask, each, hiddenText, maskOf } from "./mask.ts";
 const headers = each(maskOf<Specs.RouteOptions_Header>()(["name"], { value: hiddenText }));
 
 const routeOptions = maskOf<Specs.RouteOptions>()(
-  ["exact", "stripPrefix", "basicAuthSecret", "hsts", "compress", "bodyBytesMax", "errorPageConfig"],
+  ["exact", "stripPrefix", "basicAuthSecret", "hsts", "compress", "bodyBytesMax", "errorPageConfig", "alsoPublished"],
   {
     redirect: maskOf<Specs.RouteOptions_Redirect>()(["location", "status"], {}),
     forwardAuth: maskOf<Specs.RouteOptions_ForwardAuth>()(["service", "port", "headers"], {

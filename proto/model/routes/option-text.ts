@@ -40,6 +40,7 @@ export const OPTION_FIELDS: Readonly<Record<string, Reader>> = {
   },
   "body-limit": (value) => ({ bodyBytesMax: parseBytes(value) }),
   "error-page": (value) => ({ errorPageConfig: value }),
+  "also-published": (value) => (isOn({ key: "also-published", value }) ? { alsoPublished: true } : {}),
 };
 
 /** A field that has its default has an empty value. */
@@ -62,6 +63,7 @@ export function optionFields(options: RouteOptions): readonly CsvField[] {
     { key: "rate-limit", value: rateLimit === undefined ? "" : `${rateLimit.requests}/${unit ?? ""}` },
     { key: "body-limit", value: options.bodyBytesMax === 0 ? "" : exactSize(options.bodyBytesMax) },
     { key: "error-page", value: options.errorPageConfig },
+    { key: "also-published", value: options.alsoPublished === true ? undefined : "" },
   ];
 }
 

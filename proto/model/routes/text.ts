@@ -44,7 +44,7 @@ const FIELDS: Readonly<Record<string, (value: string, route: RouteConfig) => Par
 };
 const DASHBOARD_KEYS: readonly string[] = ["host", "tls", "cert", "key", "allow"];
 const REPEATABLE: readonly string[] = ["host", "allow", "forward-auth-header", "request-header", "response-header"];
-const SWITCHES: readonly string[] = ["sticky", "exact", "strip-prefix", "hsts", "compress"];
+const SWITCHES: readonly string[] = ["sticky", "exact", "strip-prefix", "hsts", "compress", "also-published"];
 
 /** Throws InvalidArgument. */
 export function parseRoute(text: string): RouteConfig {

@@ -112,6 +112,7 @@ function contradiction(route: RouteConfig, options: RouteOptions): string | unde
     "strip-prefix": options.stripPrefix,
     "request-header": requestHeaders.length > 0,
     compress: options.compress,
+    "also-published": options.alsoPublished,
   }).find(([, isSet]) => isSet);
   return needsTasks && `a redirect reaches no task, so it cannot have ${needsTasks[0]}`;
 }

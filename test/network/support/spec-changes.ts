@@ -106,7 +106,7 @@ function routeOptionChanges(at: string): readonly Change[] {
   const second = "routes.routes.1";
   return [
     ...each(at, { exact: true, stripPrefix: true, hsts: "max-age=60", compress: true, bodyBytesMax: MIB }),
-    ...each(at, { basicAuthSecret: "users", errorPageConfig: "first" }),
+    ...each(at, { basicAuthSecret: "users", errorPageConfig: "first", alsoPublished: true }),
     ...each(`${at}requestHeaders.0.`, { name: "x-tier", value: "web" }),
     ...each(`${at}responseHeaders.0.`, { name: "server", value: "web" }),
     start("rateLimit.requests", 100, { periodSeconds: 1 }),

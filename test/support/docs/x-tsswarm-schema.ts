@@ -108,6 +108,7 @@ const ROUTE_FORMS: readonly object[] = [
       response_headers: HEADERS,
       hsts: { anyOf: [...SWITCH.anyOf, { type: "integer", minimum: 0 }, matching(String.raw`(max-age=)?\d+.*`)] },
       compress: SWITCH,
+      also_published: SWITCH,
       rate_limit: { anyOf: [{ type: "integer", minimum: 1 }, matching(String.raw`\d+(/[smh])?`), VARIABLE] },
       body_limit: { anyOf: [{ type: "integer", minimum: 0 }, matching(String.raw`[\d.]+ ?[a-zA-Z]{0,3}`), VARIABLE] },
       error_page: { type: "string" },

@@ -41,6 +41,7 @@ const longForm = fields({
   rate_limit: word,
   body_limit: word,
   error_page: text,
+  also_published: flag,
 });
 
 export const routes: Reader<readonly Route[]> = oneOrList((field) => {

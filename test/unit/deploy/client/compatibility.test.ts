@@ -80,7 +80,7 @@ const NOT_REQUESTED = [
   "former deployers of a network",
 ];
 /** The preceding release always behaves as these ask, so it may drop them. */
-const OLD_BEHAVIOR = ["--router-behind-firewall"];
+const OLD_BEHAVIOR = ["--router-behind-firewall", "the route option also-published"];
 /** The preceding release rejects these requests itself. */
 const OLD_REFUSAL = ["limiting a viewer to stacks"];
 

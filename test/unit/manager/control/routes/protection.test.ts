@@ -227,6 +227,30 @@ test("a protected route's port cannot be published, whichever comes first", asyn
   await cluster.send(shop(JSON.stringify({ name: "shop", services }), { isUp: true }).spec);
 });
 
+test("also-published permits the port, and a rollback reopens it only while the route has that option", async () => {
+  const cluster = await withSecrets();
+  const ports = (): readonly number[] => cluster.service("a").spec.endpoint.ports.map((port) => port.publishedPort);
+  await cluster.rejects(
+    `service create --name a -p 8080:80 --route ${LOCKED},also-published=false web:1`,
+    /add also-published/,
+  );
+  await cluster.accepts(`service create --name a -p 8080:80 --route ${LOCKED},also-published web:1`);
+  assert.deepEqual([cluster.routes("a"), [...accessRisks(cluster.fake.view)]], [[`${LOCKED},also-published`], []]);
+  await cluster.rejects(`service update --route-add ${LOCKED} a`, /is also published/);
+  await cluster.rejects(
+    "service update --route-add a.test/admin:80,tls=none,basic-auth=shop_others a",
+    /is also published/,
+  );
+  await cluster.accepts("service update --image web:2 --publish-rm 80 a");
+  await cluster.accepts("service rollback -d a");
+  assert.deepEqual(ports(), [8080]);
+  await cluster.accepts(`service update --image web:3 --publish-rm 80 --route-add ${LOCKED} a`);
+  await cluster.accepts("service rollback -d a");
+  assert.deepEqual(ports(), []);
+  const routes = [{ hosts: "b.test", port: 80, allow: "10.0.0.0/8", also_published: true }];
+  await cluster.send(stack({ web: { image: "web:1", ports: ["8084:80"], "x-tsswarm": { routes } } }));
+});
+
 test("no rollback publishes the port of a route that stays protected", async () => {
   const cluster = await withSecrets();
   const ports = (name: string): number => cluster.service(name).spec.endpoint.ports.length;
