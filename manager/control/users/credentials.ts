@@ -21,6 +21,7 @@ import type { WriteTx } from "../../store/tx.ts";
 import type { MemberInfo } from "../nodes/members.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkNeedsNoSafeguards } from "./old-clients.ts";
+import { keepDottedNames } from "./shared-names.ts";
 import { resolveUser } from "./users.ts";
 import { checkEndpointTotal, checkMatchersUnique, requireViewerLimit, validUserSpec } from "./validate.ts";
 
@@ -65,8 +66,10 @@ export async function createUser(deps: CredentialDeps, request: CreateUserReques
     if (tx.users.count() >= USERS_MAX) throw exhausted(`the cluster already has ${USERS_MAX} users; remove one first`);
     if (request.hasSafeguards !== true) checkNeedsNoSafeguards(tx, { spec });
     requireViewerLimit(tx, spec);
+    const usersBefore = [...tx.users.all()];
     tx.users.create(normalizeUser({ ...User.create({ id }), spec, credentials: key ? [newCredential(tx, key)] : [] }));
     if (tx.userCas.count() === 0) tx.userCas.create(withMeta({ ...root, id: newId(deps.random), meta: undefined }));
+    keepDottedNames(tx, usersBefore);
     checkEndpointTotal(tx);
     checkMatchersUnique(tx, spec);
   });

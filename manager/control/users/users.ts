@@ -15,6 +15,7 @@ import { checkVersion } from "../versions.ts";
 import { recordLostStacks } from "./former-deployers.ts";
 import { updateAfterPruning } from "./identities.ts";
 import { checkNeedsNoSafeguards } from "./old-clients.ts";
+import { keepDottedNames } from "./shared-names.ts";
 import { checkEndpointTotal, checkMatchersUnique, requireViewerLimit, validUserSpec } from "./validate.ts";
 
 /** A user with the most grants, stacks and matchers takes about 300 kB. */
@@ -54,7 +55,9 @@ export async function updateUser(store: Store, request: UpdateUserRequest): Prom
     requireViewerLimit(tx, spec);
     if (!recordLostStacks(tx, user, { ...user, spec })) return undefined;
     const { suspended } = request;
+    const usersBefore = [...tx.users.all()];
     tx.users.update({ ...user, spec, ...(suspended !== undefined && { suspended, unconfirmed: false }) });
+    keepDottedNames(tx, usersBefore);
     checkEndpointTotal(tx);
     checkMatchersUnique(tx, spec);
     return user.id;

@@ -125,6 +125,17 @@ test("a stack that a deployer loses no longer trusts their names, and a stack th
   assert.deepEqual(names.resolve("blog_web", "example.com"), ["shop_web"]);
 });
 
+test("a stack's first deployer ends no dotted name that others resolve, and can add none", async () => {
+  const names = await open();
+  await names.add("edge", {}, { bank_net: [], shop_net: [] });
+  await names.updateUser({ stacks: ["shop", "bank"] });
+  await names.add("bank_new", BANK, { bank_net: ["example.org"] });
+  await names.updateUser({ stacks: ["shop", "bank", "blog"] });
+  assert.deepEqual(names.resolve("edge", "bank.test", "example.org", "example.com"), ["bank_store", "", ""]);
+  const listed = [...(SHARED_NAMES.oldBehavior?.(names.bench.fake.view) ?? [])].map(({ detail }) => detail);
+  assert.deepEqual(listed, ["on network bank_net, a deployer decides what others get for bank.test"]);
+});
+
 test("a short name of two deployers resolves to neither", async () => {
   const names = await open();
   await make(names.bench.control, "blog_net", { labels: BLOG });
