@@ -251,6 +251,7 @@ test("git sends plain http through a proxy that denies CONNECT", async (t) => {
   const seen = new Set<string>();
   const proxy = createServer((request, response) => {
     const { origin, pathname, search } = new URL(request.url ?? "");
+    if (pathname.startsWith("/broken.git")) return void request.socket.end("HTTP/1.1 099 Odd\r\n\r\n");
     seen.add(`${origin} ${request.headers["proxy-authorization"]}`);
     void answer(Object.assign(request, { url: pathname + search }), response);
   });
@@ -269,6 +270,7 @@ test("git sends plain http through a proxy that denies CONNECT", async (t) => {
   assert.deepEqual([...seen], ["http://git.test Basic YW5uYTph", "http://git.test:3000 Basic YW5uYTph"]);
   await assert.rejects(copy("ADD https://git.test/r.git /", options), /did not connect to git.test:443: status 403/);
   await assert.rejects(copy("ADD http://git.test/inner.git /", options), /loopback or link-local/);
+  await assert.rejects(copy("ADD http://git.test/broken.git /", options), /Invalid status code: 99/);
 });
 
 test("an admin's fetch from the node's own address needs the host's network", async () => {

@@ -4,6 +4,7 @@
 import { once } from "node:events";
 import {
   type ClientRequest,
+  type IncomingMessage,
   type OutgoingHttpHeaders,
   type RequestOptions,
   createServer as createHttpServer,
@@ -99,10 +100,10 @@ async function forward(
     const { method, url = "" } = request;
     const headers = { ...request.headers, host: origin.host };
     const sent = requestTo(proxy, { method, path: `${origin.origin}/${url.slice(1)}`, headers, signal });
-    sent.on("error", failed.reject).on("response", (answer) => {
-      response.writeHead(answer.statusCode ?? 502, answer.headers);
-      pipeline(answer, response).catch(failed.reject);
-    });
+    // Node parses statuses that it refuses to write, which must fail the fetch and not the daemon.
+    const pass = async (answer: IncomingMessage): Promise<void> =>
+      await pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers));
+    sent.on("error", failed.reject).on("response", (answer) => void pass(answer).catch(failed.reject));
     request.pipe(sent);
   });
   server.emit("connection", client);
