@@ -17,6 +17,10 @@
 #include "mount-table.h"
 #include "mounts.h"
 
+/* A mount cannot be unmounted while it is being cloned, so one that a script needs only briefly is left alone. */
+#define QUIET_MS 100
+#define DELAY_MS_MAX 1000
+
 struct follower {
     char source[PATH_MAX];
     uint64_t top; /* the bind's mount ID, which identifies it even if the container renames a parent directory */
@@ -80,6 +84,7 @@ static void attach_copy(const struct follower *self, const struct mount_entry *e
 static void add_copy(struct follower *self, const struct mount_entry *entry) {
     cleanup_close int found = open_mount(entry);
     cleanup_close int tree = open_tree(found, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
+    close_fd(&found);
     struct mount_attr attributes = {.attr_set = MOUNT_ATTR_RDONLY, .propagation = MS_PRIVATE};
     if (tree < 0 || mount_setattr(tree, "", AT_EMPTY_PATH | AT_RECURSIVE, &attributes, sizeof attributes) < 0)
         return;
@@ -90,7 +95,7 @@ static void add_copy(struct follower *self, const struct mount_entry *entry) {
     leave(self);
 }
 
-static void catch_up(struct follower *self) {
+static void follow_unmounts(struct follower *self) {
     const struct mount_table spare = self->before;
     self->before = self->host;
     self->host = spare;
@@ -99,9 +104,20 @@ static void catch_up(struct follower *self) {
     enter(self);
     remove_copies(self);
     leave(self);
+}
+
+static void follow_mounts(struct follower *self) {
     for (size_t i = 0; i < self->host.count; i++)
         if (!mount_table_has_copy(&self->inside, &self->host.entries[i]))
             add_copy(self, &self->host.entries[i]);
+}
+
+/* Returns false after the timeout. Exits with the container. */
+static bool wait_for_change(struct pollfd events[2], int timeout_ms) {
+    int count = poll(events, 2, timeout_ms);
+    if ((count < 0 && errno != EINTR) || events[1].revents != 0)
+        _exit(0);
+    return count != 0;
 }
 
 static void follow(struct follower *self) {
@@ -117,10 +133,14 @@ static void follow(struct follower *self) {
         {.fd = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC), .events = POLLPRI},
         {.fd = self->container, .events = POLLIN},
     };
-    do
-        catch_up(self);
-    while ((poll(events, 2, -1) > 0 || errno == EINTR) && events[1].revents == 0);
-    _exit(0);
+    for (;;) {
+        const int64_t due_ms = monotonic_ms() + DELAY_MS_MAX;
+        do
+            follow_unmounts(self);
+        while (monotonic_ms() < due_ms && wait_for_change(events, QUIET_MS));
+        follow_mounts(self);
+        wait_for_change(events, -1);
+    }
 }
 
 static int start_follower(const struct record *bind, const struct proc *container, struct error *err) {

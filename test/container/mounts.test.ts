@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { readCreateRequest } from "../../deploy/docker/json/container/read-create.ts";
 import { Fields } from "../../deploy/docker/json/fields.ts";
+import { libc } from "../../native/ffi.ts";
 import { openCgroups } from "../../native/index.ts";
 import { Mount, Mount_Type } from "../../proto/gen/specs.ts";
 import { untilPasses } from "../support/time/until-passes.ts";
@@ -90,6 +91,27 @@ test("a read-only bind gets later mounts and unmounts, and can write to them onl
   const left = `grep -o ' /host${media}/[a-z]*' /proc/mounts`;
   await untilPasses(async () => assert.doesNotMatch(await sh(left), /nested|later/));
   assert.match(await sh(`grep ' /host${media}/hidden' /proc/mounts`), /noexec/, "its own mount stays");
+});
+
+test("a read-only bind does not make the host's brief mounts busy", async () => {
+  await run("exec sleep 600", { container: { mounts: [Mount.create({ source: "/", target: "/h", readOnly: true })] } });
+  const mount = libc<(...args: [string, string, string, number, string]) => number>(
+    "int mount(const char *source, const char *target, const char *type, unsigned long flags, const char *data)",
+  );
+  const umount = libc<(target: string) => number>("int umount(const char *target)");
+  const dir = join(media, "brief");
+  mkdirSync(dir);
+  let busy = 0;
+  // Programs start too slowly to meet the moment in which a mount is cloned.
+  for (let round = 0; round < 200; round++) {
+    assert.equal(mount("brief", dir, "tmpfs", 0, ""), 0);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, (round % 20) / 10);
+    if (umount(dir) === 0) continue;
+    busy += 1;
+    execFileSync("umount", ["--lazy", dir]);
+  }
+  // Constant changes are still followed once a second.
+  assert.ok(busy <= 2, `${busy} unmounts failed`);
 });
 
 test("a private bind does not keep a volume mounted that the node has unmounted", async () => {
