@@ -204,7 +204,7 @@ function tests(): void {
     assert.doesNotMatch(sh("nft list tables"), /gate/);
   });
 
-  test("a ufw on iptables-legacy closes the ports, even if it forwards everything", async () => {
+  test("a ufw on iptables-legacy closes the ports, even if it forwards everything", async (t) => {
     const programs = cachePath("firewalls");
     const libraries = sh(`dirname $(find ${programs} -type d -name xtables)`).trim();
     const PATH = `${process.env["PATH"]}:${programs}/usr/sbin`;
@@ -217,6 +217,11 @@ function tests(): void {
     await host.sh(`ufw disable; ${use("nft")}`);
     await lab.clock.advance(5_000);
     await untilOpen(...all);
+    await lab.network.repair();
+    await lab.network.gate.check();
+    const { mock } = t.mock.method(lab.network.worker, "run");
+    await lab.network.gate.check();
+    assert.equal(mock.callCount(), 1, "the table that is left does not make an idle check read all rules");
   });
 
   test("firewalld decides with its ports, services, rich rules and address sets", async (t) => {

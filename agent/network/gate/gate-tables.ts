@@ -61,7 +61,7 @@ export class GateTables {
     const ports = new Map([...this.#inherited, ...own]);
     const isSettled = await this.#read(tools);
     const hasPorts = ports.values().some((keys) => keys.length > 0);
-    if (hasPorts && this.#firewall === undefined && hasLegacyFilter()) await this.#checkLegacy();
+    if (hasPorts && this.#firewall === undefined && hasLegacyFilter()) await this.checkLegacy();
     const inputs = hasPorts ? this.#inputs : [];
     const inside = inputs.length === 0 ? [] : await this.#inside();
     for (const input of inputs) {
@@ -94,7 +94,8 @@ export class GateTables {
     await this.#commit(gateMessages({ table, inside: await this.#inside(), ports }));
   }
 
-  #checkLegacy(): Promise<void> {
+  /** Throws if the firewall is in iptables-legacy. */
+  checkLegacy(): Promise<void> {
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#legacy === undefined || nowMs - this.#legacy.atMs >= LEGACY_MS)
       this.#legacy = { atMs: nowMs, result: checkNoLegacyFirewall() };

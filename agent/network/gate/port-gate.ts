@@ -124,6 +124,7 @@ export class PortGate {
     const hasPorts = this.#ports.values().some((keys) => keys.length > 0);
     const mayBeLegacy = hasPorts && this.#tables?.firewall === undefined && hasLegacyFilter();
     if (generation === this.#generation && !mayBeLegacy) return;
+    if (generation === this.#generation && this.#tables !== undefined) return this.#tables.checkLegacy();
     if (this.#tables === undefined && (mayBeLegacy || (await this.#mayHaveFirewall())))
       this.#tables = new (await import("./gate-tables.ts")).GateTables(this.#options);
     if (this.#tables === undefined || (await this.#tables.update(this.#ports, this.#routerPorts)))
