@@ -1,12 +1,11 @@
 // A volume's contents: mounts the file system in its options, and populates an empty volume from the image.
 
-import { lstat, mkdir, opendir, rename } from "node:fs/promises";
+import { lstat, opendir } from "node:fs/promises";
 import { join } from "node:path";
 import type { ImageDirectory, VolumeTool } from "../../native/index.ts";
 import { withDeadline } from "../../proto/base/abort.ts";
 import type { Clock } from "../../proto/base/clock.ts";
-import { diskErrorCode, unlessMissing } from "../../proto/base/disk.ts";
-import { isDiskFull } from "../../proto/base/disk-full.ts";
+import { unlessMissing } from "../../proto/base/disk.ts";
 import { SwarmError, errorText } from "../../proto/base/errors.ts";
 import { MS_RDONLY, isBlockDevice, volumeMount } from "../../proto/model/volume/volume.ts";
 import { withServerAddress } from "./file-server.ts";
@@ -17,7 +16,7 @@ const MOUNT_MS_MAX = 60_000;
 /** Marks a copy that is complete but not yet moved into place (native/volume/staging.c). */
 const FILLED = ".tsswarm-filled";
 
-type Tool = Pick<VolumeTool, "fill" | "mount" | "unmount">;
+type Tool = Pick<VolumeTool, "fill" | "mount" | "unmount" | "unmountEverywhere">;
 
 interface FillRequest {
   /** The volume's directory. */
@@ -60,8 +59,8 @@ export class VolumeContent {
   /** After this, operations on the volume's directory cannot affect another file system. */
   async unmount(record: VolumeRecord, path: string, signal: AbortSignal): Promise<void> {
     if (volumeMount(record.options) === undefined) return;
-    await this.#tool.unmount(join(path, DATA), signal);
-    if (isBlockDevice(record.options)) await replaceMountPoint(join(path, DATA));
+    if (isBlockDevice(record.options)) await this.#tool.unmountEverywhere(join(path, DATA), signal);
+    else await this.#tool.unmount(join(path, DATA), signal);
   }
 
   /**
@@ -93,20 +92,6 @@ export class VolumeContent {
 function isReadOnly({ driver, options }: VolumeRecord): boolean {
   if (driver !== undefined || options["device"] === undefined) return false;
   return ((volumeMount(options)?.flags ?? 0) & MS_RDONLY) !== 0;
-}
-
-/**
- * A container that binds a parent directory, as monitoring agents do with "/", has a copy of the mount that keeps the
- * file system alive. The kernel drops all copies when their mount point is deleted.
- */
-async function replaceMountPoint(dir: string): Promise<void> {
-  try {
-    await mkdir(`${dir}.new`, { recursive: true, mode: 0o755 });
-    await rename(`${dir}.new`, dir);
-  } catch (error) {
-    // The disk is full, or there are files under the mount point. Neither may prevent a task from ending.
-    if (!isDiskFull(error) && diskErrorCode(error) !== "ENOTEMPTY") throw error;
-  }
 }
 
 export async function isEmpty(dir: string): Promise<boolean> {

@@ -66,6 +66,7 @@ async function mountOf(options: Readonly<Record<string, string>>): Promise<FileS
   const tool = {
     mount: (what: FileSystemMount) => Promise.resolve(void mounted.push(what)),
     unmount: () => Promise.resolve(),
+    unmountEverywhere: () => Promise.resolve(),
     fill: () => Promise.resolve(),
   };
   const content = new VolumeContent({ tool, clock: systemClock });
