@@ -28,6 +28,7 @@ const FOREIGN: Readonly<Record<string, string>> = {
 /** The files that look for a value or a label in a message, only to redact it or to display it better. */
 const EDITING: readonly string[] = [
   "agent/image/provide.ts",
+  "agent/network/gate/port-gate.ts",
   "deploy/cli/node/add/join.ts",
   "deploy/dashboard/server/views/services/update.ts",
   "deploy/dashboard/server/views/timeline/describe.ts",

@@ -16,7 +16,14 @@ import { readSources } from "../../../support/source-tree.ts";
 type Row = readonly [command: string, onInterrupt: "detaches" | "fails", ...usersOfFollow: string[]];
 
 const ROWS: readonly Row[] = [
-  ["service create --no-resolve-image web:1", "detaches", "service/converge", "service/room", "service/port-conflicts"],
+  [
+    "service create --no-resolve-image web:1",
+    "detaches",
+    "service/converge",
+    "service/room",
+    "service/port-conflicts",
+    "service/closed-ports",
+  ],
   ["service update --force web", "detaches"],
   ["service scale web=1", "detaches"],
   ["service rollback web", "detaches"],
