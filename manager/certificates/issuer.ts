@@ -19,7 +19,7 @@ import { issueInternal } from "./internal.ts";
 import { AttemptFailed, Job, Superseded } from "./job.ts";
 import { type OrderDeps, isFinal, runOrder } from "./order.ts";
 import { NO_ORDER, acmeOf, currentOrigin } from "./origin.ts";
-import { nextCheck, nextFailure, withinWindow } from "./schedule.ts";
+import { givesUpOrder, nextCheck, nextFailure, withinWindow } from "./schedule.ts";
 import { FROM_WILDCARD } from "./sharing.ts";
 
 export interface IssuerOptions extends Omit<OrderDeps, "accounts" | "dnsJob"> {
@@ -43,8 +43,6 @@ const PAUSE_MAX_MS = 60_000;
 const STORE_RETRY_MS = 5_000;
 /** Lets the change that superseded an attempt commit before the next one starts. */
 const SUPERSEDED_MS = 100;
-/** A CA may never finish or expire an order. This many failures take at least two hours. */
-const ORDER_FAILURES_MAX = 13;
 const MESSAGE_LENGTH_MAX = 600;
 const ADVICE: Readonly<Record<string, string>> = {
   externalAccountRequired: "run `tsswarm swarm update --acme-eab-kid ID --acme-eab-key-file FILE`",
@@ -147,7 +145,7 @@ export class CertificateIssuer {
     if (isForgotten) await accounts.forget();
     if (isDeactivated) await accounts.discard(job);
     await job.commit((stored) => ({
-      ...(endsOrder || ((stored.failure?.count ?? 0) + 1) % ORDER_FAILURES_MAX === 0 ? NO_ORDER : {}),
+      ...(endsOrder || givesUpOrder(stored, time.now) ? NO_ORDER : {}),
       failure: { ...nextFailure(stored, { kind, retryAfterMs }, time), message, settings: job.settings },
     }));
     logger.warn("failed to obtain a certificate", { host: job.host, error: message });

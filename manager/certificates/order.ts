@@ -1,6 +1,6 @@
 // Takes one host's ACME order from whatever state it is in to a stored certificate.
 // Invariant: an order is finalized only with the key that was committed together with its URL, and is dropped only once
-// the CA reports an error or it has failed for hours. A CA issues one certificate per order, so a new leader resumes and
+// the CA reports an error or it has failed for over an hour. A CA issues one certificate per order, so a new leader resumes and
 // never obtains a second one.
 
 import type { CertificateOrder } from "../../proto/gen/certificates.ts";
@@ -69,7 +69,7 @@ interface Begun {
   readonly keyPem: string;
 }
 
-async function begin({ store }: OrderDeps, job: Job, { issuerId, session }: OpenAccount): Promise<Begun> {
+async function begin({ clock, store }: OrderDeps, job: Job, { issuerId, session }: OpenAccount): Promise<Begun> {
   const { chainPem, host, origin } = job.current();
   const replacesPem = origin === currentOrigin(store.view(), job.source) ? chainPem : undefined;
   const order = await session.createOrder({ host, replacesPem }).catch((error: unknown) => {
@@ -78,7 +78,7 @@ async function begin({ store }: OrderDeps, job: Job, { issuerId, session }: Open
     return session.createOrder({ host });
   });
   const keyPem = newKeyPem();
-  await job.commit(() => ({ ...NO_ORDER, order: { issuerId, url: order.url, keyPem } }));
+  await job.commit(() => ({ ...NO_ORDER, order: { issuerId, url: order.url, keyPem, createdAtMs: clock.now() } }));
   return { order, keyPem };
 }
 

@@ -24,6 +24,7 @@ const RETRY_MAX_MS = { dns: 5 * MINUTE_MS, transient: HOUR_MS };
 const NEAR_EXPIRY_MS = 15 * MINUTE_MS;
 /** The longest period of Let's Encrypt's limits. */
 const RETRY_AFTER_MAX_MS = 7 * 24 * HOUR_MS;
+const ORDER_FAILURES_MAX = 13;
 const CHECK_MS = { min: MINUTE_MS, usual: 6 * HOUR_MS, max: 24 * HOUR_MS };
 
 /** `draw` is in [0, 1). */
@@ -45,6 +46,11 @@ export function nextFailure(
     dnsWaits: kind === "rejected" ? 0 : dnsWaits + Number(kind === "dns"),
     retryAtMs: now + Math.ceil(Math.max(delayMs * (1 + draw / 10), Math.min(retryAfterMs, RETRY_AFTER_MAX_MS))),
   };
+}
+
+/** Whether the next failure ends the order, which a CA may never finish. Users' retries can fail often within a minute. */
+export function givesUpOrder({ failure, order }: Certificate, now: UnixMs): boolean {
+  return ((failure?.count ?? 0) + 1) % ORDER_FAILURES_MAX === 0 && now - (order?.createdAtMs ?? 0) >= HOUR_MS;
 }
 
 /** At two thirds of the lifetime, but not at once if the CA backdates by a large part of it. */

@@ -117,6 +117,8 @@ export const FEATURES: readonly Feature[] = [
     fields: ["Task.kept.service.deployers?", "Task.kept.networks.deployers?", "Task.kept.networks.sharedNames?"],
     otherwise: "store",
   },
+  // If an older manager drops it, the order counts as old.
+  { level: 5, what: "the age of an ACME order", fields: ["Certificate.order.createdAtMs?"], otherwise: "store" },
   // If an older manager drops it, `doctor --cluster` no longer lists these nodes.
   { level: 5, what: "removed managers", fields: ["Cluster.removedManagers?"], otherwise: "store" },
   // An older manager permits such a port anyway. If it drops the option, `doctor --cluster` lists the service.

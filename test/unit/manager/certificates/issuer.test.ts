@@ -228,6 +228,20 @@ test("an order that never ends is given up after hours", async (t) => {
   assert.ok(second - first > 2 * HOUR_MS);
 });
 
+test("a user's retries do not make the leader give up an order early", async (t) => {
+  const s = await stage(t);
+  let behind = ["n1"];
+  await s.lead({ routers: { routerIds: () => ["n1"], untilCertificateServed: () => Promise.resolve(behind) } });
+  await ordered(s);
+  for (let retries = 0; retries < 15; retries += 1) {
+    await s.clock.advance(1_000);
+    await s.cluster.control.retryCertificate({ host: HOST }, LOCAL);
+  }
+  behind = [];
+  await s.nextChain(MINUTE_MS);
+  assert.equal(s.ca.orders.length, 1);
+});
+
 test("an unexpected error is shown, and backs off like any other", async (t) => {
   const { ca, clock, cluster } = await ordered(await stage(t));
   ca.intercept = (step) => {
