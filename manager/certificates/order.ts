@@ -1,7 +1,7 @@
 // Takes one host's ACME order from whatever state it is in to a stored certificate.
 // Invariant: an order is finalized only with the key that was committed together with its URL, and is dropped only once
-// the CA reports an error or it has failed for over an hour. A CA issues one certificate per order, so a new leader resumes and
-// never obtains a second one.
+// the CA reports an error or it has failed for over an hour. A CA issues one certificate per order, so a new leader
+// resumes and never obtains a second one.
 
 import type { CertificateOrder } from "../../proto/gen/certificates.ts";
 import { withCause } from "../../proto/model/users/hidden.ts";

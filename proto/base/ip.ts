@@ -121,6 +121,11 @@ export function stripPrefixLength(address: string): string {
   return address.split("/", 1)[0] ?? address;
 }
 
+/** `host` may also be a name. */
+export function joinHostPort({ host, port }: { readonly host: string; readonly port: number }): string {
+  return `${host.includes(":") ? `[${host}]` : host}:${port}`;
+}
+
 export function familyOf(address: string): "v4" | "v6" {
   return address.includes(":") ? "v6" : "v4";
 }

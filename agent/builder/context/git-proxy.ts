@@ -11,11 +11,12 @@ import {
   request as httpRequest,
 } from "node:http";
 import { request as httpsRequest } from "node:https";
-import { type AddressInfo, type Socket, connect, createServer, isIP, isIPv6 } from "node:net";
+import { type AddressInfo, type Socket, connect, createServer, isIP } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { abortable } from "../../../proto/base/abort.ts";
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText, invalid } from "../../../proto/base/errors.ts";
+import { joinHostPort } from "../../../proto/base/ip.ts";
 import { type AddressRule, checkHost, guardedLookup } from "../../image/registry/address-rule.ts";
 import { bareHost, proxyFor } from "../../image/registry/proxy.ts";
 import { type SocksTarget, readBytes, socksConnect } from "../../image/registry/socks.ts";
@@ -77,7 +78,7 @@ async function relay(client: Socket, dialing: Dialing): Promise<void> {
   client.write(CONNECTED);
   const first = await abortable(readBytes(client, 1), signal);
   client.unshift(first);
-  const origin = new URL(`${first[0] === TLS_HANDSHAKE ? "https" : "http"}://${authorityOf(target)}`);
+  const origin = new URL(`${first[0] === TLS_HANDSHAKE ? "https" : "http"}://${joinHostPort(target)}`);
   const proxy = URL.parse(proxyFor(origin, process.env) ?? "") ?? undefined;
   await checkHost(target.host, { forbids, isProxied: proxy !== undefined });
   if (origin.protocol === "http:" && proxy?.protocol.startsWith("http") === true)
@@ -130,7 +131,7 @@ async function dial(target: SocksTarget, proxy: URL | undefined, { clock, forbid
     return socket;
   }
   if (proxy.protocol.startsWith("socks")) return socksConnect(proxy, target, clock);
-  const authority = authorityOf(target);
+  const authority = joinHostPort(target);
   const tunnel = requestTo(proxy, { method: "CONNECT", path: authority, headers: { host: authority }, signal }).end();
   const [{ statusCode }, socket] = (await once(tunnel, "connect")) as [{ statusCode: number }, Socket];
   if (statusCode === 200) return socket;
@@ -148,8 +149,4 @@ function requestTo(
   // Otherwise the proxy's certificate is checked against the Host header.
   if (proxy.protocol === "https:") return httpsRequest(proxy.origin, { ...options, headers, servername, agent: false });
   return httpRequest(proxy.origin, { ...options, headers, agent: false });
-}
-
-function authorityOf({ host, port }: SocksTarget): string {
-  return `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 }

@@ -3,7 +3,7 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { SwarmError, errnoOf, errorText, invalid, isSwarmError } from "../../../proto/base/errors.ts";
-import { parseAddress } from "../../../proto/base/ip.ts";
+import { joinHostPort, parseAddress } from "../../../proto/base/ip.ts";
 import type { Logger } from "../../../proto/base/log.ts";
 import { PublishedPort } from "../../../proto/gen/containers.ts";
 import { PortConfig, PortConfig_Protocol } from "../../../proto/gen/specs.ts";
@@ -130,5 +130,5 @@ export class HostPorts {
 }
 
 function bindFailed({ hostIp, port }: BoundPort): string {
-  return `Bind for ${hostIp.includes(":") ? `[${hostIp}]` : hostIp}:${port.publishedPort} failed`;
+  return `Bind for ${joinHostPort({ host: hostIp, port: port.publishedPort })} failed`;
 }

@@ -3,6 +3,7 @@
 
 import type { Clock } from "../../../proto/base/clock.ts";
 import { errorText } from "../../../proto/base/errors.ts";
+import { joinHostPort } from "../../../proto/base/ip.ts";
 import type { Random } from "../../../proto/base/random.ts";
 import { Semaphore } from "../../../proto/base/semaphore.ts";
 import { DoctorFinding_Severity, type DoctorNode, type NetworkDoctorResponse } from "../../../proto/gen/control.ts";
@@ -211,7 +212,7 @@ function initialProgress(
     number: as.number,
     isDown,
     silence: isDown ? "it is down" : "",
-    host: as.host ?? `${addr.includes(":") ? `[${addr}]` : addr}:${DEFAULTS.clusterPort}`,
+    host: as.host ?? joinHostPort({ host: addr, port: DEFAULTS.clusterPort }),
     gate: as.gate,
     gateProblem: as.gateProblem,
     isBehindNat: isBehindNat(node),

@@ -2,6 +2,7 @@
 // anywhere.
 
 import { SwarmError } from "../../base/errors.ts";
+import { joinHostPort } from "../../base/ip.ts";
 
 export interface RedisUrl {
   readonly isTls: boolean;
@@ -47,7 +48,7 @@ export function parseRedisUrl(text: string): RedisUrl {
 /** Formats the URL without credentials. */
 export function redisAddress({ db, hosts, isTls, sentinel }: RedisUrl): string {
   const scheme = `${isTls ? "rediss" : "redis"}${sentinel === undefined ? "" : "+sentinel"}`;
-  const where = hosts.map(({ host, port }) => `${host.includes(":") ? `[${host}]` : host}:${port}`).join(",");
+  const where = hosts.map(joinHostPort).join(",");
   return `${scheme}://${where}${sentinel === undefined ? "" : `/${sentinel.master}`}${db === 0 ? "" : `/${db}`}`;
 }
 

@@ -1,5 +1,6 @@
 // A routed task is starting until its ports accept connections. This recognizes such a task, and explains what is wrong.
 
+import { joinHostPort } from "../../base/ip.ts";
 import { ContainerStatus_Health, type Task } from "../../gen/objects.ts";
 import type { ClosedPorts, ClosedPorts_Listener } from "../../gen/route-specs.ts";
 import { TaskState } from "../task/state.ts";
@@ -54,5 +55,5 @@ export function closedPortsText({ listeners, ports }: ClosedPorts): string {
 }
 
 function listenerText({ address, port }: ClosedPorts_Listener): string {
-  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+  return joinHostPort({ host: address, port });
 }

@@ -1,7 +1,7 @@
 // Endpoints: the public addresses at which a user reaches the managers, stored as host:port.
 
 import { invalid } from "../../base/errors.ts";
-import { parseAddress, printAddress } from "../../base/ip.ts";
+import { joinHostPort, parseAddress, printAddress } from "../../base/ip.ts";
 import type { UserSpec } from "../../gen/users.ts";
 import { DEFAULTS } from "../defaults.ts";
 
@@ -21,7 +21,7 @@ export function normalizeEndpoint(text: string): string {
     throw invalid(
       `invalid endpoint "${host}": that name is reserved for nodes; use the host's full name or its address`,
     );
-  return `${host.includes(":") ? `[${host}]` : host}:${Number(port)}`;
+  return joinHostPort({ host, port: Number(port) });
 }
 
 /** The canonical form of an IP address or DNS name. Undefined if the text is neither. */
