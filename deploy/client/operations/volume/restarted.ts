@@ -5,6 +5,7 @@ import type { VolumeRestore } from "../../../../proto/gen/backups.ts";
 import { StoreChange_Action } from "../../../../proto/gen/control.ts";
 import { type NormalizedTask, normalizeTask } from "../../../../proto/model/objects.ts";
 import { taskName } from "../../../../proto/model/task/name.ts";
+import { isUnschedulable } from "../../../../proto/model/task/slots.ts";
 import { TaskState, isFailed, isServing, wantsToRun } from "../../../../proto/model/task/state.ts";
 import { mountsAny } from "../../../../proto/model/volume/storage.ts";
 import { lostContact, watch } from "../../follow.ts";
@@ -56,7 +57,6 @@ function problemOf(slot: readonly NormalizedTask[], elapsedMs: number): string |
   const failed = slot.filter(({ status }) => isFailed(status.state));
   const next = slot.find(({ desiredState }) => wantsToRun(desiredState));
   if (next === undefined || failed.length >= FAILURES_MAX) return `failed: ${failed.at(-1)?.status.error}`;
-  const { error, state } = next.status;
-  if (state < TaskState.ASSIGNED && error !== "" && elapsedMs >= UNSCHEDULED_MAX_MS) return `cannot start: ${error}`;
+  if (isUnschedulable(next) && elapsedMs >= UNSCHEDULED_MAX_MS) return `cannot start: ${next.status.error}`;
   return elapsedMs >= WAIT_MAX_MS ? `has not started after ${WAIT_MAX_MS / 60_000} minutes` : undefined;
 }

@@ -3,9 +3,10 @@
 import type { JobStatus } from "../../../../../proto/gen/objects.ts";
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { completionsOf, isGlobal, maxConcurrentOf, scheduleOf } from "../../../../../proto/model/service/mode.ts";
+import { groupBySlot, slotFailure } from "../../../../../proto/model/task/slots.ts";
 import { TaskState, isTerminal } from "../../../../../proto/model/task/state.ts";
 import { isoTime } from "../../../../docker/json/value.ts";
-import { type Outcome, type ProgressView, failureOf, groupBySlot, slotViews } from "./view.ts";
+import { type Outcome, type ProgressView, slotViews } from "./view.ts";
 
 export function jobProgress(
   service: NormalizedService,
@@ -35,7 +36,7 @@ export function jobProgress(
   // Giving up stops the job, so it first gets the attempts that the user has specified.
   const failure = jobStatus.halted
     ? `job was stopped with ${countText.trim()}: use --force to run it again`
-    : failureOf(slots, sinceMs, maxAttempts > 0 && windowMs === 0 ? Infinity : undefined);
+    : slotFailure(slots, sinceMs, maxAttempts > 0 && windowMs === 0 ? Infinity : undefined);
   return {
     running: complete,
     wanted: total,

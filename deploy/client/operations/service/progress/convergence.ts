@@ -8,6 +8,7 @@ import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
 import { awaitsScaleDown } from "../../../../../proto/model/routes/scale-down.ts";
 import { isJob, replicasOf } from "../../../../../proto/model/service/mode.ts";
 import { slotLabel, taskName } from "../../../../../proto/model/task/name.ts";
+import { type TasksBySlot, groupBySlot, slotFailure } from "../../../../../proto/model/task/slots.ts";
 import { TaskState, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { hasTaskReason } from "../../../../../proto/model/task/status.ts";
 import {
@@ -22,7 +23,7 @@ import { isStandby, volumeErrorOf } from "../../../../../proto/model/volume/wait
 import { jobProgress } from "./convergence-job.ts";
 import { besidePausedUpdate } from "./paused.ts";
 import type { ConvergeRequest } from "./tracker.ts";
-import { type Outcome, type ProgressView, type TasksBySlot, failureOf, groupBySlot, slotViews } from "./view.ts";
+import { type Outcome, type ProgressView, slotViews } from "./view.ts";
 
 /** The wait fails once this many tasks of one slot have exited successfully since it began. */
 const EXITS_MAX = 3;
@@ -125,7 +126,7 @@ function outcomeOf(info: {
   if (update !== undefined && skippedSlots(update) && update.completedAtMs >= sinceMs)
     return { kind: "failed", reason: [update.message, ...obstacleLines(slots)].join("\n") };
   // During an update, the update config decides how many failures are tolerated.
-  const reason = isOver ? (failureOf(slots, sinceMs) ?? finalExitReason(slots)) : undefined;
+  const reason = isOver ? (slotFailure(slots, sinceMs) ?? finalExitReason(slots)) : undefined;
   return reason === undefined ? { kind: "waiting" } : { kind: "failed", reason };
 }
 

@@ -2,7 +2,7 @@
 
 import type { NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import { isGlobal } from "../../../../../proto/model/service/mode.ts";
-import { slotLabel, taskName } from "../../../../../proto/model/task/name.ts";
+import type { TasksBySlot } from "../../../../../proto/model/task/slots.ts";
 import { TaskState, taskStateName, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { isPullProgressing } from "../../../../../proto/model/task/status.ts";
 import { SHORT_ID } from "../../../describe/table.ts";
@@ -41,19 +41,6 @@ export interface ProgressView {
   readonly outcome: Outcome;
 }
 
-/** Tasks grouped by slot, or by node for a global service, newest first. */
-export type TasksBySlot = ReadonlyMap<string, readonly NormalizedTask[]>;
-
-/** The wait fails once this many tasks of one slot have failed since it began. */
-const FAILURES_MAX = 3;
-
-export function groupBySlot(tasks: readonly NormalizedTask[]): TasksBySlot {
-  const sorted = [...tasks].sort((a, b) => a.slot - b.slot || (a.nodeId < b.nodeId ? -1 : 1));
-  const slots = Map.groupBy(sorted, slotLabel);
-  for (const inSlot of slots.values()) inSlot.sort((a, b) => b.meta.createdAtMs - a.meta.createdAtMs);
-  return slots;
-}
-
 /** One line for each slot or node. `last` is the state that fills the bar. */
 export function slotViews(
   slots: TasksBySlot,
@@ -85,16 +72,4 @@ const STATES: readonly TaskState[] = Object.values(TaskState).sort((a, b) => a -
 
 function stepOf(state: TaskState): number {
   return STATES.indexOf(state) + 1;
-}
-
-/** Returns the error if a slot has failed too often, or will not be restarted, since the wait began. */
-export function failureOf(slots: TasksBySlot, sinceMs: number, failuresMax: number = FAILURES_MAX): string | undefined {
-  for (const tasks of slots.values()) {
-    const failed = tasks.filter((task) => task.status.state >= TaskState.FAILED && task.status.atMs >= sinceMs);
-    const [last] = failed;
-    const givenUp = !tasks.some((task) => wantsToRun(task.desiredState) || task.status.state === TaskState.COMPLETE);
-    if (last !== undefined && (givenUp || failed.length >= failuresMax))
-      return `task ${taskName(last)}: ${last.status.error}`;
-  }
-  return undefined;
 }

@@ -1,6 +1,6 @@
-// Lists the problems in the stored state, worst first. The conditions are those of alerts and of the CLI's progress.
+// Lists the problems in the stored state, worst first. It only labels and orders the conditions that
+// proto/model/monitoring/ defines.
 
-import { plural } from "../../../../../proto/base/text.ts";
 import {
   type Finding,
   crashLoop,
@@ -10,6 +10,11 @@ import {
   nodeDown,
   updateFailed,
 } from "../../../../../proto/model/monitoring/conditions.ts";
+import {
+  canaryWaiting,
+  cannotBeScheduled,
+  taskFailed,
+} from "../../../../../proto/model/monitoring/service-conditions.ts";
 import {
   backupFailed,
   backupOverdue,
@@ -21,13 +26,10 @@ import {
 } from "../../../../../proto/model/monitoring/volume-conditions.ts";
 import type { NormalizedNode, NormalizedService, NormalizedTask } from "../../../../../proto/model/objects.ts";
 import type { Deployment } from "../../../../../proto/gen/stacks.ts";
-import { pendingCanary } from "../../../../../proto/model/routes/canary.ts";
 import { isJob } from "../../../../../proto/model/service/mode.ts";
 import { DeploymentState } from "../../../../../proto/model/service/stack.ts";
 import { isPaused, isRollback } from "../../../../../proto/model/service/update-plan.ts";
-import { TaskState, isFailed, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { volumeFailedOver, volumeUnprotected } from "../../../../../proto/model/monitoring/failover-conditions.ts";
-import { failureOf, groupBySlot } from "../../../../client/operations/service/progress/view.ts";
 import type { AttentionItem, Tone } from "../../../api/common.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { byText } from "../../../api/order.ts";
@@ -103,65 +105,29 @@ function* taskProblems(
   tasks: readonly NormalizedTask[],
   nowMs: number,
 ): Generator<Problem> {
-  const subject = service.spec.name;
-  const path = ["services", subject];
-  const loop = crashLoop(service, tasks, nowMs);
-  if (typeof loop === "object")
-    yield {
-      label: "Crash loop",
-      subject,
-      reason: loop.reason,
-      path: loop.taskId === undefined ? path : ["tasks", loop.taskId],
-    };
-  else yield* finalFailure(service, tasks);
-  const [first, ...others] = tasks.filter(
-    ({ desiredState, status }) => wantsToRun(desiredState) && status.state < TaskState.ASSIGNED && status.error !== "",
-  );
-  if (first !== undefined) {
-    const count = others.length === 0 ? "" : `${others.length + 1} tasks: `;
-    yield { label: "Cannot be scheduled", subject, reason: count + first.status.error, path };
-  }
+  const [failure] = [
+    ...serviceProblem("Crash loop", crashLoop(service, tasks, nowMs)),
+    ...serviceProblem(isJob(service.spec) ? "Job failed" : "Task failed", taskFailed(service, tasks)),
+  ];
+  if (failure !== undefined) yield failure;
+  yield* serviceProblem("Cannot be scheduled", cannotBeScheduled(service, tasks));
 }
 
-/** Finds a slot whose last task failed and is not restarted. */
-function* finalFailure(
-  { jobStatus, spec, specVersion }: NormalizedService,
-  tasks: readonly NormalizedTask[],
-): Generator<Problem> {
-  if (!tasks.some(({ status }) => isFailed(status.state))) return;
-  const current = tasks.filter(
-    (task) => task.jobIteration === (jobStatus?.iteration ?? 0) && task.desiredState !== TaskState.REMOVE,
-  );
-  for (const [key, slot] of groupBySlot(current)) {
-    const [last] = slot;
-    if (last?.specVersion !== specVersion || !isFailed(last.status.state) || wantsToRun(last.desiredState)) continue;
-    const reason = failureOf(new Map([[key, slot]]), 0);
-    if (reason === undefined) continue;
-    yield { label: isJob(spec) ? "Job failed" : "Task failed", subject: spec.name, reason, path: ["tasks", last.id] };
-    return;
-  }
+/** An update has at most one problem, the first that applies. */
+function updateProblems(service: NormalizedService): readonly Problem[] {
+  const { spec, updateStatus: status } = service;
+  const failure = isRollback(status) && !isPaused(status) ? "Update rolled back" : "Update failed";
+  return [
+    ...serviceProblem("Canary waiting", canaryWaiting(service)),
+    ...serviceProblem(failure, updateFailed(service)),
+    ...serviceProblem("Update paused", isPaused(status) ? { objectName: spec.name, reason: status.message } : "well"),
+  ].slice(0, 1);
 }
 
-function* updateProblems(service: NormalizedService): Generator<Problem> {
-  const status = service.updateStatus;
-  const about = { subject: service.spec.name, path: ["services", service.spec.name] };
-  const failed = updateFailed(service);
-  if (isPaused(status) && pendingCanary(status) !== undefined && status.failedSlots.length === 0)
-    yield { ...about, label: "Canary waiting", reason: status.message };
-  else if (typeof failed === "object")
-    yield {
-      ...about,
-      label: isRollback(status) && !isPaused(status) ? "Update rolled back" : "Update failed",
-      reason: failed.reason,
-    };
-  else if (isPaused(status) && status.canary > 0) {
-    const tasks = `${status.canary} ${plural(status.canary, "task")}`;
-    yield {
-      ...about,
-      label: "Canary waiting",
-      reason: `update paused after its canary of ${tasks}: promote it or roll back`,
-    };
-  } else if (isPaused(status)) yield { ...about, label: "Update paused", reason: status.message };
+function serviceProblem(label: Problem["label"], found: Finding): readonly Problem[] {
+  if (typeof found !== "object") return [];
+  const { objectName: subject, reason, taskId } = found;
+  return [{ label, subject, reason, path: taskId === undefined ? ["services", subject] : ["tasks", taskId] }];
 }
 
 function* stackProblems(deployment: Deployment): Generator<Problem> {

@@ -7,7 +7,7 @@ import { isPaused, isUpdateInProgress } from "../../../../../proto/model/service
 import { isOutdated } from "../../../../../proto/model/task/outdated.ts";
 import { TaskState, isTerminal, wantsToRun } from "../../../../../proto/model/task/state.ts";
 import { HIDDEN } from "../../../../../proto/model/users/hidden.ts";
-import { groupBySlot } from "../../../../client/operations/service/progress/view.ts";
+import { groupBySlot } from "../../../../../proto/model/task/slots.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 
 export interface Slot {
