@@ -2,13 +2,9 @@
 
 import { equalValues } from "../../../proto/base/equal.ts";
 import { exhausted, notFound, preconditionError } from "../../../proto/base/errors.ts";
-import { type WarningText, asWarning, labeled, reworded } from "../../../proto/base/warning.ts";
+import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import type { SetBackupScheduleRequest, SetBackupScheduleResponse } from "../../../proto/gen/backup-control.ts";
-import { UpdateConfig_FailureAction } from "../../../proto/gen/specs.ts";
-import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/model/objects.ts";
-import { pendingCanary } from "../../../proto/model/routes/canary.ts";
-import { isRollback } from "../../../proto/model/service/update-plan.ts";
-import { workingSpecOf } from "../../../proto/model/service/working-spec.ts";
+import type { NormalizedServiceSpec } from "../../../proto/model/objects.ts";
 import { backupSubject } from "../../../proto/model/volume/backup-health.ts";
 import {
   backupSchedulesOf,
@@ -16,7 +12,8 @@ import {
   nextBackupAtMs,
   unschedulableReason,
 } from "../../../proto/model/volume/backup-schedule.ts";
-import { loweredRetention, scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
+import { scheduleWarnings, updateWarnings } from "../../../proto/model/volume/schedule-end.ts";
+import { loweredRetention } from "../../../proto/model/volume/schedule-warnings.ts";
 import { checkVolumeName } from "../../../proto/model/volume/volume.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { withEndedSchedules } from "../../volumes/backups/ended-schedules.ts";
@@ -106,21 +103,5 @@ export function backupWarnings(
       ? []
       : [asWarning("backup-will-fail", `scheduled backups of volume ${volume} may now fail: ${reason}`)];
   });
-  return [...scheduleWarnings({ before: backupSchedulesOf(before ?? {}), after: backupSchedulesOf(after) }), ...broken];
-}
-
-/** An automatic rollback has no command to warn at, so the update that may lead to it warns. */
-export function rollbackWarnings(service: NormalizedService): readonly WarningText[] {
-  const { spec, updateStatus: status } = service;
-  const isAutomatic =
-    spec.update.failureAction === UpdateConfig_FailureAction.ROLLBACK || pendingCanary(status) !== undefined;
-  if (!isAutomatic || isRollback(status)) return [];
-  const change = { before: backupSchedulesOf(spec), after: backupSchedulesOf(workingSpecOf(service) ?? spec) };
-  return scheduleWarnings(change).map((text) => reworded(text, (each) => `if this update is rolled back, ${each}`));
-}
-
-export function removalWarnings(spec: NormalizedServiceSpec): readonly WarningText[] {
-  return scheduleWarnings({ before: backupSchedulesOf(spec), after: [] }).map((text) =>
-    labeled(text, `service ${spec.name}`),
-  );
+  return [...updateWarnings({ before, after }), ...broken];
 }

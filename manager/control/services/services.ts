@@ -30,7 +30,6 @@ import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { discardFirstData } from "../../volumes/first-data.ts";
 import { authorOf } from "../author.ts";
-import { removalWarnings } from "../backups/schedule.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { resolve } from "../resolve.ts";
 import { compareText } from "../text.ts";
@@ -52,6 +51,7 @@ import { withFirstVolumes } from "./first-volumes.ts";
 import { halted } from "./halted.ts";
 import { keepsMetadataAccess } from "./from-docker.ts";
 import { isOneOff } from "../../../proto/model/service/one-off.ts";
+import { removalWarnings } from "../../../proto/model/volume/schedule-end.ts";
 
 export interface ServiceDeps extends RollbackDeps {
   readonly store: Store;

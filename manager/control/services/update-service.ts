@@ -30,7 +30,7 @@ import { addRevision, revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { spreadVolumesAfter, withGatheredReplicas } from "../../volumes/spread.ts";
 import { authorOf } from "../author.ts";
-import { backupWarnings, rollbackWarnings } from "../backups/schedule.ts";
+import { backupWarnings } from "../backups/schedule.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { withKeptVariables } from "../secrets/variables.ts";
 import { checkKeptProtection, routeLossesOfUpdate } from "../routes/protection.ts";
@@ -55,6 +55,7 @@ import { endedByUpdate } from "./ended-protection.ts";
 import { withUncoveredVolumes } from "./uncovered-volumes.ts";
 import { renewForService } from "../stack/expiry.ts";
 import { withKeptVolumesOf } from "../../../proto/model/volume/anonymous.ts";
+import { rollbackWarnings } from "../../../proto/model/volume/schedule-end.ts";
 
 const CANARY_MAX = 100_000;
 

@@ -10,11 +10,12 @@ import type { NormalizedService, NormalizedServiceSpec } from "../../../proto/mo
 import { isIngressPort, printPort } from "../../../proto/model/network/port.ts";
 import { checkRoom, surplusOf, surplusWarning } from "../../../proto/model/service/surplus.ts";
 import { Action, type NormalizedStep, StepKind } from "../../../proto/model/service/stack.ts";
+import { removalWarnings } from "../../../proto/model/volume/schedule-end.ts";
 import { deployedServices, liveServiceNamed } from "../../store/lookups.ts";
 import { currentWrites, overlapsOf } from "../../volumes/shared-data.ts";
 import { mapReferences } from "../secrets/references.ts";
 import { compareText } from "../text.ts";
-import { backupWarnings, removalWarnings } from "../backups/schedule.ts";
+import { backupWarnings } from "../backups/schedule.ts";
 import { keepsMetadataAccess } from "../services/from-docker.ts";
 import { resolveReferences } from "../services/references.ts";
 import { warningsOf } from "../services/prepare.ts";

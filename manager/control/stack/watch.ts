@@ -13,13 +13,11 @@ import {
 import { childSignal } from "../../../proto/base/abort.ts";
 import { type WarningText, asWarning, labeled } from "../../../proto/base/warning.ts";
 import { isUpdateInProgress } from "../../../proto/model/service/update-plan.ts";
-import { backupSchedulesOf } from "../../../proto/model/volume/backup-schedule.ts";
-import { scheduleWarnings } from "../../../proto/model/volume/schedule-warnings.ts";
+import { rollbackWarnings, updateWarnings } from "../../../proto/model/volume/schedule-end.ts";
 import { batchesOf } from "../../../proto/rpc/pages.ts";
 import { liveService } from "../../store/lookups.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { rollbackWarnings } from "../backups/schedule.ts";
 import { committedChanges } from "../streams/changes.ts";
 import { deploymentOf, stepsOf } from "./deployments.ts";
 
@@ -82,9 +80,8 @@ function undoneSchedules(view: ReadTx, { id, state }: NormalizedDeployment): rea
   const warnings = stepsOf(view, id).flatMap((step) => {
     // In a stack that is left partly deployed, a service can roll back by itself.
     const service = isRollback ? undefined : liveService(view, step.objectId);
-    const after = backupSchedulesOf((isRollback ? step.specBefore : service?.spec) ?? {});
     const later = service !== undefined && isUpdateInProgress(service.updateStatus) ? rollbackWarnings(service) : [];
-    const ended = scheduleWarnings({ before: backupSchedulesOf(step), after });
+    const ended = updateWarnings({ before: step, after: isRollback ? step.specBefore : service?.spec });
     return [...ended, ...later].map((text) => labeled(text, stepTitle(step)));
   });
   return warnings.length <= WARNINGS_MAX

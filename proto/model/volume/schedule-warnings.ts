@@ -1,6 +1,5 @@
-// Describes the changes that end a backup schedule, or make it keep less.
+// Compares backup schedules, and describes the changes that make one keep less.
 
-import { type WarningText, asWarning } from "../../base/warning.ts";
 import type { BackupSchedule } from "../../gen/backup-specs.ts";
 import type { ServiceSpec } from "../../gen/specs.ts";
 import { backupSubject } from "./backup-health.ts";
@@ -9,26 +8,13 @@ import { KEEP_RULES, backupSchedulesOf, effectiveRetention, printRetention, time
 /** The schedules of one service, or those of one destination. */
 export type ScheduleChange = Readonly<Record<"after" | "before", readonly BackupSchedule[]>>;
 
-export function scheduleWarnings({ after, before }: ScheduleChange): readonly WarningText[] {
-  return before.flatMap((old) => {
-    if (after.some((each) => isSameSchedule(each, old))) return [];
-    const isReplaced = after.some(
-      (each) => each.volume === old.volume && !before.some((had) => isSameSchedule(had, each)),
-    );
-    return asWarning(
-      "schedule-ends",
-      `${titleOf(old)} ${isReplaced ? "is replaced" : "ends"}: its existing backups are kept until they are removed by hand`,
-    );
-  });
-}
-
 /** Returns one line for each schedule that would remove backups that it keeps now. */
 export function loweredRetention({ after, before }: ScheduleChange): readonly string[] {
   return before.flatMap((old) => {
     const successors = after.filter((each) => isSameSchedule(each, old));
     const [successor] = successors;
     if (successor === undefined || successors.some((each) => keepsAsMuch(each, { as: old }))) return [];
-    return `${titleOf(old)} would keep ${printRetention(successor.keep)} instead of ${printRetention(old.keep)}, so its next run removes the other backups`;
+    return `${scheduleTitle(old)} would keep ${printRetention(successor.keep)} instead of ${printRetention(old.keep)}, so its next run removes the other backups`;
   });
 }
 
@@ -45,7 +31,7 @@ export function withRetentionOf<Spec extends Pick<ServiceSpec, "backups">>(
   return schedules.every((each, at) => each === own[at]) ? spec : { ...spec, backups: { ...spec.backups, schedules } };
 }
 
-function titleOf(schedule: BackupSchedule): string {
+export function scheduleTitle(schedule: BackupSchedule): string {
   return `the backup schedule "${schedule.cron}" of ${backupSubject(schedule)} to ${schedule.destination}`;
 }
 

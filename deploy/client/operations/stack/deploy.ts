@@ -2,21 +2,20 @@
 
 import { hasReason, invalid } from "../../../../proto/base/errors.ts";
 import { systemRandom } from "../../../../proto/base/random.ts";
-import { reworded } from "../../../../proto/base/warning.ts";
+import type { WarningText } from "../../../../proto/base/warning.ts";
 import type { PlannedStep } from "../../../../proto/gen/stacks.ts";
 import { newId } from "../../../../proto/model/ids.ts";
-import { normalizeServiceSpec } from "../../../../proto/model/objects.ts";
+import { type NormalizedServiceSpec, normalizeServiceSpec } from "../../../../proto/model/objects.ts";
 import { routesOf } from "../../../../proto/model/routes/routes.ts";
 import { IGNORE_UNAVAILABLE } from "../../../../proto/model/service/cluster-losses.ts";
-import { backupSchedulesOf } from "../../../../proto/model/volume/backup-schedule.ts";
-import { scheduleWarnings } from "../../../../proto/model/volume/schedule-warnings.ts";
 import { type ValueOptions, shownDifferences } from "../../../../proto/model/service/hidden-values.ts";
+import { detachedDeployWarnings } from "../../../../proto/model/volume/schedule-end.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import type { ImageKept } from "../service/images.ts";
 import { prepareUp } from "../up/prepare.ts";
 import { replaceVolume, replacementText } from "../up/replace.ts";
 import type { FilesStored } from "../up/types.ts";
-import { deployedSchedules } from "./deployed.ts";
+import { deployedServices } from "./deployed.ts";
 import { type PrepareRequest, type PreparedStack, type StackOptions, prepareStack } from "./prepare.ts";
 import { sendStack } from "./send.ts";
 import { type StackEvent, type StackResult, type StackTarget, followDeployment } from "./wait.ts";
@@ -62,9 +61,7 @@ export async function deployStack(
   const prepared = await prepare(client, { ...request, plan: false }, onProgress);
   const { builtImages = [], logins, replacements = [], source, spec, unchecked } = prepared;
   const specs = spec.services.map((service) => normalizeServiceSpec(service.spec));
-  // A detached caller is gone by the time that a rollback ends a schedule.
-  const before = detach ? specs.flatMap(backupSchedulesOf) : [];
-  const after = before.length === 0 ? [] : await deployedSchedules(client, name);
+  const ifRolledBack = detach ? await rollbackWarningsOf(client, name, specs) : [];
   const requestId = newId(systemRandom);
   const dataChanges =
     replacements.length === 0 ? undefined : await confirmDataChanges(client, { spec, logins, replacements }, request);
@@ -97,8 +94,7 @@ export async function deployStack(
   });
   onProgress({ kind: "accepted" });
   reportExpiry(onProgress, name, response);
-  for (const warning of new Set(scheduleWarnings({ before, after })))
-    onProgress({ kind: "warning", message: reworded(warning, (text) => `if this deploy is rolled back, ${text}`) });
+  reportWarnings(onProgress, ifRolledBack);
   const routed = specs.filter((each) => routesOf(each).length > 0).map((each) => each.name);
   const published = specs.filter((each) => each.endpoint.ports.length > 0).map((each) => each.name);
   const ignoresUnavailable = ignore.includes(IGNORE_UNAVAILABLE);
@@ -107,6 +103,16 @@ export async function deployStack(
     { name, requestId, detach, published, routed, unchecked, ignoresUnavailable, shown: response.warnings },
     onProgress,
   );
+}
+
+async function rollbackWarningsOf(
+  client: OperationClient,
+  stack: string,
+  requested: readonly NormalizedServiceSpec[],
+): Promise<readonly WarningText[]> {
+  if (requested.every(({ backups }) => backups === undefined)) return [];
+  const deployed = (await deployedServices(client, stack)).map(({ spec }) => spec);
+  return detachedDeployWarnings({ deployed, requested });
 }
 
 async function prepare(

@@ -1,9 +1,7 @@
 // Reads what a stack has now. It consists of the services with its label, however they were deployed.
 
-import type { BackupSchedule } from "../../../../proto/gen/backup-specs.ts";
 import { type NormalizedService, normalizeService } from "../../../../proto/model/objects.ts";
 import { STACK_LABEL } from "../../../../proto/model/service/stack.ts";
-import { backupSchedulesOf } from "../../../../proto/model/volume/backup-schedule.ts";
 import { collectPages } from "../../../../proto/rpc/pages.ts";
 import { retry } from "../../follow.ts";
 import type { OperationClient } from "../../operation.ts";
@@ -17,8 +15,4 @@ export async function deployedServices(client: OperationClient, stack: string): 
     { isFirstCall: true },
   );
   return services.flatMap(({ service }) => (service === undefined ? [] : [normalizeService(service)]));
-}
-
-export async function deployedSchedules(client: OperationClient, stack: string): Promise<readonly BackupSchedule[]> {
-  return (await deployedServices(client, stack)).flatMap(({ spec }) => backupSchedulesOf(spec));
 }

@@ -5,10 +5,10 @@ import { systemRandom } from "../../../../proto/base/random.ts";
 import { asWarning } from "../../../../proto/base/warning.ts";
 import { newId } from "../../../../proto/model/ids.ts";
 import { DeploymentState } from "../../../../proto/model/service/stack.ts";
-import { scheduleWarnings } from "../../../../proto/model/volume/schedule-warnings.ts";
+import { removalWarnings } from "../../../../proto/model/volume/schedule-end.ts";
 import { type OnProgress, type OperationClient, reportWarnings } from "../../operation.ts";
 import { type Confirmable, confirmingLosses } from "../confirm-losses.ts";
-import { deployedSchedules } from "./deployed.ts";
+import { deployedServices } from "./deployed.ts";
 import { retry } from "../../follow.ts";
 import { type StackEvent, type StackTarget, deploymentError, followDeployment, watchSteps } from "./wait.ts";
 
@@ -25,7 +25,7 @@ export async function removeStack(
 ): Promise<void> {
   const control = await client.control();
   const requestId = newId(systemRandom);
-  const before = await deployedSchedules(client, name);
+  const services = await deployedServices(client, name);
   try {
     await confirmingLosses({ confirm }, (confirmedLosses) =>
       retry(client, () =>
@@ -38,7 +38,10 @@ export async function removeStack(
     return;
   }
   onProgress({ kind: "accepted" });
-  reportWarnings(onProgress, new Set(scheduleWarnings({ before, after: [] })));
+  reportWarnings(
+    onProgress,
+    services.flatMap(({ spec }) => removalWarnings(spec)),
+  );
   await followDeployment(client, { name, requestId, detach }, onProgress);
 }
 

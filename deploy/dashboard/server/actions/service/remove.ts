@@ -2,9 +2,8 @@
 
 import { sitesOf } from "../../../../../proto/model/routes/routes.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
-import { backupSchedulesOf } from "../../../../../proto/model/volume/backup-schedule.ts";
-import { scheduleWarnings } from "../../../../../proto/model/volume/schedule-warnings.ts";
 import { dataMountsOf } from "../../../../../proto/model/volume/storage.ts";
+import { removalWarnings } from "../../../../../proto/model/volume/schedule-end.ts";
 import { currentService } from "../../../../client/operations/service/change.ts";
 import { removeService } from "../../../../client/operations/service/control.ts";
 import type { RemoveServiceAction } from "../../../api/actions.ts";
@@ -40,7 +39,7 @@ export const REMOVE_SERVICE: ActionHandler<RemoveServiceAction> = {
         ...sidecars.map((sidecar) => `~ service ${sidecar.spec.name}: stops, because it shares the network of ${name}`),
         ...dataMountsOf(spec.task.container.mounts).map(({ source }) => `= the data in ${source} stays`),
       ],
-      warnings: scheduleWarnings({ before: backupSchedulesOf(spec), after: [] }),
+      warnings: removalWarnings(spec),
     };
   },
   run: async ({ client, print }, { service: ref }) => {

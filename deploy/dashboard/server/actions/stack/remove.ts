@@ -4,8 +4,7 @@ import { notFound } from "../../../../../proto/base/errors.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";
 import { expiryStatusOf } from "../../../../../proto/model/service/expiry.ts";
 import { STACK_LABEL } from "../../../../../proto/model/service/stack.ts";
-import { backupSchedulesOf } from "../../../../../proto/model/volume/backup-schedule.ts";
-import { scheduleWarnings } from "../../../../../proto/model/volume/schedule-warnings.ts";
+import { removalWarnings } from "../../../../../proto/model/volume/schedule-end.ts";
 import { collectPages } from "../../../../../proto/rpc/pages.ts";
 import type { OperationClient } from "../../../../client/operation.ts";
 import { deployedServices } from "../../../../client/operations/stack/deployed.ts";
@@ -39,7 +38,7 @@ export const REMOVE_STACK: ActionHandler<StopAction> = {
       changes,
       loss: { name: stack, text: LOSS },
       note: `${kept}Backups stay, as do external secrets, configs and networks.`,
-      warnings: scheduleWarnings({ before: services.flatMap(({ spec }) => backupSchedulesOf(spec)), after: [] }),
+      warnings: services.flatMap(({ spec }) => removalWarnings(spec)),
       dependsOn: kept,
     };
   },
