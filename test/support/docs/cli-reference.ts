@@ -9,6 +9,8 @@ import { commandTree, loadProgram } from "../cli/cli-program.ts";
 
 /** The page of the top-level commands that are neither groups nor shortcuts. */
 const OTHER_PAGE = "other.md";
+/** Fewer shared options than this are described again, because following a link would take longer than reading them. */
+const MIN_SHARED_OPTIONS = 6;
 
 /** Returns the pages by file name. `regenerate` is the command that each page names for updating it. */
 export async function cliReference(regenerate: string): Promise<ReadonlyMap<string, string>> {
@@ -19,12 +21,12 @@ export async function cliReference(regenerate: string): Promise<ReadonlyMap<stri
   const others = visibleCommands(program).filter((each) => !isGroup(each) && documentedAs(each) === each);
   const groupPages = groups.map((group): [string, string] => {
     const [, ...below] = commandTree(group);
-    return [pageOf(group), page(pathOf(group), [...details(group), ...below.flatMap(section)])];
+    return [pageOf(group), page(pathOf(group), [...details(group), ...sections(below)])];
   });
   return new Map([
     ["README.md", page("CLI reference", [...details(program), "The daemon's flags are in [tsswarmd](tsswarmd.md)."])],
     ...groupPages,
-    [OTHER_PAGE, page("Other commands", others.flatMap(section))],
+    [OTHER_PAGE, page("Other commands", sections(others))],
     ["tsswarmd.md", page("tsswarmd", [...details(daemonCommand()), "See also [daemon flags](../daemon.md)."])],
   ]);
 }
@@ -48,48 +50,79 @@ function pageOf(command: Command): string {
   return sub !== undefined || isGroup(command) ? `${top}.md` : OTHER_PAGE;
 }
 
-function section(command: Command): readonly string[] {
-  return [`## ${pathOf(command)}`, ...details(command)];
+function sections(commands: readonly Command[]): readonly string[] {
+  return commands.flatMap((command, index) => [`## ${pathOf(command)}`, ...details(command, commands.slice(0, index))]);
 }
 
-function details(command: Command): readonly string[] {
+/** `earlier` has the commands above this one on its page. */
+function details(command: Command, earlier: readonly Command[] = []): readonly string[] {
   const aliases = aliasesOf(command).map((alias) => `\`${alias}\``);
   const args = command.registeredArguments.filter(({ description }) => description !== "");
   const examples = exampleLines(command);
+  const shared = sharedOptions(command, earlier);
+  const own = visibleOptions(command).filter((option) => shared?.options.includes(option) !== true);
   return [
     escaped(command.description()),
     `Usage: \`${usageOf(command)}\``,
     ...(aliases.length === 0 ? [] : [`Aliases: ${aliases.join(", ")}`]),
-    ...table(
-      "Argument",
-      args.map((each) => [`\`${each.name().toUpperCase()}\``, each.description]),
-    ),
-    ...table("Option", visibleOptions(command).map(optionRow)),
-    ...commandGroups(command).flatMap(([title, commands]) => table(title, commands.map(commandRow))),
-    ...(examples.length === 0 ? [] : ["Examples:", ["```sh", ...examples, "```"].join("\n")]),
+    ...list([
+      ...args.map((each) => item(`\`${each.name().toUpperCase()}\``, each.description)),
+      ...own.map(optionItem),
+    ]),
+    ...(shared === undefined ? [] : [sharedLine(shared)]),
+    ...subcommands(command),
+    ...(examples.length === 0 ? [] : [["```sh", ...examples, "```"].join("\n")]),
   ];
 }
 
-type Row = readonly [name: string, description: string];
+interface SharedOptions {
+  readonly source: Command;
+  readonly options: readonly Option[];
+}
 
-function optionRow(option: Option): Row {
+/** Finds the first of the earlier commands that have the most options with the same flags and text. */
+function sharedOptions(command: Command, earlier: readonly Command[]): SharedOptions | undefined {
+  return earlier
+    .map((source) => {
+      const items = new Set(visibleOptions(source).map(optionItem));
+      return { source, options: visibleOptions(command).filter((option) => items.has(optionItem(option))) };
+    })
+    .filter(({ options }) => options.length >= MIN_SHARED_OPTIONS)
+    .toSorted((a, b) => b.options.length - a.options.length)[0];
+}
+
+function sharedLine({ source, options }: SharedOptions): string {
+  const flags = options.map((option) => `\`${option.long ?? option.flags}\``);
+  return `It shares these options with ${link(source)}: ${flags.join(", ")}.`;
+}
+
+/** The index describes each command. A group only links to its commands, because their sections follow. */
+function subcommands(command: Command): readonly string[] {
+  return commandGroups(command).flatMap(([title, commands]) =>
+    command.parent === null
+      ? [`## ${title}`, ...list(commands.map((each) => item(link(each), each.description())))]
+      : [`${title}: ${commands.map(link).join(", ")}`],
+  );
+}
+
+function optionItem(option: Option): string {
   const choices = option.argChoices ?? [];
   const isListed = choices.every((choice) => option.description.includes(choice));
   const values = isListed ? "" : ` (${choices.join(", ")})`;
-  return [`\`${flagText(option).trim().replace(/ +/g, " ")}\``, option.description + values + defaultText(option)];
+  return item(`\`${flagText(option).trim().replace(/ +/g, " ")}\``, option.description + values + defaultText(option));
 }
 
-function commandRow(command: Command): Row {
+function link(command: Command): string {
   const target = documentedAs(command);
-  const anchor = pathOf(target).replaceAll(" ", "-");
-  return [`[${command.name()}](${pageOf(target)}#${anchor})`, command.description()];
+  return `[${command.name()}](${pageOf(target)}#${pathOf(target).replaceAll(" ", "-")})`;
 }
 
-function table(title: string, rows: readonly Row[]): readonly string[] {
-  const lines = rows.map((row) => [row[0], escaped(row[1])].map((cell) => cell.replaceAll("|", "\\|")).join(" | "));
-  return rows.length === 0
-    ? []
-    : [[`| ${title} | Description |`, "|---|---|", ...lines.map((line) => `| ${line} |`)].join("\n")];
+function item(name: string, description: string): string {
+  return `- ${name}: ${escaped(description)}`;
+}
+
+function list(items: readonly string[]): readonly string[] {
+  return items.length === 0 ? [] : [items.join("\n")];
 }
 
 /** Escapes help text for Markdown. Code spans are left as they are. */
