@@ -1,14 +1,6 @@
 // The manager's public exports: what the daemon needs to run a manager and call its API.
 
-export type {
-  GroupManager,
-  GroupManagerOptions,
-  GroupManagers,
-  JoinGroupRequest,
-  ManagerMember,
-  ManagerState,
-  RestoreGroupRequest,
-} from "./types.ts";
+export type { GroupManager, GroupManagerOptions, GroupManagers, JoinGroupRequest, ManagerState } from "./types.ts";
 export type { AcmeHttp } from "./certificates/acme.ts";
 export type { PostWebhook } from "./alerts/sender.ts";
 export type { ExchangeNonce } from "./ca/tunnel-probe.ts";
@@ -22,3 +14,5 @@ export type { ImageLookupState } from "./image-lookup.ts";
 export { visibleEvent } from "./users/view/events.ts";
 export { visibleInfo } from "./users/view/info.ts";
 export type { AuditedChange } from "./events/audit.ts";
+export type { ManagerMember } from "./membership/member-info.ts";
+export type { RestoreGroupRequest } from "./backup/request.ts";

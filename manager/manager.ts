@@ -16,13 +16,7 @@ import { Alerts } from "./alerts/alerts.ts";
 import { followUnlockKey } from "./autolock/follow.ts";
 import { purgeOldRoots } from "./autolock/purge-old-root.ts";
 import { announceAddress } from "./membership/announce-address.ts";
-import type {
-  GroupManager,
-  GroupManagerOptions,
-  JoinGroupRequest,
-  ManagerState,
-  RestoreGroupRequest,
-} from "./types.ts";
+import type { GroupManager, GroupManagerOptions, JoinGroupRequest, ManagerState } from "./types.ts";
 import { encodeWithAttachments } from "./backup/format.ts";
 import { encryptBackup } from "./backup/encryption.ts";
 import { type BootstrapRequest, type BootstrapResult, bootstrap } from "./membership/bootstrap.ts";
@@ -61,6 +55,7 @@ import { auditChanges } from "./events/audit.ts";
 import { DashboardRoute } from "./routing/dashboard-route.ts";
 import { UserDirectory } from "./users/directory.ts";
 import { pauseExpiriesAsLeader } from "./backup/pause-expiries.ts";
+import type { RestoreGroupRequest } from "./backup/request.ts";
 
 export class Manager implements GroupManager {
   readonly nodeId: string;

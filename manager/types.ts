@@ -1,12 +1,10 @@
 // The daemon's interface to a manager: how to create one, its options and its methods. manager.ts implements it.
 
-import type { ProtectionInUse } from "../proto/gen/dispatcher.ts";
 import type { Clock } from "../proto/base/clock.ts";
 import type { Disk } from "../proto/base/disk.ts";
 import type { Logger } from "../proto/base/log.ts";
 import type { Random } from "../proto/base/random.ts";
 import type { WarningText } from "../proto/base/warning.ts";
-import type { NodeSpec_Availability } from "../proto/gen/specs.ts";
 import type { DiskLock } from "../proto/model/autolock/disk-lock.ts";
 import type { NormalizedServiceSpec } from "../proto/model/objects.ts";
 import type { RecordSink } from "../proto/model/redis/sink.ts";
@@ -27,9 +25,6 @@ import type { HistoryQueries } from "./history/query/handlers.ts";
 import type { VerifyImage } from "../proto/model/users/images.ts";
 import type { ImageExporter } from "../proto/model/image/backup.ts";
 import type { Repositories } from "../proto/model/volume/repository.ts";
-import type { BackupRepository } from "../proto/gen/backup-specs.ts";
-import type { MissingImage } from "../proto/gen/backups.ts";
-import type { Recovery } from "../proto/gen/recovery.ts";
 import type { QueryTag } from "../proto/model/image/tag-query.ts";
 import type { ClusterControl } from "./control/cluster-control.ts";
 import type { ImageLookupState } from "./image-lookup.ts";
@@ -37,6 +32,8 @@ import type { DashboardRoute } from "./routing/dashboard-route.ts";
 import type { UserDirectory } from "./users/directory.ts";
 import type { AuditedChange } from "./events/audit.ts";
 import type { Audit } from "./leader/expiry-audit.ts";
+import type { ManagerMember } from "./membership/member-info.ts";
+import type { RestoreGroupRequest } from "./backup/request.ts";
 
 export interface GroupManagerOptions {
   /** The daemon's state directory. The manager uses `manager/` in it. */
@@ -89,47 +86,6 @@ export interface JoinGroupRequest {
   readonly clusterId: string;
   /** host:port of known managers, tried in order. */
   readonly managers: readonly string[];
-}
-
-/** Creates a single-manager cluster from a backup. The backup's other managers become workers. */
-export interface RecoveryStart {
-  readonly missingImages: readonly MissingImage[];
-  readonly recovery: Recovery;
-  /** The destination that the state came from, and where it is now. */
-  readonly destinationId: string;
-  readonly repository: BackupRepository;
-}
-
-export interface RestoreGroupRequest {
-  /** Removes the backup's nodes, and has the leader restore the volumes. It needs `apply`. */
-  readonly recovery?: RecoveryStart | undefined;
-  readonly backup: AsyncIterable<Uint8Array>;
-  /** Skips the restore hold: tasks that differ from the backup are removed as soon as their nodes connect. */
-  readonly apply?: boolean;
-  /** This host's name. A node in the backup with this name and this node's address is taken to be this host. */
-  readonly hostname?: string;
-  /** From the last cluster that this host was in. */
-  readonly protection?: ProtectionInUse | undefined;
-  /** Required for an encrypted backup. */
-  readonly passphrase?: string;
-  /** This node's id: either a node in the backup or a new one. */
-  readonly nodeId: string;
-  readonly availability: NodeSpec_Availability;
-  /** Signing request for this node's key, which gets a manager certificate of the restored cluster. */
-  readonly csrPem: string;
-}
-
-export interface ManagerMember {
-  readonly nodeId: string;
-  /** host:port */
-  readonly addr: string;
-  readonly isSelf: boolean;
-  readonly isLeader: boolean;
-  readonly isReachable: boolean;
-  /** A learner does not count toward the quorum yet. */
-  readonly isLearner: boolean;
-  /** The tsswarm version that it last reported, or empty if unknown. */
-  readonly version: string;
 }
 
 export interface ManagerState {

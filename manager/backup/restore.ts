@@ -14,7 +14,6 @@ import { DeploymentState, hasEnded } from "../../proto/model/service/stack.ts";
 import { revoked } from "../../proto/model/stored-join-token.ts";
 import { compose } from "../../proto/model/note.ts";
 import { withFailure } from "../control/stack/deployments.ts";
-import type { RestoreGroupRequest } from "../types.ts";
 import { IDLE } from "../volumes/backups/runs.ts";
 import { cancelTest } from "../volumes/restore-tests/runs.ts";
 import { type Attachment, type Backup, decodeBackup } from "./format.ts";
@@ -34,6 +33,7 @@ import { dropRestoredMaintenance } from "../maintenance/abandon.ts";
 import { awaitPerNodeCopies } from "./lost-copies.ts";
 import { pauseExpiries } from "./pause-expiries.ts";
 import { migrateState } from "../migrations/run.ts";
+import type { RestoreGroupRequest } from "./request.ts";
 
 /** Throws InvalidArgument for an invalid or incomplete backup, or an invalid signing request. */
 export async function restoreGroup(

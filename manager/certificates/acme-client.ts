@@ -17,8 +17,8 @@ import {
   type AcmeResponse,
   type AcmeSession,
   type ChallengeType,
-  type RenewalWindow,
 } from "./acme.ts";
+import type { RenewalWindow } from "./schedule.ts";
 
 export interface AcmeClientDeps {
   readonly http: AcmeHttp;

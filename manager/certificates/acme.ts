@@ -1,6 +1,6 @@
 // The steps of ACME (RFC 8555) as the leader uses them. acme-client.ts implements them.
 
-import type { UnixMs } from "../../proto/base/clock.ts";
+import type { RenewalWindow } from "./schedule.ts";
 
 /** Sends one request without following redirects. If there is no complete response, throws a SwarmError. */
 export type AcmeHttp = (
@@ -44,12 +44,6 @@ export interface AcmeChallenge {
   /** The body for HTTP-01, or the TXT record's value for DNS-01. */
   readonly response: string;
   readonly problem: AcmeProblem | undefined;
-}
-
-export interface RenewalWindow {
-  readonly startAtMs: UnixMs;
-  readonly endAtMs: UnixMs;
-  readonly retryAfterMs: number;
 }
 
 /** Each step throws AcmeError, or the reason of the session's signal. Steps must not overlap. */

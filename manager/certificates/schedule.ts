@@ -2,7 +2,6 @@
 
 import type { UnixMs } from "../../proto/base/clock.ts";
 import type { Certificate, CertificateFailure } from "../../proto/gen/certificates.ts";
-import type { RenewalWindow } from "./acme.ts";
 import type { Bundle } from "./bundle.ts";
 
 /**
@@ -76,4 +75,10 @@ export function withinWindow(
 
 export function nextCheck(now: UnixMs, retryAfterMs: number): UnixMs {
   return now + Math.ceil(Math.min(CHECK_MS.max, Math.max(CHECK_MS.min, retryAfterMs || CHECK_MS.usual)));
+}
+
+export interface RenewalWindow {
+  readonly startAtMs: UnixMs;
+  readonly endAtMs: UnixMs;
+  readonly retryAfterMs: number;
 }

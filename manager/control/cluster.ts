@@ -1,9 +1,7 @@
 // Reads and updates the cluster object: its settings and join tokens. Secrets are redacted by redact.ts.
 
-import { SwarmError } from "../../proto/base/errors.ts";
 import { equalValues } from "../../proto/base/equal.ts";
 import type { Random } from "../../proto/base/random.ts";
-import { because } from "../../proto/base/reason.ts";
 import type { RootRotationRequest } from "../../proto/gen/ca-rotation.ts";
 import type { UpdateClusterRequest } from "../../proto/gen/control.ts";
 import type { Cluster, RootCa } from "../../proto/gen/objects.ts";
@@ -20,8 +18,8 @@ import { storedSettings } from "../../proto/model/swarm-settings.ts";
 import { nextAutolock } from "./unlock-key.ts";
 import { checkLogDriver } from "../../proto/model/task/log-warnings.ts";
 import type { Store } from "../store/store.ts";
-import type { ReadTx, WriteTx } from "../store/tx.ts";
-import { storeEabKey } from "./certificates.ts";
+import type { WriteTx } from "../store/tx.ts";
+import { storeEabKey } from "./eab-key.ts";
 import { checkEncryptionSettings, nextKeyGeneration } from "./networks/encryption.ts";
 import type { TunnelDeps } from "./networks/tunnel.ts";
 import { redactFor } from "./redact.ts";
@@ -30,6 +28,7 @@ import { fieldError } from "./validate/fields.ts";
 import { checkNewPools } from "./validate/pools.ts";
 import { checkVersion } from "./versions.ts";
 import { validateClusterSpec } from "./validate/node.ts";
+import { theCluster } from "../store/lookups.ts";
 
 export interface ClusterDeps extends TunnelDeps {
   readonly store: Store;
@@ -116,13 +115,4 @@ function mergeSpec(before: ClusterSpec, after: ClusterSpec): ClusterSpec {
     acme: storedAcme({ before: before.acme, after: after.acme }),
     addressPools,
   };
-}
-
-export function theCluster(view: ReadTx): NormalizedCluster {
-  const [cluster] = view.clusters.all();
-  if (cluster === undefined)
-    throw new SwarmError("FailedPrecondition", "this node is not a swarm manager yet", {
-      reason: because("no-cluster-yet"),
-    });
-  return cluster;
 }

@@ -17,7 +17,7 @@ import { type ClusterDeps, getCluster, updateCluster } from "./cluster.ts";
 import { NetworkDoctor } from "./doctor/doctor.ts";
 import { copyFiles, portForward } from "./streams/copy-forward.ts";
 import { dialNode } from "./streams/dial-node.ts";
-import { type TaskStreams, exec } from "./streams/exec.ts";
+import { exec } from "./streams/exec.ts";
 import { getFile, listFiles } from "./secrets/read.ts";
 import { createFile, removeFile, setFile, updateFile } from "./secrets/write.ts";
 import { logs } from "./streams/logs.ts";
@@ -74,6 +74,7 @@ import { type WhyDeps, why } from "./why/why.ts";
 import { recoveryStatus, resumeRecovery } from "./recovery.ts";
 import { type RunDeps, runService, watchRun } from "./one-off/handlers.ts";
 import { usePath } from "./volumes/use-path.ts";
+import type { TaskStreams } from "./nodes/query-nodes.ts";
 
 export interface ControlDeps
   extends

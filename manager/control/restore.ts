@@ -25,7 +25,7 @@ import { passwordsOf, resourceProblem } from "../routing/resources.ts";
 import { liveServices } from "../store/lookups.ts";
 import type { Store } from "../store/store.ts";
 import type { ReadTx } from "../store/tx.ts";
-import { compareText } from "./text.ts";
+import { compareText } from "../../proto/base/text.ts";
 
 const LISTED_MAX = 1_000;
 

@@ -12,7 +12,7 @@ import { paginate } from "../../proto/rpc/pages.ts";
 import { resolve } from "./resolve.ts";
 import { findService } from "./services/services.ts";
 import { taskName } from "../../proto/model/task/name.ts";
-import { compareText } from "./text.ts";
+import { compareText } from "../../proto/base/text.ts";
 
 export function* listTasks(view: ReadTx, { filters }: ListRequest): Generator<ListTasksResponse> {
   const holds = compileFilters(filters, taskFilters(view));

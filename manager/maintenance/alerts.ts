@@ -8,7 +8,7 @@ import {
 } from "../../proto/gen/maintenance.ts";
 import { isMaintenanceActive, maintenanceOf, revertibleUpgrade } from "../../proto/model/maintenance/state.ts";
 import type { Finding } from "../../proto/model/monitoring/conditions.ts";
-import { theCluster } from "../control/cluster.ts";
+import { theCluster } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 const FAILURE_SHOWN_MS = 86_400_000;

@@ -6,9 +6,8 @@ import { nodeName } from "../../proto/model/node.ts";
 import { isRecovering } from "../../proto/model/recovery.ts";
 import { hasEnded } from "../../proto/model/service/stack.ts";
 import { isUpdateInProgress } from "../../proto/model/service/update-plan.ts";
-import { theCluster } from "../control/cluster.ts";
 import { pendingOperations } from "../control/volumes/operations.ts";
-import { liveServices } from "../store/lookups.ts";
+import { liveServices, theCluster } from "../store/lookups.ts";
 import type { ReadTx } from "../store/tx.ts";
 
 export function checkNoMaintenance(view: ReadTx): void {

@@ -11,7 +11,7 @@ import {
 } from "../../proto/gen/maintenance.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { maintenanceOf } from "../../proto/model/maintenance/state.ts";
-import { theCluster } from "../control/cluster.ts";
+import { theCluster } from "../store/lookups.ts";
 import type { MemberView } from "../membership/group-log.ts";
 import type { ReadTx, WriteTx } from "../store/tx.ts";
 

@@ -3,9 +3,8 @@
 
 import type { Clock } from "../../proto/base/clock.ts";
 import { type MetricFamily, gauge } from "../../proto/model/monitoring/metrics.ts";
-import type { ManagerMember } from "../types.ts";
 import type { LeaderServices } from "../leader/services.ts";
-import { managerMembers } from "../membership/member-info.ts";
+import { managerMembers, type ManagerMember } from "../membership/member-info.ts";
 import type { ReplicatedLog } from "../replication/replicated-log.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { certificateFamilies } from "../certificates/health.ts";

@@ -8,7 +8,7 @@ import type { Scenario } from "../../proto/gen/whatif.ts";
 import type { ListAlertsDeps } from "../alerts/list.ts";
 import type { MemberInfo } from "../control/nodes/members.ts";
 import type { NodeQueryDeps } from "../control/nodes/query-nodes.ts";
-import { compareText } from "../control/text.ts";
+import { compareText } from "../../proto/base/text.ts";
 import { alertRisks } from "./alerts.ts";
 import { failoverRisks, failureRisks } from "./failures.ts";
 import { hostRisks, networkRisks } from "./hosts.ts";

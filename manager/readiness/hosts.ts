@@ -6,7 +6,7 @@ import type { HostChecks, StreamFrame } from "../../proto/gen/streams.ts";
 import { isDown, nodeName, nodeNameOf } from "../../proto/model/node.ts";
 import type { NormalizedNode } from "../../proto/model/objects.ts";
 import { type NodeQueryDeps, queryEach, queryNode } from "../control/nodes/query-nodes.ts";
-import { compareText } from "../control/text.ts";
+import { compareText } from "../../proto/base/text.ts";
 import type { ReadTx } from "../store/tx.ts";
 import { broken, named, unknown, unprotected } from "./risk.ts";
 

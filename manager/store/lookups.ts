@@ -1,12 +1,14 @@
 // Queries on the store that the API and several passes share.
 
 import { isDown } from "../../proto/model/node.ts";
-import type { NormalizedService, NormalizedTask } from "../../proto/model/objects.ts";
+import type { NormalizedService, NormalizedTask, NormalizedCluster } from "../../proto/model/objects.ts";
 import { type NormalizedStep, hasEnded } from "../../proto/model/service/stack.ts";
 import type { NormalizedVolumeRestore } from "../../proto/model/volume/objects.ts";
 import { mountSourceForSlot, storageKindOf } from "../../proto/model/volume/storage.ts";
 import type { ReadTx } from "./tx.ts";
 import { isOneOff } from "../../proto/model/service/one-off.ts";
+import { SwarmError } from "../../proto/base/errors.ts";
+import { because } from "../../proto/base/reason.ts";
 
 /** Returns the service unless it is being removed. */
 export function liveService(view: ReadTx, id: string): NormalizedService | undefined {
@@ -51,4 +53,13 @@ export function restoresFor(view: ReadTx, task: NormalizedTask): readonly Normal
   return task.spec.container.mounts
     .filter((mount) => storageKindOf(mount) === "local")
     .flatMap((mount) => view.volumeRestores.byVolume(mountSourceForSlot(mount, task)));
+}
+
+export function theCluster(view: ReadTx): NormalizedCluster {
+  const [cluster] = view.clusters.all();
+  if (cluster === undefined)
+    throw new SwarmError("FailedPrecondition", "this node is not a swarm manager yet", {
+      reason: because("no-cluster-yet"),
+    });
+  return cluster;
 }

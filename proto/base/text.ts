@@ -29,3 +29,8 @@ export function shortList(names: readonly string[], max: number): string {
   const more = names.length > max ? ` and ${names.length - max} more` : "";
   return `${names.slice(0, max).join(", ")}${more}`;
 }
+
+/** Orders names by code unit, so that lists are the same in every locale. */
+export function compareText(a: string, b: string): number {
+  return a < b ? -1 : a > b ? 1 : 0;
+}

@@ -14,7 +14,7 @@ import type { Kind } from "../../store/kinds.ts";
 import type { Store } from "../../store/store.ts";
 import { setRecovery } from "../../volumes/recovery/pass.ts";
 import { becomes } from "../../volumes/recovery/step.ts";
-import type { RecoveryStart } from "../../types.ts";
+import type { RecoveryStart } from "../request.ts";
 
 export async function beginRecovery(
   draft: Store,

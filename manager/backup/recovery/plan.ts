@@ -18,7 +18,6 @@ import { type WarningText, asWarning } from "../../../proto/base/warning.ts";
 import { findBackups } from "../../control/backups/list.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import type { RecoveryStart } from "../../types.ts";
 import { withSkipped } from "../../volumes/recovery/skip.ts";
 import { decryptBackup } from "../encryption.ts";
 import { decodeBackup } from "../format.ts";
@@ -26,6 +25,7 @@ import type { FetchedState, StateRequest } from "../from-repository.ts";
 import { savedStore } from "../restore.ts";
 import { sourceDestination } from "./destination.ts";
 import { volumesToRecover } from "./volumes.ts";
+import type { RecoveryStart } from "../request.ts";
 
 const NAMES_MAX = 10;
 const SURVIVORS =

@@ -7,13 +7,13 @@ import type { ChallengeRecord } from "../../../proto/gen/certificates.ts";
 import { JobStatus } from "../../../proto/gen/objects.ts";
 import type { NormalizedService } from "../../../proto/model/objects.ts";
 import { DNS_LIMITS_MS } from "../../../proto/model/routes/acme-dns.ts";
-import { completionsOf, scheduleOf } from "../../../proto/model/service/mode.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { errorOfTask } from "../../../proto/model/task/status.ts";
 import { withCause } from "../../../proto/model/users/hidden.ts";
-import { liveService, liveServiceNamed } from "../../store/lookups.ts";
+import { liveService } from "../../store/lookups.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { AttemptFailed, type JobDeps } from "../job.ts";
+import { findDnsJob } from "../../routing/dns-job.ts";
 
 interface Request {
   readonly action: "set" | "remove";
@@ -25,15 +25,6 @@ interface Request {
 interface Run {
   readonly serviceId: string;
   readonly iteration: number;
-}
-
-/** Returns the service, or why it cannot be the DNS job. */
-export function findDnsJob(view: ReadTx, name: string): NormalizedService | string {
-  const service = liveServiceNamed(view, name);
-  if (service === undefined)
-    return `the DNS job ${name} does not exist: create it, or name another with \`tsswarm swarm update --acme-dns-job\``;
-  if (completionsOf(service.spec) === 0 && scheduleOf(service.spec) === undefined) return service;
-  return `service ${name} cannot be the DNS job: it needs --mode replicated-job, --replicas 0 and no schedule`;
 }
 
 export class DnsJobRuns {

@@ -6,7 +6,6 @@ import type { NormalizedBackupDestination } from "../../../proto/model/volume/ob
 import type { Repositories } from "../../../proto/model/volume/repository.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { noDestinationText, whyLocked } from "../../volumes/backups/jobs.ts";
-import type { BackupDeps } from "./types.ts";
 
 const NAME_SHOWN_MAX = 80;
 
@@ -41,7 +40,7 @@ export function repositoryOf(destination: NormalizedBackupDestination): BackupRe
   throw preconditionError(locked ?? "");
 }
 
-export function repositoriesOf({ repositories }: Pick<BackupDeps, "repositories">): Repositories {
+export function repositoriesOf({ repositories }: { readonly repositories?: Repositories | undefined }): Repositories {
   if (repositories !== undefined) return repositories;
   throw preconditionError("this manager cannot use backup destinations");
 }

@@ -28,11 +28,12 @@ import {
   planPaths,
   probeMtu,
 } from "./measurements.ts";
-import type { TaskStreams } from "../streams/exec.ts";
-import { type ImageServers, imageServersToProbe } from "../images/servers.ts";
+import type { TaskStreams } from "../nodes/query-nodes.ts";
+import type { ImageServers } from "../images/servers.ts";
 import { type TunnelDeps, tunnelStatus } from "../networks/tunnel.ts";
 import type { MemberInfo } from "../nodes/members.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
+import { imageServersToProbe } from "./image-servers.ts";
 
 export interface DoctorDeps extends TunnelDeps {
   readonly store: Store;

@@ -15,7 +15,7 @@ import {
 } from "./measurements.ts";
 import { nameWithAddress, groupPaths } from "./path-groups.ts";
 import { wireguardFindings } from "./wireguard.ts";
-import { unreachableImageServers } from "../images/servers.ts";
+import { unreachableImageServers } from "./image-servers.ts";
 
 const { NOTE, PROBLEM } = DoctorFinding_Severity;
 /** A larger clock offset makes timestamps from different nodes misleading. */

@@ -12,7 +12,7 @@ import type {
   ProbeTargets,
   StreamFrame,
 } from "../../../proto/gen/streams.ts";
-import type { TaskStreams } from "../streams/exec.ts";
+import type { TaskStreams } from "../nodes/query-nodes.ts";
 
 type Frame = NonNullable<StreamFrame["frame"]>;
 type FrameOf<Case extends Frame["$case"]> = Extract<Frame, { readonly $case: Case }>["value"];

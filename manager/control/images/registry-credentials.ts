@@ -26,7 +26,7 @@ import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { resolve } from "../resolve.ts";
 import { redactFor } from "../redact.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import { checkText, invalidField, fieldError } from "../validate/fields.ts";
 
 export interface RegistryLoginDeps {

@@ -12,8 +12,7 @@ import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
-import { emptyInput } from "../nodes/query-nodes.ts";
-import type { TaskStreams } from "../streams/exec.ts";
+import { emptyInput, type TaskStreams } from "../nodes/query-nodes.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { fieldError } from "../validate/fields.ts";
 

@@ -29,7 +29,7 @@ import { noEffectWarnings } from "./no-effect.ts";
 import { networkTasks, servicesOn, usageOf, usageWarnings, userOf } from "./usage.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import { resolve } from "../resolve.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import { mtuOf, validateNetworkSpec } from "../validate/network.ts";
 import { fieldError } from "../validate/fields.ts";
 

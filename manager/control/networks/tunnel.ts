@@ -6,7 +6,7 @@ import { tunnelProblem, usesTunnel } from "../../../proto/model/network/tunnel-u
 import { isDown, nodeName } from "../../../proto/model/node.ts";
 import { hasRegistered } from "../../../proto/model/registered.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 
 export interface TunnelDeps {
   /** What the leader knows about a node besides the store. */

@@ -12,7 +12,7 @@ import { offsetOf, spanOf } from "../../addresses/span.ts";
 import { isUpdateHeld } from "../../../proto/model/service/update-plan.ts";
 import { UNTIL_UPDATED, specStillNeeded } from "../../../proto/model/service/working-spec.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 
 /** Address usage, in percent, at which warnings begin. */
 const NEARLY_FULL = 75;

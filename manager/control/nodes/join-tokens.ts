@@ -20,7 +20,7 @@ import { USES_MAX, joinTokenState, revoked } from "../../../proto/model/stored-j
 import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
 import type { WriteTx } from "../../store/tx.ts";
-import { theCluster } from "../cluster.ts";
+import { theCluster } from "../../store/lookups.ts";
 import { redactFor } from "../redact.ts";
 import { resolve } from "../resolve.ts";
 import { checkEnum, checkNumber, fieldError } from "../validate/fields.ts";

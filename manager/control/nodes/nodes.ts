@@ -38,7 +38,7 @@ import { portConflicts } from "../services/port-conflicts.ts";
 import { checkDrainKeepsCopies, checkNodeKeepsCopies } from "../services/private-copies.ts";
 import { resolve } from "../resolve.ts";
 import { restoreWarnings } from "../restore.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import { validateNodeSpec } from "../validate/node.ts";
 import { checkNumber, fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";

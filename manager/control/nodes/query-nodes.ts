@@ -7,7 +7,6 @@ import { MergedStream } from "../../../proto/base/merge.ts";
 import type { StreamFrame, StreamOpen } from "../../../proto/gen/streams.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import type { NormalizedNode } from "../../../proto/model/objects.ts";
-import type { TaskStreams } from "../streams/exec.ts";
 
 export interface NodeQueryDeps {
   readonly streams: TaskStreams;
@@ -68,4 +67,13 @@ export async function queryNode(
 export async function* emptyInput(): AsyncGenerator<StreamFrame, void, undefined> {
   await Promise.resolve();
   yield* [];
+}
+
+/** Opens streams to agents. The dispatcher's broker implements it. */
+export interface TaskStreams {
+  connect(
+    target: { readonly nodeId: string; readonly nodeName: string },
+    request: { readonly open: StreamOpen; readonly input: AsyncIterable<StreamFrame> },
+    signal: AbortSignal,
+  ): AsyncIterable<StreamFrame>;
 }

@@ -17,7 +17,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { awaitedData } from "../../volumes/per-node.ts";
 import { plannedTask } from "../../volumes/placement/slots.ts";
 import { unavailableWarnings } from "../../volumes/warnings.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 
 const WARNINGS_MAX = 200;
 const { ACTIVE, DRAIN } = NodeSpec_Availability;

@@ -6,7 +6,7 @@ import { isMoveCause } from "../../../proto/model/service/move-plan.ts";
 import { taskName } from "../../../proto/model/task/name.ts";
 import { TaskState } from "../../../proto/model/task/state.ts";
 import { slotKey } from "../../store/slot-name.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 
 const NEEDED = "too few tasks of its service would be running: lower --min-available";
 

@@ -4,7 +4,7 @@ import { equalValues } from "../../../proto/base/equal.ts";
 import type { ClusterSpec } from "../../../proto/gen/specs.ts";
 import { routerPorts } from "../../../proto/model/routes/defaults.ts";
 import { clusterRoutesOf, redirectsOf, routeName, routesOf } from "../../../proto/model/routes/routes.ts";
-import { findDnsJob } from "../../certificates/dns/job-runs.ts";
+import { findDnsJob } from "../../routing/dns-job.ts";
 import { clusterRoutes } from "../../certificates/own.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { fieldError } from "../validate/fields.ts";

@@ -6,7 +6,7 @@ import { type FilterTable, byLabels, compileFilters } from "../../../proto/model
 import type { NormalizedFile } from "../../../proto/model/objects.ts";
 import { paginate } from "../../../proto/rpc/pages.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import { currentVersion, findFile } from "./stored.ts";
 import { servicesReferencing, versionsIn } from "./usage.ts";
 import { fileKindName } from "./validate.ts";

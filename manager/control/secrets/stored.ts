@@ -4,7 +4,6 @@
 import { SwarmError, exhausted, invalid, preconditionError } from "../../../proto/base/errors.ts";
 import { plural } from "../../../proto/base/text.ts";
 import { FileVersion, StoredFile } from "../../../proto/gen/objects.ts";
-import type { FileSpec } from "../../../proto/gen/specs.ts";
 import { type FileKindName, versionId } from "../../../proto/model/secrets/files.ts";
 import {
   type NormalizedFile,
@@ -16,11 +15,7 @@ import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { resolve } from "../resolve.ts";
 import { checkOptionFile } from "../routes/files.ts";
 import { usersOf } from "./usage.ts";
-
-export interface FileContent {
-  readonly spec: FileSpec;
-  readonly data: Uint8Array;
-}
+import type { FileContent } from "./validate.ts";
 
 /** Limit for all versions together, because every manager holds them in memory and in each snapshot. */
 const TOTAL_MIB_MAX = 256;

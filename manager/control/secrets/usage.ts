@@ -11,7 +11,7 @@ import { deployedServices, liveServices } from "../../store/lookups.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { clusterRouteTitle } from "../routes/claims.ts";
 import { usesFile } from "../routes/files.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 
 /** Returns the versions of the secret or config that this task spec references. */
 export function versionsIn(spec: NormalizedTaskSpec | undefined, fileId: string): readonly number[] {

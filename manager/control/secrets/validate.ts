@@ -1,12 +1,11 @@
 // Validates secrets, configs and a container's references to them. Error messages never include the content.
 
 import { FileKind } from "../../../proto/gen/files.ts";
-import type { ContainerSpec, FileReference } from "../../../proto/gen/specs.ts";
+import type { ContainerSpec, FileReference, FileSpec } from "../../../proto/gen/specs.ts";
 import { checkFileTemplate } from "../../../proto/model/secrets/file-template.ts";
 import { FILE_BYTES_MAX, FILE_KIND_NAMES, type FileKindName, targetPath } from "../../../proto/model/secrets/files.ts";
 import { checkLabels } from "../validate/names.ts";
 import { type Field, checkEnum, checkList, checkText, invalidField, fieldError } from "../validate/fields.ts";
-import type { FileContent } from "./stored.ts";
 import { validateVariables } from "./variables.ts";
 
 const NAME = /^[a-zA-Z0-9](?:[a-zA-Z0-9_.-]{0,62}[a-zA-Z0-9])?$/;
@@ -77,4 +76,9 @@ function checkFileName(field: Field<string>): void {
       field,
       "only 64 [a-zA-Z0-9-_.] characters allowed, and the start and end character must be [a-zA-Z0-9]",
     );
+}
+
+export interface FileContent {
+  readonly spec: FileSpec;
+  readonly data: Uint8Array;
 }

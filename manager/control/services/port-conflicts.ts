@@ -4,7 +4,7 @@ import type { ProgramPort } from "../../../proto/gen/control.ts";
 import { nodeName } from "../../../proto/model/node.ts";
 import { isIngressPort, effectivePorts, printPort } from "../../../proto/model/network/port.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 
 const NODES_MAX = 20;
 

@@ -32,7 +32,7 @@ import { discardFirstData } from "../../volumes/first-data.ts";
 import { authorOf } from "../author.ts";
 import { checkLossesConfirmed } from "../confirm-losses.ts";
 import { resolve } from "../resolve.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import type { RollbackDeps } from "./image.ts";
 import { addServiceCredentials, checkedCredentials } from "./credentials.ts";
 import { checkNotRenamed, renameWarnings } from "./second-writer.ts";

@@ -20,7 +20,7 @@ import { revisionsOf } from "../../store/revisions.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { mapReferences } from "../secrets/references.ts";
 import { withNetworkNames } from "../services/networks.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import type { Draft } from "./draft.ts";
 import { belongsTo } from "./members.ts";
 import { withoutKeptVolumes } from "../../../proto/model/volume/anonymous.ts";

@@ -4,7 +4,7 @@ import type { NetworkSpec } from "../../../proto/gen/specs.ts";
 import { hasEncryptedOption } from "../../../proto/model/network/encryption.ts";
 import { STACK_LABEL, StepKind } from "../../../proto/model/service/stack.ts";
 import type { ReadTx } from "../../store/tx.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 
 interface Labelled {
   readonly name: string;

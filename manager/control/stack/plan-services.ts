@@ -14,7 +14,7 @@ import { removalWarnings } from "../../../proto/model/volume/schedule-end.ts";
 import { deployedServices, liveServiceNamed } from "../../store/lookups.ts";
 import { currentWrites, overlapsOf } from "../../volumes/shared-data.ts";
 import { mapReferences } from "../secrets/references.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import { backupWarnings } from "../backups/schedule.ts";
 import { keepsMetadataAccess } from "../services/from-docker.ts";
 import { resolveReferences } from "../services/references.ts";

@@ -9,7 +9,8 @@ import type { Store } from "../../store/store.ts";
 import { authorOf } from "../author.ts";
 import { findNode } from "../nodes/nodes.ts";
 import { fieldError } from "../validate/fields.ts";
-import { type TaskStreams, checkedInput } from "./exec.ts";
+import { checkedInput } from "./exec.ts";
+import type { TaskStreams } from "../nodes/query-nodes.ts";
 
 export async function* dialNode(
   deps: { readonly leaderId?: string; readonly store: Store; readonly streams: TaskStreams },

@@ -15,15 +15,7 @@ import { findTask } from "../tasks.ts";
 import { checkCommand } from "../validate/arguments.ts";
 import { checkDirectory, checkEnv, checkUser } from "../validate/container.ts";
 import { checkList, checkNumber, fieldError } from "../validate/fields.ts";
-
-/** Opens streams to agents. The dispatcher's broker implements it. */
-export interface TaskStreams {
-  connect(
-    target: { readonly nodeId: string; readonly nodeName: string },
-    request: { readonly open: StreamOpen; readonly input: AsyncIterable<StreamFrame> },
-    signal: AbortSignal,
-  ): AsyncIterable<StreamFrame>;
-}
+import type { TaskStreams } from "../nodes/query-nodes.ts";
 
 export interface ExecDeps {
   readonly store: Store;

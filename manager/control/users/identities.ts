@@ -8,7 +8,7 @@ import { type NormalizedSignIn, normalizeEmail } from "../../../proto/model/user
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 
 /** In one transaction. */
 const PRUNED_MAX = 50;

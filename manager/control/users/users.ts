@@ -9,7 +9,7 @@ import type { CallContext } from "../../../proto/rpc/caller.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx } from "../../store/tx.ts";
 import { resolve } from "../resolve.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import { fieldError } from "../validate/fields.ts";
 import { checkVersion } from "../versions.ts";
 import { recordLostStacks } from "./former-deployers.ts";

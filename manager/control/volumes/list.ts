@@ -25,7 +25,7 @@ import { copyId, copyOn, isHome } from "../../volumes/copies.ts";
 import { VolumeNames } from "../../volumes/names.ts";
 import { lostHomes } from "../../volumes/remedies/lost-homes.ts";
 import { type NodeQueryDeps, queryEach, queryNode } from "../nodes/query-nodes.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import { STATUSES, statusOf } from "./status.ts";
 
 /** Timeout for a node to list and measure its volumes. */

@@ -9,7 +9,7 @@ import { pendingConversionOf } from "../../volumes/conversion/jobs.ts";
 import { hostOf } from "../../volumes/copies.ts";
 import { awaitsPromotion } from "../../volumes/replicas/cancel-failover.ts";
 import { pendingGrowthOf } from "../../volumes/replicas/size-check.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 
 /** Viewers see this list, so it quotes no errors. */
 export function pendingOperations(tx: ReadTx): readonly PendingVolumeOperation[] {

@@ -12,7 +12,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { existingCopies } from "../../volumes/existing.ts";
 import { VolumeNames, plannedServices } from "../../volumes/names.ts";
 import { desiredOptionsOf } from "../../volumes/replicas/desired.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 
 export interface VolumeSelection extends StackVolumesRequest {
   /** Absent for callers with full access. */

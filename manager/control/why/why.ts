@@ -24,7 +24,7 @@ import type { ReadTx } from "../../store/tx.ts";
 import { notFound } from "../resolve.ts";
 import { findService } from "../services/services.ts";
 import { findTask } from "../tasks.ts";
-import { compareText } from "../text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import { certificateNotes } from "./certificates.ts";
 import { startFirstAdvice, whyNotPlaced } from "./placement.ts";
 import { reasonFor } from "./reason.ts";

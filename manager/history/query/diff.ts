@@ -6,7 +6,7 @@ import type { ObjectDiff, TaskTurnover } from "../../../proto/gen/past.ts";
 import { HIDDEN } from "../../../proto/model/users/hidden.ts";
 import type { NormalizedUser } from "../../../proto/model/users/user.ts";
 import { serviceWithCounts } from "../../control/services/counts.ts";
-import { compareText } from "../../control/text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import type { History } from "../types.ts";
 import type { Kind } from "../../store/kinds.ts";
 import type { ReadTx } from "../../store/tx.ts";

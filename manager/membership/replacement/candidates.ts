@@ -1,6 +1,6 @@
 // Chooses the worker to promote, or explains why none qualifies. Pure.
 
-import { shortList } from "../../../proto/base/text.ts";
+import { shortList, compareText } from "../../../proto/base/text.ts";
 import { NodeStatus_State } from "../../../proto/gen/objects.ts";
 import { NodeRole, NodeSpec_Availability } from "../../../proto/gen/specs.ts";
 import { hasWireGuard } from "../../../proto/model/network/encryption.ts";
@@ -11,7 +11,6 @@ import { meetsConstraints, parseConstraint } from "../../../proto/model/service/
 import { meetsPlacement } from "../../../proto/model/service/placement.ts";
 import { isTerminal } from "../../../proto/model/task/state.ts";
 import { strandedWarnings } from "../../control/nodes/stranded.ts";
-import { compareText } from "../../control/text.ts";
 import { isRouter } from "../../routing/stored-routes.ts";
 import { liveServiceNamed } from "../../store/lookups.ts";
 import type { Situation } from "./step.ts";

@@ -9,7 +9,7 @@ import { ManagerPolicyStatus, ManagerReplacement_State as State } from "../../..
 import { NodeRole } from "../../../proto/gen/specs.ts";
 import { replaceAfterMsOf } from "../../../proto/model/manager-policy.ts";
 import { isDown } from "../../../proto/model/node.ts";
-import { theCluster } from "../../control/cluster.ts";
+import { theCluster } from "../../store/lookups.ts";
 import type { Store } from "../../store/store.ts";
 import type { ReadTx, WriteTx } from "../../store/tx.ts";
 import { WorkerLoop } from "../../store/worker-loop.ts";

@@ -12,7 +12,7 @@ import { isFailed, isServing } from "../../../proto/model/task/state.ts";
 import type { MemberInfo } from "../../control/nodes/members.ts";
 import { quorumImpact } from "../../control/nodes/quorum.ts";
 import { withNodes } from "../../control/nodes/stranded.ts";
-import { compareText } from "../../control/text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import { simulateOutage } from "../../leader/dry-run-outage.ts";
 import { type DryRunOptions, copyState } from "../../leader/dry-run.ts";
 import { Tables } from "../../store/tables.ts";

@@ -5,7 +5,7 @@ import type { Scenario } from "../../../proto/gen/whatif.ts";
 import { isDown, nodeName, zoneOf } from "../../../proto/model/node.ts";
 import { meetsConstraint, parseConstraint } from "../../../proto/model/service/constraint.ts";
 import { findNode } from "../../control/nodes/nodes.ts";
-import { compareText } from "../../control/text.ts";
+import { compareText } from "../../../proto/base/text.ts";
 import type { ReadTx } from "../../store/tx.ts";
 
 export type Selection = Pick<Scenario, "name" | "nodeIds">;

@@ -3,7 +3,7 @@
 import { NetworkTableCopy } from "../../../agent/network/table/table.ts";
 import { createRoot } from "../../../manager/ca/authority.ts";
 import { rootCaObject } from "../../../manager/ca/tokens.ts";
-import { theCluster } from "../../../manager/control/cluster.ts";
+import { theCluster } from "../../../manager/store/lookups.ts";
 import { defined } from "../../../proto/base/assert.ts";
 import { restoreHoldOf } from "../../../proto/model/restore.ts";
 import { LOCAL } from "../../support/clusters/network-control.ts";

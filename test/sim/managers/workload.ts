@@ -1,7 +1,7 @@
 // The `--managers` workload. One of three managers dies and a worker replaces it. The seed selects how, and a fault at
 // one of the steps: 54 consecutive seeds cover every combination.
 
-import { theCluster } from "../../../manager/control/cluster.ts";
+import { theCluster } from "../../../manager/store/lookups.ts";
 import type { MemberView } from "../../../manager/membership/group-log.ts";
 import type { WriteTx } from "../../../manager/store/tx.ts";
 import { defined } from "../../../proto/base/assert.ts";

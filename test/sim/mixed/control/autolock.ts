@@ -2,7 +2,7 @@
 // the keys before the one that the manager last confirmed. Its disk must open with a remaining key, and not without one.
 
 import { followUnlockKey } from "../../../../manager/autolock/follow.ts";
-import { theCluster } from "../../../../manager/control/cluster.ts";
+import { theCluster } from "../../../../manager/store/lookups.ts";
 import { autolockOf, unlockKeyStatus } from "../../../../manager/control/unlock-key.ts";
 import type { ReadTx } from "../../../../manager/store/tx.ts";
 import { defined } from "../../../../proto/base/assert.ts";

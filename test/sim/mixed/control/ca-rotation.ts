@@ -4,7 +4,7 @@
 import { purgeOldRoots } from "../../../../manager/autolock/purge-old-root.ts";
 import { createRoot } from "../../../../manager/ca/authority.ts";
 import { rootCaObject } from "../../../../manager/ca/tokens.ts";
-import { theCluster } from "../../../../manager/control/cluster.ts";
+import { theCluster } from "../../../../manager/store/lookups.ts";
 import type { ReadTx } from "../../../../manager/store/tx.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { RootRotation_Phase as Phase } from "../../../../proto/gen/ca-rotation.ts";

@@ -1,6 +1,6 @@
 // Orders the routes' certificates from a model ACME server. In the end, every router must have one for every host.
 
-import { theCluster } from "../../../../manager/control/cluster.ts";
+import { theCluster } from "../../../../manager/store/lookups.ts";
 import type { ReadTx } from "../../../../manager/store/tx.ts";
 import { AcmeConfig } from "../../../../proto/gen/route-specs.ts";
 import type { NormalizedCertificate } from "../../../../proto/model/routes/certificates.ts";

@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { requestFor } from "../../../../agent/identity/csr.ts";
 import { newKeyPem } from "../../../../manager/ca/route-authority.ts";
-import { theCluster } from "../../../../manager/control/cluster.ts";
+import { theCluster } from "../../../../manager/store/lookups.ts";
 import type { ReadTx } from "../../../../manager/store/tx.ts";
 import { Semaphore } from "../../../../proto/base/semaphore.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";

@@ -9,7 +9,7 @@ import { setImmediate } from "node:timers/promises";
 import { serveLogSearch } from "../../../../agent/task/log-search.ts";
 import { serveLogs } from "../../../../agent/task/logs.ts";
 import { type LogQuery, searchLogs } from "../../../../deploy/client/queries/log-search.ts";
-import type { TaskStreams } from "../../../../manager/control/streams/exec.ts";
+import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
 import { logs } from "../../../../manager/control/streams/logs.ts";
 import type { LogsRequest } from "../../../../proto/gen/control.ts";
 import { NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";

@@ -11,7 +11,6 @@ import {
   type AcmeProblem,
   type AcmeSession,
   type OpenAcme,
-  type RenewalWindow,
 } from "../../../../manager/certificates/acme.ts";
 import type { Store } from "../../../../manager/store/store.ts";
 import { withUpdate } from "../../../../manager/store/with-update.ts";
@@ -19,6 +18,7 @@ import { CertificateCluster, HOST, type LeaderSetup } from "../../../support/clu
 import { addCluster } from "../../../support/manager/cluster-state.ts";
 import { ManualClock } from "../../../support/time/manual-clock.ts";
 import { testRoot, sign } from "./pem.ts";
+import type { RenewalWindow } from "../../../../manager/certificates/schedule.ts";
 
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 3_600_000;

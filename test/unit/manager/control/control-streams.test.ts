@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TaskStreams } from "../../../../manager/control/streams/exec.ts";
+import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
 import { createControl } from "../../../../manager/control/create-control.ts";
 import type { ClusterControl } from "../../../../manager/control/cluster-control.ts";
 import type { Store } from "../../../../manager/store/store.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TaskStreams } from "../../../../manager/control/streams/exec.ts";
+import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
 import { logs } from "../../../../manager/control/streams/logs.ts";
 import { SwarmError } from "../../../../proto/base/errors.ts";
 import { LogsRequest } from "../../../../proto/gen/control.ts";

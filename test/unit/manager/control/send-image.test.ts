@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TaskStreams } from "../../../../manager/control/streams/exec.ts";
+import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
 import { sendImage } from "../../../../manager/control/images/send-image.ts";
 import type { SendImageMessage } from "../../../../proto/gen/control.ts";
 import { NodeStatus, NodeStatus_State } from "../../../../proto/gen/objects.ts";

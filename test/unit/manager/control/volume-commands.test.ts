@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TaskStreams } from "../../../../manager/control/streams/exec.ts";
+import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
 import { findNode, removeNode } from "../../../../manager/control/nodes/nodes.ts";
 import { findService } from "../../../../manager/control/services/services.ts";
 import { forgetVolume } from "../../../../manager/control/volumes/forget.ts";

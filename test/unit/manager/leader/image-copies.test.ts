@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { TaskStreams } from "../../../../manager/control/streams/exec.ts";
+import type { TaskStreams } from "../../../../manager/control/nodes/query-nodes.ts";
 import { newStep } from "../../../../manager/control/stack/deployments.ts";
 import { updateService } from "../../../../manager/control/services/update-service.ts";
 import { ImageSources } from "../../../../manager/dispatcher/images/sources.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { describeManagers } from "../../../../deploy/client/describe/managers.ts";
 import { listAlerts } from "../../../../manager/alerts/list.ts";
-import { theCluster } from "../../../../manager/control/cluster.ts";
+import { theCluster } from "../../../../manager/store/lookups.ts";
 import type { MemberView } from "../../../../manager/membership/group-log.ts";
 import { ManagerReplacer } from "../../../../manager/membership/replacement/replacer.ts";
 import { systemClock } from "../../../../proto/base/clock.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RouterLink } from "../../../../agent/router-link.ts";
-import { theCluster } from "../../../../manager/control/cluster.ts";
+import { theCluster } from "../../../../manager/store/lookups.ts";
 import { addFile, addVersion } from "../../../../manager/control/secrets/stored.ts";
 import { RestoreHold } from "../../../../proto/gen/objects.ts";
 import type { RouteEntry } from "../../../../proto/gen/routes.ts";

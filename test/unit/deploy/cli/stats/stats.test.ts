@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { type TestContext, test } from "node:test";
 import { type RangeFlags, rangeOf } from "../../../../../deploy/client/queries/stats-range.ts";
-import type { TaskStreams } from "../../../../../manager/control/streams/exec.ts";
+import type { TaskStreams } from "../../../../../manager/control/nodes/query-nodes.ts";
 import { RedisReadLimiter, redisMinutes } from "../../../../../manager/control/stats/redis.ts";
 import { stats } from "../../../../../manager/control/stats/stats.ts";
 import { defined } from "../../../../../proto/base/assert.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { theCluster } from "../../../../../manager/control/cluster.ts";
+import { theCluster } from "../../../../../manager/store/lookups.ts";
 import { resourcesOf } from "../../../../../manager/routing/resources.ts";
 import { UpdateClusterRequest } from "../../../../../proto/gen/control.ts";
 import { FileKind } from "../../../../../proto/gen/files.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { theCluster } from "../../../../../manager/control/cluster.ts";
+import { theCluster } from "../../../../../manager/store/lookups.ts";
 import { RoutingCatalog } from "../../../../../manager/dispatcher/network/routing-catalog.ts";
 import { PLAIN_LOGINS } from "../../../../../manager/migrations/plain-logins.ts";
 import { migrateState } from "../../../../../manager/migrations/run.ts";

@@ -7,7 +7,7 @@ import {
   type RestrictedImagesOptions,
 } from "../../../../../agent/image/restricted/restricted-images.ts";
 import type { ClusterControl } from "../../../../../manager/control/cluster-control.ts";
-import type { TaskStreams } from "../../../../../manager/control/streams/exec.ts";
+import type { TaskStreams } from "../../../../../manager/control/nodes/query-nodes.ts";
 import type { AdmissionDeps } from "../../../../../manager/users/images/admit.ts";
 import { admitImages } from "../../../../../manager/users/images/control.ts";
 import { InventoryTag } from "../../../../../proto/gen/blobs.ts";
